@@ -30,7 +30,7 @@ from pbio_spark.channels.publish.delivery import SYNC_TIMEOUT, seconds_to_wait, 
 from pbio_spark.channels.publish.grouping.types import Find
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Publisher
-from pbio_spark.channels.publish.submission import AnyType, Submission, type_to_format
+from pbio_spark.channels.publish.submission import AnyType, Submission, channel_format, is_format_of, type_to_format
 from pbio_spark.channels.upkeep.retention import Removed, compact, vacuum
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -149,7 +149,7 @@ class ChannelSpace:
                 for an invalid name; what `type_to_format` raises for the type.
         """
         check_name(name, "channel")  # checked before the type, as the two may be swapped
-        return self._create(name, type_to_format(type), None, keep, exist_ok)
+        return self._create(name, type, None, keep, exist_ok)
 
     def derive_channel(
         self,
@@ -169,15 +169,18 @@ class ChannelSpace:
             modulator: the code; or its attributes as `options`, such as `filter=` and `parameters=`.
             keep: as for `create_channel`.
             exist_ok: open an existing channel of this name, parent, type, code and parameters; current parameter
-                values, `keep` and `max_cost` do not change.
+                values, `keep`, `max_cost` and `max_traps` do not change.
 
         Raises:
             PbioError: PBIO_BAD_PROGRAM with all mistakes of a program, or with its cost; PBIO_CHANNEL_EXISTS, with
                 `exist_ok` only if type or derivation differ; PBIO_UNKNOWN_CHANNEL; PBIO_BAD_OPTION.
         """
         source = self.channel(parent)
-        form, checked = self._control.derivation(source.info, to_modulator(modulator, options))
-        return self._create(name, form, checked.derivation, keep, exist_ok)
+        modulator = to_modulator(modulator, options)
+        form, checked = self._control.derivation(source.info, modulator)
+        return self._create(
+            name, form if modulator.type is None else modulator.type, checked.derivation, keep, exist_ok
+        )
 
     def replace_channel(
         self, name: AnyChannel, modulator: Modulator | None = None, **options: Unpack[ModulatorOptions]
@@ -199,12 +202,12 @@ class ChannelSpace:
     def _create(
         self,
         name: str,
-        form: Format,
+        type_: AnyType,
         derivation: Derivation | None,
         keep: Literal["always", "subscribed"] | timedelta,
         exist_ok: bool = False,
     ) -> Channel:
-        kept = keep_to_value(keep)
+        form, kept = type_to_format(type_), keep_to_value(keep)
         check_name(name, "channel")
         if not form.record.fields:
             raise PbioError(
@@ -224,7 +227,8 @@ class ChannelSpace:
                 )
             if name in state.names:
                 known = state.named(name)
-                if exist_ok and known.format == form.id.hex() and making(known.derivation) == making(derivation):
+                is_alike = exist_ok and making(known.derivation) == making(derivation)
+                if is_alike and is_format_of(type_, channel_format(known, self.formats)):
                     return None
                 raise self._exists(known, exist_ok)
             return Create(name, form.id.hex(), derivation and current(derivation, state), kept)

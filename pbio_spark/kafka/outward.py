@@ -10,6 +10,7 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -22,6 +23,7 @@ from pbio_spark.kafka.events import EventReader, RecordEvent
 from pbio_spark.kafka.log_reader import TopicReader
 from pbio_spark.kafka.stores import open_store, put_with_priors, refuse_own
 from pbio_spark.kafka.topics import is_compacted, loses, make_compacted, refuse_loss
+from pbio_spark.versions import RELAY_PROGRESS
 
 PROGRESS = "pbio-relays"
 """The topic, on the same brokers, that keeps the position of each relay."""
@@ -140,7 +142,11 @@ class RelayOut:
         reader = TopicReader(self._client, self._progress)
         reader.read(take)
         reader.close()
-        position, _, topic_id = found[0].decode("ascii", "replace").partition(" ") if found else ("", "", "")
+        stored = found[0].decode("ascii", "replace") if found else ""
+        if stored.startswith("{"):
+            with suppress(ValueError):  # not a position either, which is reported below
+                RELAY_PROGRESS.version_of(json.loads(stored))
+        position, _, topic_id = stored.partition(" ")
         if topic_id not in ("", self._topic_id):
             log.warning(
                 "topic %s was created again: it lacks the events before %s, which went to the old topic; "

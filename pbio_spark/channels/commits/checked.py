@@ -16,6 +16,7 @@ from ecode.suggest import did_you_mean
 from pbio_spark.channels.log.layout import FORMAT_NAME, is_data_path, is_groups_path, is_numbers_path, is_states_path
 from pbio_spark.channels.position import Position
 from pbio_spark.errors import PbioError
+from pbio_spark.versions import StoredFormat
 
 MOST = 2**63 - 1
 LARGEST = 2**61
@@ -35,13 +36,15 @@ Keep: TypeAlias = "Literal['always', 'subscribed'] | int"
 """How long events are kept: forever, until all named subscribers acknowledge them, or a number of microseconds."""
 
 
-def parse(data: bytes) -> dict[str, Any]:
-    """The object that JSON holds."""
+def parse(data: bytes, stored: StoredFormat | None = None) -> dict[str, Any]:
+    """The object that JSON holds, which must be of a known version of a stored format, if one is given."""
     try:
-        made = json.loads(data)
+        made = an_object(json.loads(data))
     except (ValueError, RecursionError):
         bad("not JSON, or only a part of it")
-    return an_object(made)
+    if stored is not None:
+        stored.version_of(made)
+    return made
 
 
 def an_object(said: Any) -> dict[str, Any]:

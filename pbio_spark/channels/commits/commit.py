@@ -14,10 +14,6 @@ from pbio_spark.channels.position import Position
 LONGEST_TURN = 30_000
 """The longest time, in milliseconds, that writers wait for another writer, which may have died."""
 
-VERSION = 3
-"""The version of the commit format. Version 1 states neither its version nor the digest of the previous commit; before
-version 3, derivations had no state."""
-
 
 @dataclass(frozen=True, slots=True)
 class Create:

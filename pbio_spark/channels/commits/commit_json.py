@@ -29,7 +29,6 @@ from pbio_spark.channels.commits.checked import (
 )
 from pbio_spark.channels.commits.commit import (
     LONGEST_TURN,
-    VERSION,
     AnyChange,
     Change,
     Commit,
@@ -57,6 +56,7 @@ from pbio_spark.channels.commits.derivation_json import (
 )
 from pbio_spark.channels.commits.groups import Groups, groups_to_json
 from pbio_spark.channels.commits.groups_from_json import json_to_groups
+from pbio_spark.versions import COMMIT
 
 _KINDS = {"create", "share", "change", "replace", "watch", "drop", "trim", "trims", "compact", "turn", "data"}
 
@@ -67,7 +67,7 @@ def commit_to_json(entry: Commit, version: int) -> bytes:
     >>> commit_to_json(Commit("5a", "c0", 7, Drop(3), prior=""), 1)
     b'{"version":3,"number":1,"prior":"","space":"5a","commit":"c0","time":7,"drop":{"channel":3}}'
     """
-    made: dict[str, Any] = {} if entry.prior is None else {"version": VERSION, "number": version, "prior": entry.prior}
+    made: dict[str, Any] = {} if entry.prior is None else COMMIT.marked({"number": version, "prior": entry.prior})
     made |= {"space": entry.space, "commit": entry.commit, "time": entry.time}
     match entry.change:
         case Create(name, format_id, derivation, keep):
@@ -108,16 +108,19 @@ def commit_to_json(entry: Commit, version: int) -> bytes:
 def json_to_commit(data: bytes, version: int) -> Commit:
     """The commit at a version. Raises PBIO_BAD_LOG."""
     made = parse(data)
-    form, prior = a_number(made.get("version", 1)), None
-    if form > VERSION:
-        bad(f"format version {form}, but this program reads only up to {VERSION}: a newer program wrote the commit")
-    if form > 1:
-        if a_number(made.get("number")) != version:
-            bad(f"found commit {made['number']} in the place of commit {version}")
-        prior = a_digest(made.get("prior"), is_first=version == 1)
+    prior = json_to_prior(made, version)
     change = _change(made, version)
     space, commit, time = a_text(made.get("space")), a_text(made.get("commit")), a_time(made.get("time"))
     return Commit(space, commit, time, change, prior, digest_of(data))
+
+
+def json_to_prior(made: Mapping[str, Any], version: int) -> str | None:
+    """The digest of the previous commit; None in format version 1. Raises PBIO_BAD_LOG."""
+    if COMMIT.version_of(made) == 1:
+        return None
+    if a_number(made.get("number")) != version:
+        bad(f"found commit {made['number']} in the place of commit {version}")
+    return a_digest(made.get("prior"), is_first=version == 1)
 
 
 def _change(made: Mapping[str, Any], version: int) -> AnyChange:

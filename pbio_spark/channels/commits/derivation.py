@@ -70,6 +70,10 @@ class ParameterBlock:
     def __iter__(self) -> Iterator[str]:
         return iter(self.values)
 
+    def has_types_of(self, other: ParameterBlock) -> bool:
+        """Whether both blocks have the same names and types, whatever their first values."""
+        return bool(_kind(self.first_values) == _kind(other.first_values))
+
     def changed(self, values: Mapping[str, Any]) -> ParameterBlock:
         """The block with new values of the same types for some names.
 

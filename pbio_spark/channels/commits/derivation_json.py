@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ecode.limits import SOURCE_WORK
-from pbio_spark.channels.commits.checked import a_list, a_number, a_text, an_object, bad
+from pbio_spark.channels.commits.checked import MOST, a_list, a_number, a_text, an_object, bad
 from pbio_spark.channels.commits.derivation import MOST_TRAPS, NO_BLOCK, Derivation, ParameterBlock
 
 _TEXTS = ("filter", "transform", "dequeue", "period")
@@ -20,6 +19,9 @@ _LATER = {
     "max_traps": MOST_TRAPS,
 }
 """The optional keys of a derivation and their defaults."""
+
+_TURNS = 10_000_000
+"""The turns of loops that a derivation without a stored limit may take, each at one unit per character of its code."""
 
 
 def derivation_to_json(derivation: Derivation) -> dict[str, Any]:
@@ -37,6 +39,9 @@ def json_to_derivation(said: Any, version: int) -> Derivation:
     """The derivation of a channel that is created at a version. Raises PBIO_BAD_LOG."""
     made = _LATER | an_object(said)
     filter_, transform, dequeue, period = (None if made.get(name) is None else a_text(made[name]) for name in _TEXTS)
+    if "max_cost" not in made:
+        # Release 0.1.0 counted the turns of loops, not work, and never suspended a derivation.
+        made |= {"max_cost": _TURNS * max(1, len(filter_ or "") + len(transform or "")), "max_traps": MOST}
     if made["when"] not in ("always", "subscribed"):
         bad("a derivation is made neither always nor while it has subscribers")
     return Derivation(
@@ -44,7 +49,7 @@ def json_to_derivation(said: Any, version: int) -> Derivation:
         filter_,
         transform,
         json_to_block("parameters", made),
-        a_number(made.get("max_cost", SOURCE_WORK)),
+        a_number(made["max_cost"]),
         a_number(made["shared"], most=version),
         json_to_block("state", made) if "state" in made else NO_BLOCK,
         dequeue,

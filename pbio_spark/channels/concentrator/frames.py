@@ -23,10 +23,10 @@ import time
 from collections.abc import Iterable
 from typing import Any
 
-from pbio_spark.channels.commits.commit import VERSION
 from pbio_spark.errors import PbioError
+from pbio_spark.versions import COMMIT
 
-PROTOCOL = [2, VERSION]
+PROTOCOL = [2, COMMIT.version]
 """The version of these messages, and of the commits that both ends know."""
 
 PREFIX = struct.Struct(">4sIQ")

@@ -307,7 +307,7 @@ def current(derivation: Derivation, state: State) -> Derivation:
 
 
 def making(derivation: Derivation | None) -> object:
-    """The part of a derivation that does not depend on parameter values."""
+    """The part of a derivation that does not depend on parameter values or limits."""
     if derivation is None:
         return None
-    return replace(derivation, parameters=replace(derivation.parameters, text=""), max_cost=0)
+    return replace(derivation, parameters=replace(derivation.parameters, text=""), max_cost=0, max_traps=0)

@@ -21,10 +21,10 @@ from typing import Any
 import numpy as np
 
 from pbio_spark.channels.commits.groups import Int64s
+from pbio_spark.versions import FOOTER
 from pbio_spark.wire import ItemKind
 from pbio_spark.wire.hints.ranges import Ranges, ranges_from_json, ranges_to_json
 
-VERSION = 1
 MOST_BYTES = 4 << 20
 """The longest footer, and the longest JSON in one."""
 TAIL = 16 << 10
@@ -69,13 +69,12 @@ class Footer:
 def footer_to_bytes(footer: Footer) -> bytes:
     """The item that is the end of the file; nothing if it would be too long to be worth it."""
     said = {
-        "version": VERSION,
         "offsets": footer.offsets.tolist(),
         "ordinals": footer.ordinals.tolist(),
         "formats": footer.formats,
         "ranges": [ranges_to_json(one) for one in footer.ranges],
     }
-    text = json.dumps(said, separators=(",", ":")).encode()
+    text = json.dumps(FOOTER.marked(said), separators=(",", ":")).encode()
     body = _START + b64encode(zlib.compress(text, 1))
     length = _WORD + len(body) + _END
     if max(length, len(text)) > MOST_BYTES:
@@ -94,7 +93,7 @@ def read_footer(read: Callable[[int, int], bytes], size: int) -> Footer | None:
     Args:
         read: reads bytes of the file, given an offset and a count.
 
-    Raises DamagedFooterError, and what `read` raises.
+    Raises DamagedFooterError, PBIO_BAD_INDEX for an unknown version, and what `read` raises.
     """
     start = max(0, size - TAIL)
     tail = read(start, size - start)
@@ -109,7 +108,7 @@ def read_footer(read: Callable[[int, int], bytes], size: int) -> Footer | None:
         raise DamagedFooterError("has been changed")
     footer = _from_json(body[len(_START) :])
     # The last file of some that were put together by version 0.4 ends theirs, and says nothing of the others.
-    return footer if footer is not None and footer.offsets[-1] == size - length else None
+    return footer if footer.offsets[-1] == size - length else None
 
 
 def _length(tail: bytes) -> int | None:
@@ -124,13 +123,11 @@ def _length(tail: bytes) -> int | None:
     return length if _WORD + len(_START) + _END <= length <= MOST_BYTES else None
 
 
-def _from_json(data: bytes) -> Footer | None:
-    """None for a footer of another version."""
+def _from_json(data: bytes) -> Footer:
     try:
         unpacker = zlib.decompressobj()
         said = json.loads(unpacker.decompress(b64decode(data, validate=True), MOST_BYTES))
-        if said["version"] != VERSION:
-            return None
+        FOOTER.version_of(said)
         return _footer(said)
     except (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError, zlib.error) as error:
         raise DamagedFooterError("does not hold values") from error

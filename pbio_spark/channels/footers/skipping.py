@@ -15,6 +15,7 @@ from pbio_spark.channels.footers.footer import DamagedFooterError, Footer, read_
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.subscribe.reading import Extent, Piece
 from pbio_spark.errors import PbioError
+from pbio_spark.versions import LaterVersionError
 from pbio_spark.wire.resync import numbered
 
 if TYPE_CHECKING:
@@ -113,6 +114,8 @@ class Footers:
         except DamagedFooterError as error:
             said = "the footer %s, so nothing of the file is skipped; `pbio space verify` checks it"
             log.warning(f"%s: {said}", self._folder.path(path), error)
+        except LaterVersionError as error:
+            log.warning("nothing of the file is skipped: %s", error.at(file=self._folder.path(path)))
         except (PbioError, FileNotFoundError) as error:
             log.debug("%s: %s", path, error)
         return None

@@ -176,6 +176,8 @@ class Derived:
         return self.reports.get(channel, {}).get(source, Report())
 
     def _report(self, channel: int, source: str, report: Report) -> None:
+        if not source:
+            return  # commits of format version 1 name no source, and their checkpoints have no reports
         of_channel = self.reports.setdefault(channel, {})
         of_channel.pop(source, None)
         of_channel[source] = report

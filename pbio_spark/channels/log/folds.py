@@ -16,10 +16,11 @@ from threading import RLock
 
 from pbio_spark.channels.commits.chain import digest_of
 from pbio_spark.channels.commits.checked import a_digest, a_list, a_number, bad, parse
-from pbio_spark.channels.commits.commit import VERSION
+from pbio_spark.channels.commits.commit_json import json_to_prior
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.layout import fold_path
 from pbio_spark.errors import PbioError
+from pbio_spark.versions import COMMIT, FOLD
 
 SIZES = (100, 10_000)
 """The numbers of commits in folds: the smaller folds are removed when the larger one exists."""
@@ -69,21 +70,16 @@ def prior_of(text: bytes, version: int) -> str | None:
     Raises PBIO_BAD_LOG.
     """
     # The usual form first; any other JSON is also valid.
-    for form in (VERSION, 2):
+    for form in (COMMIT.version, 2):
         front = b'{"version":%d,"number":%d,"prior":"' % (form, version)
         if text.startswith(front) and text[len(front) + 64 : len(front) + 66] == b'",':
             return a_digest(text[len(front) : len(front) + 64].decode("latin-1"))
-    made = parse(text)
-    if a_number(made.get("version", 1)) == 1:
-        return None
-    if a_number(made.get("number")) != version:
-        bad(f"found commit {made['number']} in the place of commit {version}")
-    return a_digest(made.get("prior"), is_first=version == 1)
+    return json_to_prior(parse(text), version)
 
 
 def fold_to_bytes(fold: Fold) -> bytes:
     """The bytes of a fold's file."""
-    head = {"version": 1, "first": fold.first, "lengths": [len(text) for text in fold.written]}
+    head = FOLD.marked({"first": fold.first, "lengths": [len(text) for text in fold.written]})
     return b"".join([json.dumps(head, separators=(",", ":")).encode(), b"\n", *fold.written])
 
 
@@ -92,11 +88,7 @@ def bytes_to_fold(data: bytes, first: int, count: int) -> Fold:
     end = data.find(b"\n", 0, _LONGEST_HEAD)
     if end < 0:
         bad("not a fold, or incomplete")
-    head = parse(data[:end])
-    if a_number(head.get("version")) != 1:
-        bad(
-            f"the fold has format version {head['version']}, but this program reads version 1: a newer program wrote it"
-        )
+    head = parse(data[:end], FOLD)
     if a_number(head.get("first")) != first:
         bad(f"the fold starts with commit {head['first']} instead of {first}")
     lengths = [a_number(length, most=len(data)) for length in a_list(head.get("lengths"), count)]

@@ -23,6 +23,7 @@ from pbio_spark.channels.log.state_json import json_to_state, state_to_json
 from pbio_spark.channels.position import Position
 from pbio_spark.disk import UNKNOWN
 from pbio_spark.errors import PbioError
+from pbio_spark.versions import GROUPS, STATES
 
 log = logging.getLogger("pbio_spark.channels")
 
@@ -79,7 +80,7 @@ class History(LogReader):
     def with_directory(self, data: Data) -> Data:
         """A commit ready to be appended; groups, states and values of single events are moved to files if they are
         many."""
-        stated = json.dumps({"states": states_to_json(data.states)}, separators=(",", ":")).encode()
+        stated = json.dumps(STATES.marked({"states": states_to_json(data.states)}), separators=(",", ":")).encode()
         if len(stated) > LONGEST_STATES:
             path = new_states_path()
             self._log.attach(path, stated)
@@ -90,7 +91,7 @@ class History(LogReader):
             numbers = DataFile(new_numbers_path(), 8 * sum(map(len, values)))
             self._log.attach_numbers(numbers.path, values)
             data = replace(data, groups=groups, numbers=numbers)
-        said = json.dumps(groups_to_json(data.groups), separators=(",", ":")).encode()
+        said = json.dumps(GROUPS.marked(groups_to_json(data.groups)), separators=(",", ":")).encode()
         if len(said) <= LONGEST_GROUPS:
             return data
         path = new_groups_path()
@@ -300,12 +301,16 @@ class History(LogReader):
             # The commit is valid; programs that start later only have more to read.
             log.warning("cannot write the checkpoint of version %d: %s", self.state.version, error)
 
+    def _stored(self, version: int) -> Commit:
+        """A commit that must exist, not compared with its neighbours. Raises PBIO_BAD_LOG."""
+        return json_to_commit(self._text(version) or self._folded_text(version) or b"", version)
+
     def _start(self) -> State:
         """The state of the newest checkpoint that fits the log, else of the beginning."""
         for version, data in self._log.checkpoints():
             try:
-                state = json_to_state(data, self._space, version)
-                entry = json_to_commit(self._text(version) or self._folded_text(version) or b"", version)
+                state = json_to_state(data, self._space, version, self._stored)
+                entry = self._stored(version)
                 if entry.commit != state.commit or state.digest not in ("", entry.digest):
                     bad("the checkpoint does not belong to the commit in the log")
                 state.digest = entry.digest

@@ -18,6 +18,7 @@ from pbio_spark.channels.log.folds import Fold, prior_of
 from pbio_spark.channels.log.layout import commit_path
 from pbio_spark.channels.log.log import Log
 from pbio_spark.errors import PbioError
+from pbio_spark.versions import GROUPS, STATES
 
 LISTING_SHARE = 100
 LISTING_PAUSE = {True: 1.0, False: 60.0}
@@ -161,7 +162,7 @@ class LogReader:
                 if said is None or len(said) != size:
                     bad(f"{path} is not the file that was committed")
                 try:
-                    self._directory = path, json_to_groups(parse(said), sizes_of(data.files), MOST)
+                    self._directory = path, json_to_groups(parse(said, GROUPS), sizes_of(data.files), MOST)
                 except PbioError as error:
                     raise error.at(file=path) from None
             return self._directory[1]
@@ -177,7 +178,7 @@ class LogReader:
             said = self._log.attachment(path)
             if said is None or len(said) != size:
                 bad(f"{path} is not the file that was committed")
-            states = json_to_states(parse(said).get("states"), MOST)
+            states = json_to_states(parse(said, STATES).get("states"), MOST)
         return replace(entry, change=replace(data, groups=self.all_groups(data), states=states))
 
     def check_end(self, version: int, *, now: bool = False) -> bool:

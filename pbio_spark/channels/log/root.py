@@ -6,7 +6,8 @@ import json
 import time
 import uuid
 
-from pbio_spark.channels.commits.checked import a_number, a_text, bad, parse
+from pbio_spark import versions
+from pbio_spark.channels.commits.checked import a_text, parse
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.layout import FOLDERS, SPACE
@@ -40,7 +41,7 @@ def make_root(folder: Folder) -> str | None:
         )
     folder.make(*FOLDERS)
     space = uuid.uuid4().hex
-    made = json.dumps({"version": 1, "id": space, "created": time.time_ns() // 1000}).encode()
+    made = json.dumps(versions.SPACE.marked({"id": space, "created": time.time_ns() // 1000})).encode()
     try:
         is_made = folder.create(SPACE, made)
     except PbioError as error:
@@ -57,10 +58,7 @@ def read_id(folder: Folder) -> str | None:
     if data is None:
         return None
     try:
-        made = parse(data)
-        if a_number(made.get("version")) != 1:
-            bad(f"format version {made['version']}, but this program reads version 1: a newer program made the space")
-        return a_text(made.get("id"))
+        return a_text(parse(data, versions.SPACE).get("id"))
     except PbioError as error:
         raise error.at(file=folder.path(SPACE)) from None
 

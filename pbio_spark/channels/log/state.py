@@ -223,7 +223,7 @@ class State:
                 if self.derived.named(name) is not None:
                     bad(f"a parameter block {name!r} already exists")
             case Change(channel, parameters):
-                if self._parameters(channel).shape != parameters.shape:
+                if not self._parameters(channel).has_types_of(parameters):
                     bad(f"the parameters of the channel {channel} have other types")
             case Replace(channel, _, derivation):
                 known = self._known(channel).derivation

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
-from dataclasses import astuple
+from collections.abc import Callable
+from dataclasses import astuple, replace
 from typing import Any
 
+from ecode.limits import SOURCE_WORK
 from pbio_spark.channels.commits.checked import (
     a_digest,
     a_format,
@@ -19,6 +21,7 @@ from pbio_spark.channels.commits.checked import (
     bad,
     parse,
 )
+from pbio_spark.channels.commits.commit import Commit, Create
 from pbio_spark.channels.commits.commit_json import json_to_states, states_to_json
 from pbio_spark.channels.commits.derivation_json import (
     block_to_json,
@@ -29,6 +32,7 @@ from pbio_spark.channels.commits.derivation_json import (
 from pbio_spark.channels.log.derived import Report, SharedBlock
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.errors import PbioError
+from pbio_spark.versions import CHECKPOINT, LaterVersionError
 
 
 def state_to_json(state: State) -> bytes:
@@ -46,13 +50,15 @@ def state_to_json(state: State) -> bytes:
         "compactions": state.compactions,
     }
     made |= _derived_to_json(state)
-    return json.dumps(made, separators=(",", ":")).encode()
+    return json.dumps(CHECKPOINT.marked(made), separators=(",", ":")).encode()
 
 
-def is_checkpoint(data: bytes, state: State) -> bool:
-    """Whether some bytes are a checkpoint of a state, in this format or an older one."""
+def is_checkpoint(data: bytes, state: State, commit_at: Callable[[int], Commit | None]) -> bool:
+    """Whether some bytes are a checkpoint of a state, in this format or an older one. Raises LaterVersionError."""
     try:
-        kept = json_to_state(data, state.space, state.version)
+        kept = json_to_state(data, state.space, state.version, commit_at)
+    except LaterVersionError:
+        raise
     except PbioError:
         return False
     # The keys that old checkpoints lack.
@@ -63,9 +69,10 @@ def is_checkpoint(data: bytes, state: State) -> bool:
     return state_to_json(kept) == state_to_json(state)
 
 
-def json_to_state(data: bytes, space: str, version: int) -> State:
+def json_to_state(data: bytes, space: str, version: int, commit_at: Callable[[int], Commit | None]) -> State:
     """The state of a checkpoint. Raises PBIO_BAD_LOG."""
     made = parse(data)
+    form = CHECKPOINT.version_of(made)
     if made.get("space") != space or made.get("version") != version:
         bad("the checkpoint belongs to another space or version")
     state = State(space)
@@ -96,7 +103,24 @@ def json_to_state(data: bytes, space: str, version: int) -> State:
         number, own = a_list(said, 2) if isinstance(said, list) else (said, 0)
         state.transactions[application] = a_number(number), a_number(own, most=version)
     _json_to_derived(made, state)
+    if form == 1:
+        _restore_limits(state, commit_at)
     return state
+
+
+def _restore_limits(state: State, commit_at: Callable[[int], Commit | None]) -> None:
+    """Give derivations of release 0.1.0 their own limits: release 0.9.0 put its defaults into checkpoints."""
+    for info in state.channels.values():
+        how = info.derivation
+        if how is None or how.max_cost != SOURCE_WORK:
+            continue
+        created = commit_at(info.id)
+        if created is None or created.prior is not None:
+            return  # the remaining channels are younger still
+        first = created.change.derivation if isinstance(created.change, Create) else None
+        if first is not None and (first.filter, first.transform) == (how.filter, how.transform):
+            how = replace(how, max_cost=first.max_cost, max_traps=first.max_traps)
+            state.channels[info.id] = replace(info, derivation=how)
 
 
 def _derived_to_json(state: State) -> dict[str, Any]:

@@ -31,6 +31,7 @@ from pbio_spark.channels.log.layout import (
 )
 from pbio_spark.channels.position import Position
 from pbio_spark.errors import PbioError
+from pbio_spark.versions import SUBSCRIBER
 
 EXPIRE_AFTER = timedelta(days=7)
 
@@ -107,7 +108,7 @@ def acknowledge(
         if (position, expires_after) == (known.position, known.expires_after) and not is_due(known, now):
             return known
     made = Subscriber(channel, name, position, now, expires_after)
-    said = asdict(made) | {"position": str(position)}
+    said = SUBSCRIBER.marked(asdict(made)) | {"position": str(position)}
     folder.replace(_path(channel, name), json.dumps(said).encode())
     return made
 
@@ -154,7 +155,7 @@ def read_file(folder: Folder, path: str) -> Subscriber | None:
 
 
 def _json_to_subscriber(data: bytes, path: str) -> Subscriber:
-    made = parse(data)
+    made = parse(data, SUBSCRIBER)
     subscriber = Subscriber(
         a_number(made.get("channel")),
         a_name(made.get("name")),

@@ -10,8 +10,9 @@ from typing import Any, Protocol, TypeAlias
 import numpy as np
 import pyarrow as pa
 
-from ecode.types import Record
+from ecode.types import Notes, Record
 from morph import Policy
+from morph.comparison.convertible import TypeShape, shape
 from pbio_spark.channels.commits.checked import EARLIEST, LATEST, check_name
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.named import AnyChannel
@@ -20,6 +21,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
 from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
 from pbio_spark.formats.arrow.written import columns_to_record, writable
+from pbio_spark.formats.body.opt_info import Nulls, nulls_in
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.formats.store import FormatStore
@@ -153,7 +155,7 @@ def stored_format(format_id: str, formats: FormatStore) -> Format:
     return found
 
 
-def type_to_format(type_: AnyType) -> Format:
+def type_to_format(type_: AnyType, nulls: Nulls = "mask") -> Format:
     """The format for a channel's type. Channels of equal schemas share it, and so what is compiled for one of them.
 
     The format represents nulls, where the schema allows them, in hidden fields; other fields do not change.
@@ -174,7 +176,7 @@ def type_to_format(type_: AnyType) -> Format:
     if isinstance(type_, Record):
         return record_to_format(writable(type_))
     if isinstance(type_, pa.Schema):
-        return record_to_format(columns_to_record(type_, "event", "mask"))
+        return record_to_format(columns_to_record(type_, "event", nulls))
     if not hasattr(type_, "jsonValue"):
         raise PbioError(
             "PBIO_BAD_OPTION",
@@ -182,7 +184,23 @@ def type_to_format(type_: AnyType) -> Format:
             hint="a Record, such as record('stock', [Field('price', FLOAT64)]), a Format, an Arrow or Spark schema, or "
             'JSON: {"stock": {"price": "float64"}}',
         )
-    return record_to_format(columns_to_record(spark_json_to_arrow(type_.jsonValue()), "event", "mask"))
+    return record_to_format(columns_to_record(spark_json_to_arrow(type_.jsonValue()), "event", nulls))
+
+
+def is_format_of(type_: AnyType, stored: Format) -> bool:
+    """Whether a channel's format is the one that some release makes for a type.
+
+    Releases differ in the hidden fields that they give a schema (0.1.0 has none for nulls) and in stored names.
+    """
+    made = type_to_format(type_, nulls_in(stored.record))
+    if isinstance(type_, Format | Record | Mapping | str):
+        return (made.record, made.machine, made.transforms) == (stored.record, stored.machine, stored.transforms)
+    return made.name == stored.name and _shown(made.record) == _shown(stored.record)
+
+
+def _shown(record: Record) -> list[list[tuple[str, TypeShape, Notes]]]:
+    """The fields of each structure, without those that only serve others."""
+    return [[(f.name, shape(f.type), f.notes) for f in s.fields if not f.notes.hidden] for s in record.structs]
 
 
 def to_microseconds(when: datetime) -> int:

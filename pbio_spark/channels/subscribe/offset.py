@@ -17,8 +17,7 @@ from typing import Any
 
 from pbio_spark.channels.position import Position
 from pbio_spark.errors import PbioError
-
-VERSION = 1
+from pbio_spark.versions import CHANNEL_OFFSET
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +61,7 @@ def offset_to_json(offset: LogOffset, space: str) -> dict[str, Any]:
     >>> json_to_offset(offset_to_json(offset, "5ac1e0"), "5ac1e0") == offset
     True
     """
-    made: dict[str, Any] = {"version": VERSION, "space": space, "position": str(offset.position)}
+    made = CHANNEL_OFFSET.marked({"space": space, "position": str(offset.position)})
     if offset.channels is not None:
         made["channels"] = sorted(offset.channels)
     if offset.formats is not None:
@@ -75,9 +74,9 @@ def offset_to_json(offset: LogOffset, space: str) -> dict[str, Any]:
 
 def json_to_offset(said: Mapping[str, Any], space: str) -> LogOffset:
     """Raises PBIO_BAD_OFFSET for an offset that is invalid or belongs to another space."""
+    if "files" not in said:  # the versions of file streams are counted apart
+        CHANNEL_OFFSET.version_of(said)
     try:
-        if said["version"] != VERSION:
-            raise ValueError(f"version {said['version']}")
         starts, left = (
             {int(channel): Position.parse(position) for channel, position in said.get(name, {}).items()}
             for name in ("from", "left")

@@ -23,6 +23,7 @@ from pbio_spark.channels.publish.submission import stored_format
 from pbio_spark.channels.space import ChannelSpace
 from pbio_spark.channels.upkeep.retention import is_alive
 from pbio_spark.errors import PbioError
+from pbio_spark.versions import LaterVersionError
 from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, decode
 
 
@@ -55,7 +56,7 @@ def _problems(space: ChannelSpace) -> Iterator[PbioError]:
             if isinstance(entry.change, Compact):
                 places |= {path: (entry.change.file.path, shift) for path, shift in entry.change.parts}
             kept = checkpoints.pop(state.version, None)
-            if kept is not None and not is_checkpoint(kept, state):
+            if kept is not None and not is_checkpoint(kept, state, space.history.entry):
                 reason = f"the checkpoint of version {state.version} differs from the state after its commits"
                 yield PbioError("PBIO_BAD_LOG", reason)
     except PbioError as error:
@@ -184,6 +185,9 @@ def _footer_problems(where: str, source: BinaryIO) -> Iterator[PbioError]:
 
     try:
         footer = read_footer(read, size)
+    except LaterVersionError as error:
+        yield error.at(file=where)
+        return
     except DamagedFooterError as error:
         hint = "no event is lost, but filters skip nothing of the file; restore it from a copy of the space"
         reason = f"the footer of the file {error}"

@@ -27,6 +27,7 @@ from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.layout import missing_path
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.errors import PbioError
+from pbio_spark.versions import ABSENCE, LaterVersionError
 
 log = logging.getLogger("pbio_spark.channels")
 
@@ -54,12 +55,15 @@ def expired(folder: Folder, subscribers: Iterable[Subscriber], now: int, *, note
 
 def _missed_since(folder: Folder, subscriber: Subscriber) -> int | None:
     """When a subscriber was first missed; None if that was not noted since it was last seen."""
-    data = folder.read(missing_path(subscriber.channel, subscriber.name), 1000)
+    path = missing_path(subscriber.channel, subscriber.name)
+    data = folder.read(path, 1000)
     if data is None:
         return None
     try:
-        made = parse(data)
+        made = parse(data, ABSENCE)
         seen, since = a_number(made.get("seen")), a_number(made.get("since"))
+    except LaterVersionError as error:
+        raise error.at(file=path) from None
     except PbioError:
         return None  # a torn note is replaced
     return since if seen == subscriber.seen else None
@@ -69,7 +73,7 @@ def _note(folder: Folder, subscriber: Subscriber, now: int) -> None:
     try:
         folder.replace(
             missing_path(subscriber.channel, subscriber.name),
-            json.dumps({"seen": subscriber.seen, "since": now}).encode(),
+            json.dumps(ABSENCE.marked({"seen": subscriber.seen, "since": now})).encode(),
         )
     except PbioError as error:
         # The subscriber expires later than possible, but the caller can continue.

@@ -13,6 +13,7 @@ from typing import Final, Never
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.struct_layout import FieldLayout, OptInfo, StructLayout
 from pbio_spark.formats.machine import ByteOrder
+from pbio_spark.versions import UPGRADE
 
 MAX_BODY: Final = 16 * 1024 * 1024
 """The longest accepted body, in bytes; real ones have at most about 100 KB."""
@@ -80,7 +81,7 @@ def body_to_layouts(body: bytes) -> Layouts:
         _bad(f"the body has {len(body)} bytes, but its header alone needs {_HEADER.size}", 0)
     low, mark, version, subformats, _, high = _HEADER.unpack_from(body)
     if version > 2:
-        _bad(f"the body version is {version}; versions 0, 1 and 2 are known", 3)
+        _bad(f"the body version is {version}; versions 0, 1 and 2 are known", 3, f"unless it is corrupt, {UPGRADE}")
     if mark > 1:
         _bad(f"the byte-order mark is {mark}, not 0 or 1", 2)
     length = low if version == 0 else low | high << 16
@@ -320,9 +321,10 @@ def _larger(version: int) -> str:
     return "split the record type" if version == 2 else "use body_version=2, or split the record type"
 
 
-def _bad(reason: str, offset: int) -> Never:
+def _bad(reason: str, offset: int, hint: str = "") -> Never:
     raise PbioError(
         "PBIO_BAD_BODY",
         f"{reason} (byte {offset} of the format body)",
-        hint="get the format again from its sender or its format server: a body is bytes, as `Format.body` has them",
+        hint=hint
+        or "get the format again from its sender or its format server: a body is bytes, as `Format.body` has them",
     )

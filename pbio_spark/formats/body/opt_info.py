@@ -35,6 +35,7 @@ from ecode.types import (
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.lookup3 import id_length
 from pbio_spark.formats.body.struct_layout import OptInfo
+from pbio_spark.versions import FIELD_NOTES
 
 NOTES = int.from_bytes(b"NOTE", "big")
 EVOL = int.from_bytes(b"EVOL", "big")
@@ -107,8 +108,9 @@ def opt_info_to_notes(blocks: Iterable[OptInfo], types: Mapping[str, Type]) -> d
     if len(ours) > 1:
         _bad("a structure has more than one block of notes")
     try:
-        said = json.loads(ours[0].decode("utf-8"), parse_constant=_no_constant)["fields"]
-        items = list(said.items())
+        said = json.loads(ours[0].decode("utf-8"), parse_constant=_no_constant)
+        FIELD_NOTES.version_of(said)
+        items = list(said["fields"].items())
     except (ValueError, RecursionError, LookupError, TypeError, AttributeError):
         _bad("the notes on fields must be a JSON object of fields")
     notes = {}

@@ -30,6 +30,7 @@ from pbio_spark.paths import locate, opened
 from pbio_spark.source.files.listing import ListedFile, list_files
 from pbio_spark.source.options.options import Options
 from pbio_spark.source.query.store import store_of
+from pbio_spark.versions import LaterVersionError
 from pbio_spark.wire import IndexCheck, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.hints.sidecar import STEP, Outline, Point, outline_from_json, outline_to_json, read_sidecar
 
@@ -236,7 +237,7 @@ def _recall(file: ListedFile) -> Outline | None:
     """The cached outline of a file that has not changed since."""
     try:
         known = outline_from_json(_memory(file).read_bytes())
-    except OSError:
+    except (OSError, LaterVersionError):
         return None
     return known if known is not None and known.is_of(file.size, file.modified) else None
 

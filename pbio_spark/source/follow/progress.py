@@ -1,6 +1,6 @@
 """Offsets of a stream over a folder: which files have been read, and how far, as readable JSON.
 
-    {"version": 2, "names": ["reading"], "formats": ["0200..."], "watermark": 1764280000.25, "files": {
+    {"version": 3, "names": ["reading"], "formats": ["0200..."], "watermark": 1764280000.25, "files": {
         "/data/a.ffs": {"from": [0, 0, ""], "to": [4096, 17, "9f86..."], "head": "d081884c", "id": "98406e.18ec306b...",
                         "stamp": "c58f02ba9b249e71", "modified": 1764280000.25}}, "remembered": "eJxjYG..."}
 
@@ -15,7 +15,8 @@ files are ignored, which keeps offsets small.
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -23,8 +24,8 @@ from pbio_spark.errors import PbioError
 from pbio_spark.source.follow.digest import Base, Mark
 from pbio_spark.source.follow.remembered import NO_ID, Row, pack, unpack
 from pbio_spark.source.follow.sight import key_of, short_id
+from pbio_spark.versions import FILE_OFFSET
 
-VERSION, EARLIER = 3, 2
 SHOWN = 100
 
 NOWHERE = Mark(0, 0, "")
@@ -98,7 +99,6 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
         shown = [file for file in shown if _waits(file) or (rest := rest - 1) >= 0]
     paths = {file.path for file in shown}
     said: dict[str, Any] = {
-        "version": VERSION,
         "names": list(progress.names),
         "formats": [form.hex() for form in progress.formats],
         "watermark": progress.watermark,
@@ -107,7 +107,7 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
     packed = [file for file in progress.files if file.is_gone or file.path not in paths]
     if packed:
         said["remembered"] = pack([_to_row(file) for file in packed])
-    return said
+    return FILE_OFFSET.marked(said)
 
 
 def _waits(file: FileProgress) -> bool:
@@ -143,12 +143,11 @@ def _to_row(file: FileProgress) -> Row:
 
 
 def progress_from_json(said: Mapping[str, Any]) -> Progress:
-    """Raises PBIO_BAD_OFFSET for an invalid offset, or one of another version."""
-    try:
-        if said["version"] not in (VERSION, EARLIER):
-            raise ValueError(f"version {said['version']}, but this release reads version {VERSION}")
+    """The progress in an offset of version 2 or later; `migration` reads version 1. Raises PBIO_BAD_OFFSET."""
+    with parsing(said):
+        version = FILE_OFFSET.version_of(said)
         files = [_file_from_json(path, file) for path, file in said["files"].items()]
-        rows = unpack(said.get("remembered", ""), has_ids=said["version"] != EARLIER)
+        rows = unpack(said.get("remembered", ""), has_ids=version > 2)
         for key, id_, stamp, head, digest, modified, offset, ordinal, is_gone in rows:
             mark = Mark(offset, ordinal, digest)
             known = "" if id_ == NO_ID else id_
@@ -158,6 +157,13 @@ def progress_from_json(said: Mapping[str, Any]) -> Progress:
         if not math.isfinite(watermark):
             raise ValueError(f"the watermark is {watermark}")
         return Progress(tuple(said["names"]), formats, watermark, tuple(files))
+
+
+@contextmanager
+def parsing(said: Mapping[str, Any]) -> Iterator[None]:
+    """Raises PBIO_BAD_OFFSET if the block finds that an offset has the wrong form."""
+    try:
+        yield
     except (LookupError, TypeError, ValueError, AttributeError) as error:
         why = str(error) if isinstance(error, ValueError) else "it has another form"
         raise PbioError(

@@ -22,6 +22,7 @@ from pbio_spark.source.files.splits import read_splits
 from pbio_spark.source.follow.follower import FileFollower
 from pbio_spark.source.follow.loss import refuse_loss
 from pbio_spark.source.follow.matching import Comparer, match
+from pbio_spark.source.follow.migration import migrate
 from pbio_spark.source.follow.progress import FileProgress, Progress, progress_from_json, progress_to_json
 from pbio_spark.source.follow.sight import Sight, look, look_at, open_sight
 from pbio_spark.source.limits import TriggerLimits
@@ -29,6 +30,7 @@ from pbio_spark.source.options.options import Options
 from pbio_spark.source.query.plan import Coming, QueryPlanner
 from pbio_spark.source.query.schema import is_wanted
 from pbio_spark.source.reason_first import says_reason_first
+from pbio_spark.versions import FILE_OFFSET
 
 ATTEMPTS = 5
 """How often to search for a file that is repeatedly renamed."""
@@ -73,6 +75,7 @@ class PbioStreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         self._planner = QueryPlanner(options, schema, is_projection=True, is_stream=True, is_open=True)
         self._latest: dict[str, Any] | None = None
         """The most recent offset that this reader planned."""
+        self._migrated: tuple[dict[str, Any], Progress] | None = None
 
     def initialOffset(self) -> dict[str, Any]:  # noqa: N802 - Spark's name
         return progress_to_json(Progress())
@@ -84,7 +87,7 @@ class PbioStreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         self._follower.stop_growing()
 
     def latestOffset(self, start: dict[str, Any], limit: ReadLimit) -> dict[str, Any]:  # noqa: N802
-        before = progress_from_json(start)
+        before = self._progress(start)
         latest = self._follower.latest(before, *self._limits.under(limit))
         if latest is before:
             return start
@@ -94,12 +97,19 @@ class PbioStreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
     def partitions(self, start: dict[str, Any], end: dict[str, Any]) -> list[InputPartition]:
         if start == end:
             return []
-        progress = progress_from_json(end)
+        progress = self._progress(end)
         is_latest = end == self._latest
         if is_latest:
             self._follower.refuse_new_formats()
         splits = [self._split(*place) for place in self._follower.places(progress, is_latest=is_latest)]
         return [PbioStreamPartition(self._plan_for(group, progress), group) for group in pack(splits, self._options)]
+
+    def _progress(self, offset: dict[str, Any]) -> Progress:
+        if FILE_OFFSET.version_of(offset) > 1:
+            return progress_from_json(offset)
+        if self._migrated is None or self._migrated[0] != offset:  # it reads files, and an idle stream keeps asking
+            self._migrated = offset, migrate(offset, self._follower.folders)
+        return self._migrated[1]
 
     def _split(self, file: FileProgress, sight: Sight) -> FollowedSplit:
         assert file.start is not None

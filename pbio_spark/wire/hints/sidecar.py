@@ -20,12 +20,12 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.paths import full_path, move_file, opened
+from pbio_spark.versions import SIDECAR, LaterVersionError
 from pbio_spark.wire.hints.ranges import Ranges, ranges_from_json, ranges_to_json
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
-VERSION = 2
 STEP = 4 << 20
 """The least distance between the points of an outline, in bytes."""
 LIMIT = 16 << 20
@@ -126,6 +126,8 @@ class Outline:
 
     def fits(self, source: BinaryIO, points: Iterable[Point]) -> bool:
         """Whether a file has, at its start, its end and these points, the bytes of the outlined file."""
+        if not self.samples:  # version 1 has only the size and the time to compare
+            return self.is_whole
         if len(self.samples) != len(self.points) + 2:
             return False
         known = dict(zip(self.points, self.samples[1:], strict=False))
@@ -161,7 +163,7 @@ def outline_to_json(outline: Outline) -> str:
         for format, count in zip(outline.formats, outline.counts, strict=True)  # noqa: A001
     ]
     said = {
-        "version": VERSION,
+        SIDECAR.key: SIDECAR.version,
         "size": outline.size,
         "modified": outline.modified,
         "whole": outline.is_whole,
@@ -180,10 +182,11 @@ def _digest(said: dict[str, Any]) -> str:
 
 
 def outline_from_json(text: str | bytes) -> Outline | None:
-    """The outline, or None if this version did not write the text."""
+    """The outline, or None if the text is corrupt. Raises LaterVersionError."""
     try:
         said = json.loads(text)
-        if said["version"] != VERSION or said.pop("digest") != _digest(said):
+        has_digest = SIDECAR.version_of(said) > 1 or "digest" in said
+        if has_digest and said.pop("digest") != _digest(said):
             return None
         outline = Outline(
             size=int(said["size"]),
@@ -192,12 +195,14 @@ def outline_from_json(text: str | bytes) -> Outline | None:
             counts=tuple(int(f["records"]) for f in said["formats"]),
             points=tuple(Point(int(offset), int(ordinal)) for offset, ordinal in said["points"]),
             is_whole=bool(said["whole"]),
-            samples=tuple(int(sample) for sample in said["samples"]),
+            samples=tuple(int(sample) for sample in said.get("samples", ())),
             sums=tuple(int(found) for found in said.get("sums", ())),
             ranges=_ranges(said.get("ranges"), len(said["formats"]), len(said["points"]) + 1),
         )
         for format in outline.formats:  # noqa: A001
             format.verify_id()
+    except LaterVersionError:
+        raise
     except (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError, PbioError):
         return None
     if outline.sums and len(outline.sums) != len(outline.points) + 1:
@@ -226,13 +231,19 @@ def sidecar_path(path: str) -> str:
 
 
 def read_sidecar(fs: AbstractFileSystem, path: str, size: int, modified: float) -> Outline | None:
-    """The outline in a file's sidecar; None if it is missing or does not fit the current file."""
+    """The outline in a file's sidecar; None if it is missing or does not fit the current file.
+
+    Raises LaterVersionError: without the sidecar, columns may be missing and checksums would not be compared.
+    """
     try:
         with opened(full_path(fs, sidecar_path(path))) as file:
             text = file.read(LIMIT)
     except (OSError, ValueError, PbioError):
         return None
-    outline = outline_from_json(text)
+    try:
+        outline = outline_from_json(text)
+    except LaterVersionError as error:
+        raise error.at(file=full_path(fs, sidecar_path(path))) from None
     return outline if outline is not None and outline.is_of(size, modified) else None
 
 

@@ -218,7 +218,7 @@ def test_derivations_survive_a_checkpoint(stocks: Channel) -> None:
     space.derive_channel("some", "stocks", filter="{ return param.n; }", parameters={"n": 1, "x": 0.5})
     stocks.submit(stock("a", 1))
     state = space.history.catch_up()
-    copy = json_to_state(state_to_json(state), space.id, state.version)
+    copy = json_to_state(state_to_json(state), space.id, state.version, space.history.entry)
     assert copy.channels == state.channels
     assert [info.name for info in copy.children(stocks.info.id)] == ["some"]
 

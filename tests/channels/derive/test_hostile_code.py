@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -238,7 +239,7 @@ def test_derived_events_and_states_are_read_from_folds(
 def test_a_log_from_before_there_was_state_continues(base: Channel, monkeypatch: pytest.MonkeyPatch) -> None:
     space = base.space
     with monkeypatch.context() as before:
-        before.setattr(commit_json, "VERSION", 2)
+        before.setattr(commit_json, "COMMIT", replace(commit_json.COMMIT, version=2))
         old = space.derive_channel("old", "base", filter="{ return input.n; }")
         base.submit(rows(0, 1))
     new = again(space).derive_channel("new", "old", filter="{ state.n += 1; return state.n % 2; }", state={"n": 0})

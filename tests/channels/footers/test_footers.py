@@ -37,6 +37,7 @@ from pbio_spark.channels.footers.footer import (
 from pbio_spark.channels.footers.making import file_to_footer
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.errors import PbioError
+from pbio_spark.versions import UPGRADE
 from pbio_spark.wire.hints.ranges import Ranges
 from tests.channels.spaces import again
 
@@ -367,12 +368,13 @@ def test_hostile_footers(text: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
         read_footer(lambda start, length: item[start : start + length], len(item))
 
 
-def test_another_version_is_none(monkeypatch: pytest.MonkeyPatch) -> None:
-    ranges = Ranges(np.ones(1, "<i8").tobytes())
-    monkeypatch.setattr(module, "VERSION", 2)
-    item = footer_to_bytes(Footer(np.array([4, 9]), np.array([0, 1]), ("00",), (ranges,)))
-    monkeypatch.setattr(module, "VERSION", 1)
-    assert read_footer(lambda start, length: item[start : start + length], len(item)) is None
+def test_a_later_version_skips_nothing_and_says_to_upgrade(readings, monkeypatch, caplog) -> None:
+    with monkeypatch.context() as later:
+        later.setattr(module, "FOOTER", replace(module.FOOTER, version=2))
+        submit(readings)
+    assert kept(readings, skip_blocks=True) == kept(readings, skip_blocks=False) != []
+    assert UPGRADE in caplog.text
+    assert [(one.code, one.hint) for one in problems(readings)] == [("PBIO_BAD_INDEX", UPGRADE)]
 
 
 def test_a_file_that_is_gone_is_an_error_as_without_skipping(readings: ChannelSpace) -> None:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import Any, TypeAlias
 
 from pbio_spark.errors import PbioError
+from pbio_spark.versions import BP5_OFFSET
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,16 +34,13 @@ def digest_of(index: bytes) -> str:
 
 
 def progress_to_json(progress: Progress) -> dict[str, Any]:
-    return {
-        "folders": {
-            path: {"steps": place.steps, "index": place.index, "digest": place.digest}
-            for path, place in sorted(progress.items())
-        }
-    }
+    return BP5_OFFSET.marked({"folders": {path: asdict(place) for path, place in sorted(progress.items())}})
 
 
 def json_to_progress(said: Mapping[str, Any]) -> dict[str, FolderProgress]:
     """The progress in an offset. Raises PBIO_BAD_OFFSET for an offset of another source."""
+    if "files" not in said:  # the versions of file streams are counted apart
+        BP5_OFFSET.version_of(said)
     try:
         return {
             str(path): FolderProgress(int(place["steps"]), int(place["index"]), str(place["digest"]))

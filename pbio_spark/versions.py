@@ -1,0 +1,75 @@
+"""The versions of stored formats. A release reads all earlier versions, and refuses later ones (docs/upgrading.md).
+
+>>> COMMIT.version_of({}), COMMIT.version_of({"version": 2})
+(1, 2)
+>>> SPACE.marked({"id": "5ac1e0"})
+{'version': 1, 'id': '5ac1e0'}
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from pbio_spark.errors import PbioError
+
+UPGRADE = "upgrade pbio-spark to the release that wrote it, or a later one"
+
+
+class LaterVersionError(PbioError):
+    """Stored data is of a later release. It is not corrupt, so nothing may replace or repair it."""
+
+
+@dataclass(frozen=True, slots=True)
+class StoredFormat:
+    """A kind of JSON object that outlives the program that wrote it.
+
+    Attributes:
+        version: the one that this release writes.
+        code: of the errors about such an object.
+        key: under which an object states its version; without it, the object is of version 1.
+    """
+
+    name: str
+    version: int
+    code: str
+    key: str = "version"
+
+    def marked(self, stored: Mapping[str, Any]) -> dict[str, Any]:
+        """An object with the current version as its first key."""
+        return {self.key: self.version, **stored}
+
+    def version_of(self, stored: Mapping[str, Any]) -> int:
+        """The version of an object. Raises `code`: as a `LaterVersionError` if this release is too old to read it."""
+        found = stored.get(self.key, 1)
+        if type(found) is not int or found < 1:
+            reason = f"the {self.name} has the invalid format version {found!r:.40}"
+            raise PbioError(self.code, reason, hint="restore it from a copy")
+        if found > self.version:
+            reason = f"the {self.name} has format version {found}, but this release reads only up to {self.version}"
+            raise LaterVersionError(self.code, reason, hint=UPGRADE)
+        return found
+
+
+FIELD_NOTES = StoredFormat("block of notes", 1, "PBIO_BAD_OPT_INFO")
+"""Version 1 is written without its key, which would change the ID of every format with notes."""
+SIDECAR = StoredFormat("sidecar index", 2, "PBIO_BAD_INDEX")
+"""Version 1 has no digest of itself and no samples of its file."""
+SPACE = StoredFormat("channel space", 1, "PBIO_BAD_LOG")
+COMMIT = StoredFormat("commit", 3, "PBIO_BAD_LOG")
+"""Version 1 lacks the digest of the previous commit; before version 3, derivations have no state."""
+CHECKPOINT = StoredFormat("checkpoint of the log", 2, "PBIO_BAD_LOG", key="format")
+"""Its key `version` is the number of a commit. Version 1 may state wrong limits for derivations of release 0.1.0."""
+FOLD = StoredFormat("fold", 1, "PBIO_BAD_LOG")
+GROUPS = StoredFormat("file of groups", 1, "PBIO_BAD_LOG")
+STATES = StoredFormat("file of states", 1, "PBIO_BAD_LOG")
+SUBSCRIBER = StoredFormat("subscriber", 1, "PBIO_BAD_LOG")
+ABSENCE = StoredFormat("note of a missing subscriber", 1, "PBIO_BAD_LOG")
+FOOTER = StoredFormat("footer", 1, "PBIO_BAD_INDEX")
+FILE_OFFSET = StoredFormat("offset of a file stream", 3, "PBIO_BAD_OFFSET")
+"""Version 1 identifies a file by its last record read; version 2 lacks the IDs of packed files."""
+CHANNEL_OFFSET = StoredFormat("offset of a channel stream", 1, "PBIO_BAD_OFFSET")
+BP5_OFFSET = StoredFormat("offset of a BP5 stream", 1, "PBIO_BAD_OFFSET")
+RELAY_PROGRESS = StoredFormat("progress of a Kafka relay", 1, "PBIO_BAD_OFFSET")
+"""Version 1 is plain text, a position and the ID of a topic; any later one must be a JSON object."""

@@ -113,7 +113,7 @@ def _type(
         case Kind.FLOAT if not limits.long_double:
             return Basic(Kind.FLOAT, draw(st.sampled_from((4, 8))))
         case kind:
-            return Basic(kind, draw(st.sampled_from(SIZES[kind])))
+            return Basic(Kind(kind), draw(st.sampled_from(SIZES[Kind(kind)])))
 
 
 @st.composite

@@ -240,12 +240,12 @@ def _together(puts: list[_Puts], variable: Variable, located: Located, *, column
     of_lowest[row[order][::-1]] = order[::-1]
     shapes = np.where(present[:, None], shape[of_lowest], 0)
     has_operator = np.concatenate([np.full(int(one.blocks.sum()), one.has_operator) for one in puts])[index]
-    statistics: list[Array | None] = [None, None]
+    least = most = None
     if all(one.least is not None for one in puts):
-        statistics = [joined("least")[index], joined("most")[index]]
+        least, most = joined("least")[index], joined("most")[index]
     found = Blocks(
         *(variable, present, shapes, located.rows_of(step_of), step_of, writer_of, number, start, count),
-        *(joined("location")[index], joined("stored")[index], has_operator, *statistics),
+        *(joined("location")[index], joined("stored")[index], has_operator, least, most),
     )
     if variable.shape is Shape.JOINED_ARRAY:
         _join(found, located)

@@ -103,7 +103,8 @@ class FormatBlocks:
         index = np.repeat(starts - (ends - counts) * kind.itemsize, counts) + np.arange(total) * kind.itemsize
         if not (index % kind.itemsize).any():
             whole: Array = self.buffer[: len(self.buffer) // kind.itemsize * kind.itemsize].view(kind)
-            return whole[index // kind.itemsize]
+            aligned: Array = whole[index // kind.itemsize]
+            return aligned
         parts: Array = self.buffer[index[:, None] + np.arange(kind.itemsize)].reshape(-1).view(kind)
         return parts
 

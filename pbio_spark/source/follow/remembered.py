@@ -37,9 +37,10 @@ def pack(rows: Sequence[Row]) -> str:
 
 def unpack(text: str, *, has_ids: bool = True) -> list[Row]:
     """Raises ValueError for text that `pack` did not make. Earlier versions stored no IDs."""
-    if not has_ids:
-        return [(key, NO_ID, *rest) for key, *rest in _unpack(text, (_TEXTS[0], *_TEXTS[2:]))]
-    return [(*row,) for row in _unpack(text, _TEXTS)]
+    if has_ids:
+        return _unpack(text, _TEXTS)
+    rows: list[Any] = [(key, NO_ID, *rest) for key, *rest in _unpack(text, (_TEXTS[0], *_TEXTS[2:]))]
+    return rows
 
 
 def _unpack(text: str, texts: Sequence[int]) -> list[Any]:

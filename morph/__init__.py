@@ -22,6 +22,7 @@ From the smallest question to the largest:
     explain     an answer in a few lines
     evolution   how record types change: edits, renames, lineages, scores
     errors      errors and problems
+    deprecated  what only programs for earlier releases use
 
 The package knows record types and E-code, but no bytes, no Arrow and no Spark. This module imports its exports at first
 use, and networkx only for a graph, so that policies and answers stay light.
@@ -37,6 +38,7 @@ from ecode.suggest import no_attribute
 if TYPE_CHECKING:
     from morph.comparison.convertible import field_fits
     from morph.comparison.differences import Comparison, compare, diff, mismatch_ratio, weight
+    from morph.deprecated import answer_from_json, policy_named
     from morph.errors import MorphError, Problem
     from morph.evolution.edits import EditScript, edit_script
     from morph.evolution.lineages import Lineage, lineage
@@ -84,12 +86,15 @@ __all__ = [
     "Scores",
     "MorphError",
     "Problem",
+    "answer_from_json",
+    "policy_named",
 ]
 
 _HOMES = {
     "comparison.convertible": ("field_fits",),
     "comparison.differences": ("Comparison", "compare", "diff", "mismatch_ratio", "weight"),
     "evolution.edits": ("EditScript", "edit_script"),
+    "deprecated": ("answer_from_json", "policy_named"),
     "errors": ("MorphError", "Problem"),
     "field_map": ("FieldSource", "StructMap", "map_fields"),
     "evolution.lineages": ("Lineage", "lineage"),

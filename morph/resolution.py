@@ -7,6 +7,7 @@ from enum import StrEnum
 from typing import cast
 
 from morph.comparison.differences import Comparison
+from morph.deprecated import JsonMethods
 from morph.errors import Problem
 from morph.field_map import StructMap
 from morph.transforms import Key, Route
@@ -37,7 +38,7 @@ class Candidate:
 
 
 @dataclass(frozen=True, slots=True)
-class _Answer:
+class _Answer(JsonMethods):
     """The common part of both kinds of answers.
 
     Attributes:

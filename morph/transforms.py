@@ -28,6 +28,7 @@ from typing import TypeAlias
 import ecode
 from ecode.suggest import did_you_mean
 from ecode.types import INT32, Record, Struct
+from morph.deprecated import networkx_graph
 from morph.errors import MorphError, Problem
 from morph.in_place import in_place
 from morph.policy import NOMINAL_SIZE, PAPER
@@ -171,6 +172,8 @@ class TransformGraph:
             self.add_format(key, record)
         for transform in transforms:
             self.add_transform(transform)
+
+    graph = property(networkx_graph)
 
     def add_format(self, key: Key, record: Record) -> None:
         """Describe the format of a key. Raises MORPH_FORMAT_CONFLICT if the key already belongs to another record

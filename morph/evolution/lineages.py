@@ -17,6 +17,7 @@ import html
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from morph.deprecated import lineage_formats, warn
 from morph.transforms import Key, TransformGraph
 
 
@@ -53,6 +54,12 @@ class Lineage:
     """All record types, oldest first."""
 
     types: tuple[Relative, ...]
+    formats = property(lineage_formats)
+
+    def __init__(self, types: tuple[Relative, ...] = (), *, formats: tuple[Relative, ...] | None = None) -> None:
+        if formats is not None:
+            warn("Lineage(formats=...)", "Lineage(types=...)")
+        object.__setattr__(self, "types", types if formats is None else formats)
 
     def __str__(self) -> str:
         """A tree: each record type, and below it the types that it can become. A repeated type ends in dots."""

@@ -17,12 +17,13 @@ from dataclasses import dataclass
 from ecode.types import Record
 from morph.comparison.differences import Comparison, compare_profiles, profile_weight
 from morph.comparison.profile import record_to_profile
+from morph.deprecated import JsonMethods
 from morph.policy import PAPER, Policy
 from morph.transforms import Key
 
 
 @dataclass(frozen=True, slots=True)
-class Scores:
+class Scores(JsonMethods):
     """A matrix of comparisons.
 
     Attributes:

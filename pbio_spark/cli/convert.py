@@ -50,7 +50,7 @@ def convert(
     files: Files,
     output: Annotated[str, typer.Option("--output", "-o", metavar="PATH", help="The file to write.")],
     to: Annotated[
-        FileKind | None, typer.Option("--to", help="The kind of file; by default the suffix says it.")
+        FileKind | None, typer.Option("--to", help="The kind of file; by default that of the suffix, or else Parquet.")
     ] = None,
     name: Name = None,
     depth: Depth = -1,

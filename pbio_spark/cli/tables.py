@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import date, datetime
@@ -49,14 +50,13 @@ class TableWriter(Protocol):
 
 
 def target_of(path: str, said: FileKind | None) -> FileKind:
-    """The kind of file at a path. Raises PBIO_BAD_OPTION if neither its suffix nor `--to` says it."""
+    """The kind of file at a path: Parquet, with a note, if neither `--to` nor its suffix says it."""
     suffix = PurePath(path).suffix.lower()
     found = said or SUFFIXES.get(suffix)
     if found is None:
-        reason = f"unknown suffix {suffix!r}" if suffix else "the output has no suffix"
-        hint = did_you_mean(suffix, SUFFIXES) or f"end its name in {', '.join(SUFFIXES)}, or give --to"
-        raise PbioError("PBIO_BAD_OPTION", reason, file=path, hint=hint)
-    return found
+        hint = did_you_mean(suffix, SUFFIXES) or "--to chooses another kind"
+        print(f"the output has no known suffix, so it is Parquet; {hint}", file=sys.stderr)
+    return found or FileKind.PARQUET
 
 
 @contextmanager

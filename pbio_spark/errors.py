@@ -19,7 +19,7 @@ CODES: dict[str, str] = {
     "PBIO_BAD_BODY": "A format body breaks a rule of the format; it is damaged or hostile.",
     "PBIO_BAD_ID": "A format ID has no known version, has the wrong length, or does not belong to its body.",
     "PBIO_BAD_LAYOUT": "A structure description cannot be a format: sizes, offsets or names contradict each other.",
-    "PBIO_BAD_NAME": "A column has a name under which FFS programs cannot read it, such as `sum(x)`.",
+    "PBIO_BAD_NAME": "The name of a column contains a NUL character.",
     "PBIO_BAD_OPT_INFO": "An opt-info block of a format (notes on fields, a transform, a template) is malformed.",
     "PBIO_BAD_TYPE": "The JSON of a record type names something unknown or has the wrong form.",
     "PBIO_BAD_TYPE_STRING": "The type string of a field does not follow the grammar or names something unknown.",

@@ -30,7 +30,6 @@ from pbio_spark.columns import Encoder, check_rows, format_to_encoder, rows_to_b
 from pbio_spark.disk import into_what_is_there
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.written import writable
 from pbio_spark.formats.format import check_format
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
@@ -353,7 +352,7 @@ def _format_of(type_: RecordType, options: Options, given: Mapping[str, str]) ->
         elif hasattr(type_, "columns"):
             hint = "give the schema that it gets in Arrow: pyarrow.Schema.from_pandas(frame)"
         raise PbioError("PBIO_BAD_TYPE", f"{str(type_)[:80]!r} is not a type of records", hint=hint)
-    return record_to_format(writable(type_), machine_of(options))
+    return record_to_format(type_, machine_of(options))
 
 
 def _open(path: Path, *, append: bool, indexed: bool) -> FileWriter:

@@ -214,7 +214,7 @@ def _record_type(
     """The format for JSON lines, and its columns."""
     from pbio_spark.cli.from_json import infer
     from pbio_spark.formats.arrow.schema import record_to_arrow
-    from pbio_spark.formats.arrow.written import columns_to_record, writable
+    from pbio_spark.formats.arrow.written import columns_to_record
     from pbio_spark.formats.layout import record_to_format
 
     if type_ is not None and like is not None:
@@ -231,8 +231,6 @@ def _record_type(
         try:
             return record_to_format(columns_to_record(schema, stem, way)), schema
         except PbioError as error:
-            if error.code == "PBIO_BAD_NAME":
-                error.hint = "rename the field in the JSON, without parentheses"
             raise error.at(file=", ".join(paths)) from None
-    form = one_format(like) if like is not None else record_to_format(writable(said_type(type_ or "")))
+    form = one_format(like) if like is not None else record_to_format(said_type(type_ or ""))
     return form, record_to_arrow(form.record)

@@ -20,7 +20,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Self
 
 from ecode.errors import valid_text
-from ecode.types import Notes, Record
+from ecode.types import Field, Record
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import Layouts, body_to_layouts, layouts_to_body
 from pbio_spark.formats.body.layouts_to_record import layouts_to_record, recursive_structs, variant_structs
@@ -191,6 +191,13 @@ class Format:
         """The layout of the structure of that name; KeyError if it is missing."""
         return self._layouts[name]
 
+    def offsets(self) -> dict[str, dict[str, int]]:
+        """The offset of each field in bytes, by the names of its structure and of the field in `record`."""
+        return {
+            layout.name: {f.name: place.offset for place, f in zip(layout.fields, struct.fields, strict=True)}
+            for layout, struct in zip(self.structs, self.record.structs, strict=True)
+        }
+
     def is_variant_struct(self, name: str) -> bool:
         """Whether one structure of the format holds anything beyond its base."""
         return name in self._variant
@@ -222,7 +229,7 @@ class Format:
         for layout, struct in zip(self.structs, self.record.structs, strict=True):
             lines.append(f"{layout.name}: {layout.record_length} bytes")
             lines += _columns(
-                [f"+{place.offset}", place.name, place.type, str(place.size), _notes(f.notes)]
+                [f"+{place.offset}", place.name, place.type, str(place.size), _notes(place, f)]
                 for place, f in zip(layout.fields, struct.fields, strict=True)
             )
         return "\n".join(lines)
@@ -231,7 +238,7 @@ class Format:
         tables = [f"<b>{html.escape(self.name)}</b> ({self.machine}, ID <code>{self.id.hex()}</code>)"]
         for layout, struct in zip(self.structs, self.record.structs, strict=True):
             rows = "".join(
-                _row("td", place.offset, place.name, place.type, place.size, _notes(f.notes))
+                _row("td", place.offset, place.name, place.type, place.size, _notes(place, f))
                 for place, f in zip(layout.fields, struct.fields, strict=True)
             )
             caption = f"<caption>{html.escape(layout.name)}: {layout.record_length} bytes</caption>"
@@ -300,8 +307,10 @@ def _unpickled(*kept: Any) -> Format:
     return form
 
 
-def _notes(notes: Notes) -> str:
+def _notes(place: FieldLayout, noted: Field) -> str:
+    notes = noted.notes
     parts = [
+        None if noted.name == place.name else f"named {noted.name!r}",
         notes.logical,
         " ".join(f"{symbol}={value}" for symbol, value in notes.symbols),
         notes.units,

@@ -11,7 +11,8 @@ reading: 8 bytes
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+import re
+from collections.abc import Container, Iterable, Mapping
 
 from ecode.types import STRING, Array, Field, Pointer, Record, Ref, Struct, Type
 from pbio_spark.errors import PbioError
@@ -36,7 +37,7 @@ def record_to_format(
         opt_info: further blocks of the top structure, such as transforms; the notes on fields are added anyway.
 
     Raises PBIO_UNKNOWN_MACHINE; PBIO_BAD_LAYOUT and PBIO_BAD_TYPE_STRING, with the path of the field, for a type that
-    no format can express.
+    no format can express; PBIO_BAD_NAME.
     """
     if not isinstance(record, Record):
         raise PbioError(
@@ -47,6 +48,7 @@ def record_to_format(
     target = machine_named(machine)
     structs = {struct.name: struct for struct in record.structs}
     strings = {(s.name, f.name): _type_string(s, f, structs) for s in record.structs for f in s.fields}
+    names = {struct.name: _stored_names(struct) for struct in record.structs}
     lengths: dict[str, int] = {}
     alignments: dict[str, int] = {}
     offsets: dict[tuple[str, str], int] = {}
@@ -63,7 +65,7 @@ def record_to_format(
             struct.name,
             tuple(
                 FieldLayout(
-                    f.name,
+                    names[struct.name].get(f.name, f.name),
                     strings[struct.name, f.name],
                     _element_size(f.type, lengths, target.pointer_size),
                     offsets[struct.name, f.name],
@@ -72,11 +74,39 @@ def record_to_format(
             ),
             lengths[struct.name],
             # FFS reports only the first block of a version-0 structure, so the blocks that FFS understands come first.
-            opt_info=(*(opt_info if struct is record.structs[0] else ()), *notes_to_opt_info(struct.fields)),
+            opt_info=(
+                *(opt_info if struct is record.structs[0] else ()),
+                *notes_to_opt_info(struct.fields, names[struct.name]),
+            ),
         )
         for struct in record.structs
     ]
-    return Format.from_structs(layouts, machine, body_version=body_version, keep_defaults=True)
+    return Format.from_structs(layouts, machine, body_version=body_version)
+
+
+def _stored_names(struct: Struct) -> dict[str, str]:
+    """The names in the body of those fields whose own names the FFS library cannot read; a note keeps their own.
+
+    The library takes what follows a parenthesis in a name for the field's default (ffs-wire-format 5.5), and corrupts
+    its memory where names in a file still have one. It reads all other names.
+    """
+    taken, stored = {field.name for field in struct.fields}, {}
+    for field in struct.fields:
+        if "\0" in field.name:
+            reason, hint = f"the name {shorten(field.name)} contains a NUL", "rename the column"
+            raise PbioError("PBIO_BAD_NAME", reason, format=shorten(struct.name), hint=hint)
+        if "(" in field.name:
+            stored[field.name] = unused_name(re.sub(r" *[()]+ *", "_", field.name).strip("_") or "column", taken)
+            taken.add(stored[field.name])
+    return stored
+
+
+def unused_name(name: str, taken: Container[str]) -> str:
+    """The name, with a number after it if it is taken."""
+    candidate, number = name, 2
+    while candidate in taken:
+        candidate, number = f"{name}_{number}", number + 1
+    return candidate
 
 
 def _type_string(struct: Struct, field: Field, structs: Mapping[str, Struct]) -> str:

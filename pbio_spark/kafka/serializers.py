@@ -26,7 +26,6 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.python_rows import sound_rows
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.values import Shown
-from pbio_spark.formats.arrow.written import writable
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.kafka.settings import NO_SETTINGS
@@ -69,7 +68,7 @@ class PbioSerializer:
         settings: Mapping[str, str] = NO_SETTINGS,
     ) -> None:
         _check(type)
-        self.format = record_to_format(writable(type)) if isinstance(type, Record) else type
+        self.format = record_to_format(type) if isinstance(type, Record) else type
         formats = to_store(store, settings)
         for form in (*beside, self.format):
             formats.put(form)

@@ -185,7 +185,7 @@ class Images:
 
 def _struct_image(layout: StructLayout, struct: Struct, shares: bool) -> StructImage:
     fields = tuple(
-        FieldImage(place.name, field.type, place.offset)
+        FieldImage(field.name, field.type, place.offset)
         for place, field in zip(layout.fields, struct.fields, strict=True)
     )
     by_name = {f.name: f for f in fields}

@@ -26,7 +26,7 @@ from tests.cli.conftest import Ran
         ("[" * 100_000, ["line 1 is not the JSON of a record"]),
         ('{"a":1}\n\n{"a":null}', ["[PBIO_CANNOT_BE_NULL] line 3: null", "--nulls mask", "--null-value"]),
         ('{"a":1}\n{"a":1,"b":2}', ["[PBIO_CANNOT_BE_NULL] line 1: null", "field $.b"]),
-        ('{"total (EUR)":1}', ["[PBIO_BAD_NAME]", "rename the field in the JSON"]),
+        (r'{"a\u0000b":1}', ["[PBIO_BAD_NAME]", "NUL"]),
     ],
     ids=range(14),
 )

@@ -178,7 +178,7 @@ def test_what_no_format_can_say_is_refused(path: str | None, field: Field) -> No
     type_ = record("wrong", [Field("b]", INT32), field], [Struct("float", (Field("x", INT32),))])
     with pytest.raises(PbioError) as caught:
         record_to_format(type_)
-    assert caught.value.code in ("PBIO_BAD_LAYOUT", "PBIO_BAD_TYPE_STRING")
+    assert caught.value.code in ("PBIO_BAD_LAYOUT", "PBIO_BAD_TYPE_STRING", "PBIO_BAD_NAME")
     assert caught.value.field == path
 
 

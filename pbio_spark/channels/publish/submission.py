@@ -20,7 +20,7 @@ from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
 from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
-from pbio_spark.formats.arrow.written import columns_to_record, writable
+from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls, nulls_in
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
@@ -174,7 +174,7 @@ def type_to_format(type_: AnyType, nulls: Nulls = "mask") -> Format:
     if isinstance(type_, Format):
         return type_
     if isinstance(type_, Record):
-        return record_to_format(writable(type_))
+        return record_to_format(type_)
     if isinstance(type_, pa.Schema):
         return record_to_format(columns_to_record(type_, "event", nulls))
     if not hasattr(type_, "jsonValue"):

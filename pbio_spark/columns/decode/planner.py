@@ -80,7 +80,7 @@ class _Planner:
         self.order = order_of(format_)
         self.structs = {struct.name: struct for struct in format_.record.structs}
         self._parts: dict[str, int] = {}
-        self.offsets = {s.name: {f.name: f.offset for f in s.fields} for s in format_.structs}
+        self.offsets = format_.offsets()
         self.lengths = {s.name: s.record_length for s in format_.structs}
         self.numbers = count()
 

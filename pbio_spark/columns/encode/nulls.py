@@ -29,7 +29,7 @@ class NullImages:
         self._record = form.record
         self._images = images_of(form)
         self._lengths = {s.name: s.record_length for s in form.structs}
-        self._offsets = {s.name: {f.name: f.offset for f in s.fields} for s in form.structs}
+        self._offsets = form.offsets()
         self._pointer_size = form.pointer_size
 
     def zeros(self, type_: Type) -> bytes:

@@ -109,7 +109,7 @@ class _Planner:
         self.said_null: set[int] = set()
         self.images = images_of(format_)
         self.lengths = {s.name: s.record_length for s in format_.structs}
-        self.offsets = {s.name: {f.name: f.offset for f in s.fields} for s in format_.structs}
+        self.offsets = format_.offsets()
         self.columns: list[BatchColumn] = []
         self.without_null: list[tuple[int, str]] = []
 

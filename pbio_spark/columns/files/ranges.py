@@ -106,7 +106,7 @@ class RangeField:
 
 def format_to_range_fields(form: Format) -> tuple[RangeField, ...]:
     """The number fields at fixed places in records, also within structures: the first `FIELDS`."""
-    layouts = {layout.name: {f.name: f.offset for f in layout.fields} for layout in form.structs}
+    layouts = form.offsets()
     structs = {struct.name: struct for struct in form.record.structs}
 
     def walk(name: str, base: int, path: Path) -> Iterator[RangeField]:

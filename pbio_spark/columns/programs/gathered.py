@@ -129,7 +129,7 @@ class _GatheredBinding(ColumnBinding):
         super().__init__(param, type_)
         self.places: dict[Path, Place] = {}
         self._form, self._record = form, record
-        self._offsets = {s.name: {f.name: f.offset for f in s.fields} for s in form.structs}
+        self._offsets = form.offsets()
 
     def number(self, emitter: Emitter, site: ColumnSite, type_: Basic) -> str:
         self.places[site.path] = self._place(site.path, type_)

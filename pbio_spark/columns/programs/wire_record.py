@@ -87,7 +87,7 @@ class WireRecord:
         self._lengths = {layout.name: layout.record_length for layout in form.structs}
         self._structs = {struct.name: struct for struct in form.record.structs}
         self._wanted = {struct.name: struct for struct in record.flattened().structs}
-        self._offsets = {s.name: {f.name: f.offset for f in s.fields} for s in form.structs}
+        self._offsets = form.offsets()
         self._minimum = -(-form.structs[0].record_length // 8) * 8
 
     @property

@@ -42,6 +42,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.schema import BINARY, ITEM, MAP, MAX_NESTING, TABLE
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.body.type_string import BASE_TYPES
+from pbio_spark.formats.layout import unused_name
 
 _WRITTEN = {row.arrow: row for row in TABLE if row.written}
 _SPARK_ONLY = (b"variant", b"geometry", b"geography")
@@ -98,14 +99,14 @@ class _Builder:
             )
         bits = 0
         for name, column in columns:
-            count = _unused(_plain(name) + "_count", names)
+            count = unused_name(_plain(name) + "_count", names)
             type_, logical = self._type(f"{struct}_{name}", column, count, f"{path}.{name}", nesting + 1)
             if isinstance(type_, Array) and count in type_.dims:
                 names.add(count)
                 fields.append(Field(count, INT32, Notes(hidden=True)))
             notes, marks = Notes(logical=logical), None
             if self.nulls == "mask" and _has_null_elements(column, type_):
-                marks = _unused(f"{_plain(name)}_nulls", names)
+                marks = unused_name(f"{_plain(name)}_nulls", names)
                 names.add(marks)
                 notes = replace(notes, null_items=marks)
             if column.nullable and not _is_null_already(type_):
@@ -118,7 +119,7 @@ class _Builder:
                 fields.append(Field(marks, Array(UINT8, (count,)), Notes(hidden=True)))
         if bits:
             notes = Notes(logical=NULL_BITS, hidden=True)
-            fields.append(Field(_unused("nulls", names), Array(UINT8, (-(-bits // 8),)), notes))
+            fields.append(Field(unused_name("nulls", names), Array(UINT8, (-(-bits // 8),)), notes))
         self.structs[struct] = Struct(struct, tuple(fields))
 
     def _type(self, struct: str, column: pa.Field, count: str, path: str, nesting: int) -> tuple[Type, str | None]:
@@ -155,7 +156,7 @@ class _Builder:
         return _basic(arrow, path)
 
     def _structure(self, name: str, columns: list[tuple[str, pa.Field]], path: str, nesting: int) -> Ref:
-        name = _unused(_plain(name), self.structs.keys() | BASE_TYPES)
+        name = unused_name(_plain(name), self.structs.keys() | BASE_TYPES)
         self.structs[name] = Struct(name, ())
         self.add(name, columns, path, nesting)
         return Ref(name)
@@ -199,13 +200,6 @@ def _plain(name: str) -> str:
     """
     plain = re.sub(r"[][()*\s]", "_", name)[:1000]
     return f"_{plain}" if plain[:1] in set("+-0123456789") else plain
-
-
-def _unused(name: str, taken: Iterable[str]) -> str:
-    candidate, number = name, 2
-    while candidate in taken:
-        candidate, number = f"{name}_{number}", number + 1
-    return candidate
 
 
 def _unsupported(arrow: pa.DataType, path: str) -> Never:

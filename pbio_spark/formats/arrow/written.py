@@ -1,13 +1,4 @@
-r"""From columns to a record type that is written, under names that every FFS program can read.
-
->>> import pyarrow as pa
->>> columns_to_record(pa.schema([("sum(x)", pa.int64())]), "totals")  # doctest: +ELLIPSIS
-Traceback (most recent call last):
-    ...
-pbio_spark.errors.PbioError: [PBIO_BAD_NAME] a field called 'sum(x)' ends FFS programs that read it: '(' begins ...
-  at: format 'totals', field $.sum(x)
-  hint: give it another name first: .withColumnRenamed('sum(x)', 'sum_x'), or .alias('sum_x') where it is computed
-"""
+"""From columns to the record type that is written."""
 
 from __future__ import annotations
 
@@ -17,11 +8,9 @@ from dataclasses import replace
 import pyarrow as pa
 
 from ecode.types import Record
-from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from pbio_spark.formats.arrow.schema import shown
 from pbio_spark.formats.body.opt_info import Nulls
-from pbio_spark.formats.body.type_string import shorten
 
 _BYTE = re.compile(r"\\x([89a-f][0-9a-f])")
 
@@ -31,7 +20,7 @@ def columns_to_record(schema: pa.Schema, name: str, nulls: Nulls = "none") -> Re
 
     A byte that is not UTF-8 becomes itself again where a name shows it as an escape.
 
-    Raises PBIO_BAD_NAME, and what `arrow_to_record` raises.
+    Raises what `arrow_to_record` raises.
     """
     record = arrow_to_record(plain_schema(schema), name, nulls)
     structs = [
@@ -42,7 +31,7 @@ def columns_to_record(schema: pa.Schema, name: str, nulls: Nulls = "none") -> Re
         )
         for struct in record.structs
     ]
-    return writable(Record(tuple(structs)))
+    return Record(tuple(structs))
 
 
 def plain_schema(schema: pa.Schema) -> pa.Schema:
@@ -79,29 +68,6 @@ def _plain_type(type_: pa.DataType) -> pa.DataType:
     if is_.is_list(type_) or is_.is_large_list(type_) or is_.is_fixed_size_list(type_):
         return pa.list_(type_.value_field.with_type(_plain_type(type_.value_type)))
     return type_
-
-
-def writable(record: Record) -> Record:
-    """The same record type. Raises PBIO_BAD_NAME if programs that use the FFS library end when they read it.
-
-    The library takes what follows a parenthesis in a field's name for the field's default (ffs-wire-format 5.5) and
-    corrupts its memory where names in a file still have one. It reads all other names: with blanks or
-    brackets, of any length, and those that differ only in case.
-    """
-    for struct in record.structs:
-        for field in struct.fields:
-            if "(" in field.name or "\0" in field.name:
-                said, other = shown(field.name), re.sub(r" *[()\0]+ *", "_", shown(field.name)).strip("_") or "column"
-                reason = "'(' begins a default" if "(" in said else "no name holds a NUL"
-                raise PbioError(
-                    "PBIO_BAD_NAME",
-                    f"a field called {shorten(said)} ends FFS programs that read it: {reason}",
-                    format=shorten(record.name),
-                    field=f"$.{said}" if struct is record.structs[0] else f"{struct.name}.{said}",
-                    hint=f"give it another name first: .withColumnRenamed({said!r}, {other!r}), or .alias({other!r}) "
-                    "where it is computed",
-                )
-    return record
 
 
 def meant(name: str) -> str:

@@ -10,10 +10,10 @@ from itertools import islice, pairwise
 from typing import Never
 
 from ecode.suggest import did_you_mean
-from ecode.types import NO_NOTES, Array, Basic, Field, Kind, Pointer, Record, Ref, Struct, Type, references
+from ecode.types import Array, Basic, Kind, Pointer, Record, Ref, Struct, Type, references
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import Layouts
-from pbio_spark.formats.body.opt_info import opt_info_to_notes
+from pbio_spark.formats.body.opt_info import opt_info_to_fields
 from pbio_spark.formats.body.slots import innermost_first, slot_content, slot_size
 from pbio_spark.formats.body.struct_layout import StructLayout
 from pbio_spark.formats.body.type_string import MAX_ELEMENTS, shorten, type_string_to_type
@@ -54,10 +54,9 @@ def _struct(layout: StructLayout, lengths: Mapping[str, int]) -> Struct:
     for name, type_ in types.items():
         _check_controls(layout, name, type_, types)
     try:
-        notes = opt_info_to_notes(layout.opt_info, types)
+        return Struct(layout.name, opt_info_to_fields(layout.opt_info, types))
     except PbioError as error:
         raise error.at(format=shorten(layout.name)) from None
-    return Struct(layout.name, tuple(Field(name, type_, notes.get(name, NO_NOTES)) for name, type_ in types.items()))
 
 
 def _check_controls(layout: StructLayout, name: str, type_: Type, types: Mapping[str, Type]) -> None:

@@ -5,13 +5,15 @@ cannot:
 
     {"fields": {"colour": {"symbols": [["red", 0], ["green", 1]]}, "t": {"logical": "timestamp", "units": "us"}}}
 
-The keys are those of `ecode.types.Notes`; numbers that JSON lacks are the strings NaN, Infinity and -Infinity.
+The keys are those of `ecode.types.Notes`; numbers that JSON lacks are the strings NaN, Infinity and -Infinity. The key
+`name` holds the real name of a field that is stored under another one, as `sum(x)` is under `sum_x`.
 """
 
 from __future__ import annotations
 
 import json
 import math
+import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, fields
 from typing import Any, Literal, Never, TypeAlias
@@ -44,6 +46,8 @@ Nulls: TypeAlias = Literal["pointer", "mask", "none"]
 """How a record type marks a null that its type cannot express: by a pointer, by a bit, or not at all."""
 
 _NOT_FINITE = {"NaN": math.nan, "Infinity": math.inf, "-Infinity": -math.inf}
+_REAL_NAME = re.compile("[^\0\ud800-\udc7f\udd00-\udfff]+")
+"""What a stored name can hold, too: no NUL, and only those surrogates that stand for bytes."""
 _KEYS = tuple(f.name for f in fields(Notes))
 
 
@@ -80,9 +84,11 @@ def _text(data: bytes, what: str) -> str:
     return text.decode("utf-8", "surrogateescape")
 
 
-def notes_to_opt_info(noted: Iterable[Field]) -> tuple[OptInfo, ...]:
-    """The block of notes on the fields of one structure; empty without notes."""
+def notes_to_opt_info(noted: Iterable[Field], stored_names: Mapping[str, str] | None = None) -> tuple[OptInfo, ...]:
+    """The block of notes on the fields of one structure, some of which are stored under other names; empty without."""
     said = {field.name: _to_json(field.notes) for field in noted if field.notes != NO_NOTES}
+    for name, stored in (stored_names or {}).items():
+        said[stored] = {"name": name, **said.pop(name, {})}
     if not said:
         return ()
     text = json.dumps({"fields": said}, separators=(",", ":"), allow_nan=False)
@@ -97,14 +103,14 @@ def _to_json(notes: Notes) -> dict[str, Any]:
     return {key: value for key, value in values.items() if value != getattr(NO_NOTES, key) or value is False}
 
 
-def opt_info_to_notes(blocks: Iterable[OptInfo], types: Mapping[str, Type]) -> dict[str, Notes]:
-    """The notes among the blocks of a structure whose fields have these types; empty without such a block.
+def opt_info_to_fields(blocks: Iterable[OptInfo], types: Mapping[str, Type]) -> tuple[Field, ...]:
+    """The fields of a structure, from their stored names and types and the notes among its blocks.
 
     Unknown keys are ignored: a later version may say more. Raises PBIO_BAD_OPT_INFO.
     """
     ours = [block.data for block in blocks if block.type == NOTES]
     if not ours:
-        return {}
+        return tuple(Field(name, type_) for name, type_ in types.items())
     if len(ours) > 1:
         _bad("a structure has more than one block of notes")
     try:
@@ -121,7 +127,25 @@ def opt_info_to_notes(blocks: Iterable[OptInfo], types: Mapping[str, Type]) -> d
             _bad("the notes on a field must be an object", name)
         notes[name] = _from_json(name, types[name], values)
     _check_nulls(types, notes)
-    return notes
+    real = {name: values["name"] for name, values in items if "name" in values}
+    _check_names(real, types, notes)
+    return tuple(Field(real.get(name, name), type_, notes.get(name, NO_NOTES)) for name, type_ in types.items())
+
+
+def _check_names(real: Mapping[str, object], types: Mapping[str, Type], notes: Mapping[str, Notes]) -> None:
+    """Checks that real names are unique, and that no field with one is referred to by its stored name."""
+    if not real:
+        return
+    used: set[object] = {said.null_items for said in notes.values()}
+    for type_ in types.values():
+        while isinstance(type_, Array | Pointer):
+            used.update(type_.dims if isinstance(type_, Array) else ())
+            type_ = type_.element if isinstance(type_, Array) else type_.target
+    taken = set(types)
+    for stored, name in real.items():
+        if not isinstance(name, str) or not _REAL_NAME.fullmatch(name) or name in taken or stored in used:
+            _bad("`name` must be a name that no other field has, of a field that no other refers to", stored)
+        taken.add(name)
 
 
 def _check_nulls(types: Mapping[str, Type], notes: Mapping[str, Notes]) -> None:

@@ -10,7 +10,7 @@ from ecode.types import Record
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import shown
-from pbio_spark.formats.arrow.written import columns_to_record, writable
+from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.chosen import chosen_format, split_choice
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
@@ -147,7 +147,7 @@ def _given(options: Options, said: str | Record, target: str | None) -> tuple[Fo
                 hint="leave one of them out",
             )
     if isinstance(said, Record):
-        return (record_to_format(writable(said), machine_of(options)),)
+        return (record_to_format(said, machine_of(options)),)
     form, known = _find(options, said, target)
     priors = {transform.prior for transform in form.transforms}
     return (form, *(one for one in known if one.id in priors))

@@ -1,17 +1,23 @@
-"""Names that columns may have: every way of writing refuses those that crash the real library."""
+"""Names that columns may have: those that crash the real library are stored under others."""
 
 from __future__ import annotations
 
+import json
+from dataclasses import replace
 from pathlib import Path
 
 import pyarrow as pa
 import pytest
+from chispa import assert_df_equality
 
 from ecode.types import INT32, STRING, Field, Record, Ref, Struct, record
+from pbio_spark import Array, Format, read
 from pbio_spark.channels import ChannelSpace, Submission
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.written import columns_to_record
+from pbio_spark.formats.body.opt_info import NOTES
+from pbio_spark.formats.format import OptInfo
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.wire import FileWriter, decode
 from tests.columns.encode.test_generate import encode_rows
@@ -55,8 +61,45 @@ def test_the_library_reads_all_names_that_are_let_through(tmp_path: Path) -> Non
         assert [item["value"] for item in read_file(path) if item["kind"] == "data"] == [values]
 
 
-@pytest.mark.parametrize("name", ["sum(x)", "count(1)", "(", "a\0b"])
-def test_every_way_of_writing_refuses_other_names(name: str, tmp_path: Path) -> None:
+ROW = {"sum(x)": 1, "sum_x": 2, "Temp (C)": [0.5, None], "(": {"count(1)": 3}}
+ROWS = [ROW, dict.fromkeys(ROW)]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("nulls", ["mask", "pointer"])
+def test_names_with_parentheses_come_back_from_files(tmp_path: Path, nulls: str) -> None:
+    save(tmp_path, pa.RecordBatch.from_pylist(ROWS), nulls=nulls)
+    assert list(read(tmp_path)) == ROWS
+    assert list(read(tmp_path, filter='{ return input["sum(x)"] == 1; }')) == [ROW]
+    first, _ = (item["value"] for item in read_file(next(tmp_path.glob("part*"))) if item["kind"] == "data")
+    assert (first["sum_x_2"], first["sum_x"], first["Temp_C"][0], first["column"]["count_1"]) == (1, 2, 0.5, 3)
+
+
+def test_names_with_parentheses_come_back_from_channels(tmp_path: Path) -> None:
+    space = ChannelSpace.create(str(tmp_path))
+    channel = space.create_channel("all", pa.Table.from_pylist(ROWS).schema)
+    some = space.derive_channel("some", "all", filter='{ return input["sum(x)"] == 1; }')
+    channel.submit(ROWS)
+    assert [event.values for event in channel.subscribe(start="earliest").events()] == ROWS
+    assert [event.values for event in some.subscribe(start="earliest").events()] == [ROW]
+
+
+def test_an_aggregate_is_written_as_spark_names_it(spark, tmp_path: Path) -> None:
+    totals = spark.range(4).selectExpr("sum(id)", "count(*)")
+    totals.write.format("pbio").mode("append").save(str(tmp_path))
+    assert_df_equality(spark.read.format("pbio").load(str(tmp_path)), totals, ignore_nullable=True)
+
+
+@pytest.mark.parametrize(("stored", "name"), [("v", "n"), ("v", 5), ("v", "\ud800"), ("v", "a\0"), ("n", "count")])
+def test_a_note_cannot_give_any_name(stored: str, name: object) -> None:
+    (layout,) = record_to_format(record("r", [Field("n", INT32), Field("v", Array(INT32, ("n",)))])).structs
+    notes = OptInfo(NOTES, json.dumps({"fields": {stored: {"name": name}}}).encode())
+    with pytest.raises(PbioError, match="PBIO_BAD_OPT_INFO"):
+        Format.from_structs([replace(layout, opt_info=(notes,))])
+
+
+def test_every_way_of_writing_refuses_a_nul_in_a_name(tmp_path: Path) -> None:
+    name = "a\0b"
     number = pa.field(name, pa.int32())
     space = ChannelSpace.create(str(tmp_path / "space"))
     space.create_channel("events", record("event", [Field("n", INT32)]))
@@ -68,7 +111,7 @@ def test_every_way_of_writing_refuses_other_names(name: str, tmp_path: Path) -> 
         pa.schema([("m", pa.map_(pa.string(), pa.struct([number])))]),
     ):
         batch = pa.RecordBatch.from_pylist([], schema)
-        with pytest.raises(PbioError, match=r"PBIO_BAD_NAME(.|\n)*withColumnRenamed"):
+        with pytest.raises(PbioError, match="PBIO_BAD_NAME"):
             save(str(tmp_path / "folder"), batch)
         with pytest.raises(PbioError, match="PBIO_BAD_NAME"):
             space.create_channel("other", schema)

@@ -74,7 +74,7 @@ def offset_to_json(offset: LogOffset, space: str) -> dict[str, Any]:
 
 def json_to_offset(said: Mapping[str, Any], space: str) -> LogOffset:
     """Raises PBIO_BAD_OFFSET for an offset that is invalid or belongs to another space."""
-    if "files" not in said:  # the versions of file streams are counted apart
+    if isinstance(said, Mapping) and "files" not in said:  # the versions of file streams are counted apart
         CHANNEL_OFFSET.version_of(said)
     try:
         starts, left = (

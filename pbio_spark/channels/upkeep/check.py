@@ -59,6 +59,9 @@ def _problems(space: ChannelSpace) -> Iterator[PbioError]:
             if kept is not None and not is_checkpoint(kept, state, space.history.entry):
                 reason = f"the checkpoint of version {state.version} differs from the state after its commits"
                 yield PbioError("PBIO_BAD_LOG", reason)
+    except LaterVersionError as error:
+        yield error.at(file=space.root)
+        return  # what follows is unknown, and may explain files that seem to be missing
     except PbioError as error:
         yield error.at(file=commit_path(state.version + 1))
     else:

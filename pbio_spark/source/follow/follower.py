@@ -329,7 +329,7 @@ class FileFollower:
         """The names of the formats that the stream reads, if not given: those seen so far, and new ones."""
         used = dict.fromkeys(f for found in taken.values() for f in found.used if is_wanted(f, self._options))
         met = dict.fromkeys(start.formats)
-        new = tuple(form for form in used if form.id not in met) if start.files else ()
+        new = tuple(form for form in used if form.id not in met) if met else ()
         for form in new:
             announce(form, self._options)
         formats = tuple(dict.fromkeys((*met, *(form.id for form in used))))

@@ -23,7 +23,7 @@ from pbio_spark.source.follow.follower import FileFollower
 from pbio_spark.source.follow.loss import refuse_loss
 from pbio_spark.source.follow.matching import Comparer, match
 from pbio_spark.source.follow.migration import migrate
-from pbio_spark.source.follow.progress import FileProgress, Progress, progress_from_json, progress_to_json
+from pbio_spark.source.follow.progress import FileProgress, Progress, parsing, progress_from_json, progress_to_json
 from pbio_spark.source.follow.sight import Sight, look, look_at, open_sight
 from pbio_spark.source.limits import TriggerLimits
 from pbio_spark.source.options.options import Options
@@ -105,7 +105,9 @@ class PbioStreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         return [PbioStreamPartition(self._plan_for(group, progress), group) for group in pack(splits, self._options)]
 
     def _progress(self, offset: dict[str, Any]) -> Progress:
-        if FILE_OFFSET.version_of(offset) > 1:
+        with parsing(offset):
+            version = FILE_OFFSET.version_of(offset)
+        if version > 1:
             return progress_from_json(offset)
         if self._migrated is None or self._migrated[0] != offset:  # it reads files, and an idle stream keeps asking
             self._migrated = offset, migrate(offset, self._follower.folders)

@@ -39,7 +39,7 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
 
 def json_to_progress(said: Mapping[str, Any]) -> dict[str, FolderProgress]:
     """The progress in an offset. Raises PBIO_BAD_OFFSET for an offset of another source."""
-    if "files" not in said:  # the versions of file streams are counted apart
+    if isinstance(said, Mapping) and "files" not in said:  # the versions of file streams are counted apart
         BP5_OFFSET.version_of(said)
     try:
         return {

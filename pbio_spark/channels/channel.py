@@ -151,7 +151,7 @@ class Channel:
         filter: str | None = None,  # noqa: A002
         mode: Literal["FAILFAST", "DROPMALFORMED"] = "FAILFAST",
         on_reject: Literal["fail", "drop"] = "fail",
-        on_unfilled: Literal["fail", "warn", "ignore"] = "fail",
+        on_unfilled: Literal["fail", "warn", "ignore"] | None = None,
         fail_on_loss: bool = True,
         expire_after: timedelta = EXPIRE_AFTER,
         skip_blocks: bool = True,
@@ -171,7 +171,7 @@ class Channel:
                 on it, or Python cannot represent it as an `Event` (a date after the year 9999).
             on_reject: what happens to events that reach no wanted type: an error, or nothing.
             on_unfilled: what happens to fields of the wanted types that, as far as the space knows, no event can fill:
-                an error at once; or a warning when events come, as for fields that only some events lack; or nothing.
+                by default an error at once if one looks misspelled or none is filled, else a warning when events come.
             fail_on_loss: whether events that are no longer kept are an error, PBIO_EVENTS_GONE, or skipped.
             expire_after: how long a named subscriber may stay away before it expires and nothing more is kept for it.
             skip_blocks: whether blocks of events are skipped unread, even damaged ones, if the values noted in data

@@ -34,7 +34,7 @@ class SubscriptionOptions:
     filter: str | None
     mode: Literal["FAILFAST", "DROPMALFORMED"]
     on_reject: Literal["fail", "drop"]
-    on_unfilled: Literal["fail", "warn", "ignore"]
+    on_unfilled: Literal["fail", "warn", "ignore"] | None
     fail_on_loss: bool
     expire_after: timedelta
     skip_blocks: bool = True
@@ -43,7 +43,8 @@ class SubscriptionOptions:
     def __post_init__(self) -> None:
         check_word(self.mode, ("FAILFAST", "DROPMALFORMED"), "mode")
         check_word(self.on_reject, ("fail", "drop"), "on_reject")
-        check_word(self.on_unfilled, ("fail", "warn", "ignore"), "on_unfilled")
+        if self.on_unfilled is not None:
+            check_word(self.on_unfilled, ("fail", "warn", "ignore"), "on_unfilled")
         for name in ("fail_on_loss", "skip_blocks"):
             said = getattr(self, name)
             if not isinstance(said, bool):
@@ -87,7 +88,7 @@ class Subscribing(TypedDict, total=False):
     filter: str | None
     mode: Literal["FAILFAST", "DROPMALFORMED"]
     on_reject: Literal["fail", "drop"]
-    on_unfilled: Literal["fail", "warn", "ignore"]
+    on_unfilled: Literal["fail", "warn", "ignore"] | None
     fail_on_loss: bool
     expire_after: timedelta
     skip_blocks: bool

@@ -262,8 +262,12 @@ class Subscription:
             self._handlers[None] = by_type[None]
         self._takes_rest = None in self._handlers and bool(self._types)
         own = channel_format(self.channel, self._formats)
-        if self._on_unfilled == "fail":
-            unreached = [refuse_unfilled(*type_, own, self._formats, NEAREST) for type_ in self._types.items()]
+        if self._on_unfilled in (None, "fail"):
+            is_strict = self._on_unfilled == "fail"
+            unreached = [
+                refuse_unfilled(*type_, own, self._formats, NEAREST, is_strict=is_strict)
+                for type_ in self._types.items()
+            ]
             if unreached and all(unreached) and unreached[0] and self._on_reject == "fail" and not self._takes_rest:
                 raise unreached[0]
         if not self._types:

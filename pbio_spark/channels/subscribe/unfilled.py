@@ -12,10 +12,11 @@ from pbio_spark.columns import (
     NAMES_SHOWN,
     Request,
     converter_to_unfilled,
+    first_mistake,
     is_below,
+    names_at,
     rejection_to_error,
     schema_to_paths,
-    struct_at,
     suggestion,
 )
 from pbio_spark.errors import PbioError
@@ -24,13 +25,18 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
 
 
-def refuse_unfilled(name: str, type_: Record, own: Format, formats: FormatStore, policy: Policy) -> PbioError | None:
+def refuse_unfilled(
+    name: str, type_: Record, own: Format, formats: FormatStore, policy: Policy, *, is_strict: bool
+) -> PbioError | None:
     """Raise PBIO_UNFILLED if a type has fields that events of no format can fill; returns the error if none reaches it.
 
     Args:
         own: the format of the channel's type.
         formats: of the space; an event may have more fields than its channel's type.
+        is_strict: whether every such field is refused, or only one that looks like a mistake.
     """
+    columns = list(schema_to_paths(record_to_arrow(type_)))
+    reaching: list[Record] = []
     lacking: list[str] | None = None
     rejection: Rejection | None = None
     for form in _known(own, formats):
@@ -43,12 +49,15 @@ def refuse_unfilled(name: str, type_: Record, own: Format, formats: FormatStore,
         if isinstance(unfilled, Rejection):
             rejection = rejection or unfilled
         else:
-            paths = list(schema_to_paths(record_to_arrow(type_))) if lacking is None else lacking
-            lacking = [path for path in paths if is_below(path, unfilled)]
+            reaching.append(form.record)
+            lacking = [path for path in lacking or columns if is_below(path, unfilled)]
             if not lacking:
                 return None
     if lacking:
-        _raise(name, [path for path in lacking if path.rpartition(".")[0] not in lacking], own)
+        outer = [path for path in lacking if path.rpartition(".")[0] not in lacking]
+        mistake = first_mistake(outer, columns, reaching)
+        if is_strict or mistake:
+            _raise(name, sorted(outer, key=lambda path: path != mistake), reaching)
     if rejection is None or lacking is not None:
         return None
     error = rejection_to_error(rejection)
@@ -70,12 +79,10 @@ def _unfilled(
     return converter if isinstance(converter, Rejection) else converter_to_unfilled(converter)
 
 
-def _raise(name: str, paths: list[str], own: Format) -> NoReturn:
+def _raise(name: str, paths: list[str], records: list[Record]) -> NoReturn:
     parent, _, field = paths[0].rpartition(".")
-    struct = struct_at(own.record, parent)
-    known = [] if struct is None else [f.name for f in struct.fields if not f.notes.hidden]
     fields = ("fields " if len(paths) > 1 else "field ") + ", ".join(map(repr, paths[:NAMES_SHOWN]))
-    hint = suggestion(field, known)
+    hint = suggestion(field, names_at(records, parent))
     raise PbioError(
         "PBIO_UNFILLED",
         f"no event can fill the {fields}{' and more' if len(paths) > NAMES_SHOWN else ''}: no format in the space has "

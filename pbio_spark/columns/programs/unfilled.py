@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 
+from ecode.suggest import misspelled
 from ecode.types import Record, Struct, references
 from morph.evolution.renames import similar_name
 from pbio_spark.columns.decode.converter import Converter
@@ -70,6 +71,31 @@ def struct_at(record: Record, path: str) -> Struct | None:
             return None
         struct = record.struct(inner)
     return struct
+
+
+def names_at(records: Iterable[Record], path: str) -> list[str]:
+    """The names of the visible fields that some record types have below a path."""
+    structs = [struct for record in records if (struct := struct_at(record, path)) is not None]
+    return list(dict.fromkeys(f.name for struct in structs for f in struct.fields if not f.notes.hidden))
+
+
+def first_mistake(unfilled: Sequence[str], columns: Collection[str], records: Collection[Record]) -> str | None:
+    """The first unfilled column that is a mistake, rather than a field of senders that are not deployed yet.
+
+    A column is one if it looks like a misspelling of a field that is not read, or if no column at all is filled.
+
+    Args:
+        unfilled, columns: the paths of the columns that no record fills, and of all columns.
+        records: the known record types.
+    """
+    read = {path.lower() for path in columns}
+    for path in unfilled:
+        parent, dot, name = path.rpartition(".")
+        unread = [other for other in names_at(records, parent) if f"{parent}{dot}{other}".lower() not in read]
+        if misspelled(name, unread):
+            return path
+    leaves = set(columns) - {path.rpartition(".")[0] for path in columns}
+    return unfilled[0] if all(is_below(path, unfilled) for path in leaves) else None
 
 
 def suggestion(name: str, known: Sequence[str]) -> str:

@@ -126,10 +126,10 @@ class Bp5Options:
         values.one_of("fail", "warn", "ignore"),
         None,
         *READS,
-        doc="What happens to a column of `.schema()` or a name in `where` that is not a variable of any dataset: "
-        "`fail` (the default in batches), `warn` (the default in streams, except for a name in `where` that is "
-        "close to an existing one, which fails) or `ignore`. With the last two, the column is null and the name is "
-        "absent.",
+        doc="What happens to a column of `.schema()` or a name in `where` that is not a variable of any dataset. "
+        "With `warn` and `ignore`, the column is null and the name is absent. By default a column warns, but fails a "
+        "batch if it looks misspelled or no column is a variable; a name in `where` fails a batch, and a stream if it "
+        "is close to an existing one.",
     )
     schema_inference: bool = shared("schema_inference")
     max_bytes_per_trigger: int | None = shared("max_bytes_per_trigger")

@@ -151,7 +151,7 @@ def scan_to_wanted(scan: DatasetScan, schema: pa.Schema, *, is_stream: bool = Fa
         return _with_catalogue(wanted, scan, asked, is_stream=is_stream)
     if options.rows == "elements":
         return _with_elements(wanted, scan, asked, is_stream=is_stream)
-    found = resolve(asked, variables, options, is_stream=is_stream)
+    found = resolve(asked, variables, options, is_stream=is_stream, are_columns=True)
     columns = tuple(ColumnOf(name, variable) for name, variable in found.items())
     wanted = replace(wanted, columns=columns, where=scan_to_where(scan, (), (), is_stream=is_stream))
     check_variables(wanted, scan)
@@ -227,7 +227,7 @@ def _with_elements(wanted: Wanted, scan: DatasetScan, asked: Sequence[str], *, i
     folded = {name.lower(): i for i, name in enumerate(plan.parts)}
     index = {name.lower(): i for i, name in enumerate(plan.index)}
     others = [name for name in asked if name.lower() not in folded and name.lower() not in index]
-    found = resolve(others, _variables(scan), scan.options, is_stream=is_stream)
+    found = resolve(others, _variables(scan), scan.options, is_stream=is_stream, are_columns=True)
     columns = [ColumnOf(name, variable) for name, variable in found.items()]
     columns += [ColumnOf(n, plan.variables[0], folded[n.lower()]) for n in asked if n.lower() in folded]
     for name in asked:

@@ -14,6 +14,7 @@ suggestion, never ignored.
 from __future__ import annotations
 
 import json
+import logging
 from collections.abc import Iterable, Mapping
 from dataclasses import Field, fields
 from json import JSONDecodeError
@@ -72,6 +73,8 @@ MAY_BE_EMPTY = ("partition_columns",)
 
 TABLE_PROPERTY_PREFIX = "option."
 """The prefix under which Spark repeats the options of a table among its properties."""
+
+log = logging.getLogger("pbio_spark.source")
 
 
 def parse_options(given: Mapping[str, str], *scopes: Scope) -> Options:
@@ -186,7 +189,7 @@ def _check_place(parsed: Mapping[str, object], *, is_read: bool) -> None:
 
 
 def _check_needed(parsed: Mapping[str, object]) -> None:
-    """Refuse options that change nothing without another one."""
+    """Refuse, or warn of, options that change nothing without another one."""
     if "parameters" in parsed and "modulator" not in parsed:
         raise PbioError(
             "PBIO_BAD_OPTION",
@@ -194,15 +197,12 @@ def _check_needed(parsed: Mapping[str, object]) -> None:
             hint="parameters of a derived channel are changed with ChannelSpace.set_parameters, or `pbio space set`",
         )
     if "sync_timeout" in parsed and parsed.get("delivery") != "sync":
-        hint = "without it a write does not wait for subscribers: add it, or leave syncTimeout out"
-        raise PbioError("PBIO_BAD_OPTION", "option 'syncTimeout' needs delivery=sync", hint=hint)
+        log.warning("option 'syncTimeout' has no effect without delivery=sync: the write waits for no subscriber")
     # The type of a channel is a wanted type.
     if not any(parsed.get(name) for name in ("reader_format", "channel", "channels", "channel_pattern")):
         for name in OF_MATCHING:
             if parsed.get(name, {}) != {}:
-                reason = f"option {option_name(name)!r} needs readerFormat or a channel, which have the wanted type"
-                hint = "without them every record is read: name a type with readerFormat, or leave the option out"
-                raise PbioError("PBIO_BAD_OPTION", reason, hint=hint)
+                log.warning("option %r has no effect without readerFormat: every record is read", option_name(name))
 
 
 def _check_store(parsed: Mapping[str, object]) -> None:

@@ -166,19 +166,19 @@ class ReadOptions(FormatOptions):
         values.count,
         math.inf,
         *DECODES,
-        doc="The most fields of an incoming type that a wanted type may lack. Needs `readerFormat`, or a channel.",
+        doc="The most fields of an incoming type that a wanted type may lack. For `readerFormat` and channels.",
     )
     mismatch_threshold: float = option(
         values.ratio,
         0.5,
         *DECODES,
-        doc="The largest share of the fields of a wanted type that may stay empty. Needs `readerFormat`, or a channel.",
+        doc="The largest share of the fields of a wanted type that may stay empty. For `readerFormat` and channels.",
     )
     field_weights: Mapping[str, float] = option(
         values.weights,
         dict,
         *DECODES,
-        doc="The weights of fields in MaxMatch, if not 1. Needs `readerFormat`, or a channel.",
+        doc="The weights of fields in MaxMatch, if not 1. For `readerFormat` and channels.",
     )
     transforms: tuple[values.TransformText, ...] = option(
         values.transforms,
@@ -195,7 +195,7 @@ class ReadOptions(FormatOptions):
         "fail",
         *DECODES,
         doc="What happens to records that reach no wanted type: they fail the query, are left out and counted, or "
-        "are bad records. Needs `readerFormat`, or a channel.",
+        "are bad records. For `readerFormat` and channels.",
     )
     on_unfilled: Literal["fail", "warn", "ignore"] | None = option(
         values.one_of("fail", "warn", "ignore"),
@@ -203,8 +203,9 @@ class ReadOptions(FormatOptions):
         *DECODES,
         doc="What happens to a column of `.schema()` or `readerFormat` that no record, transform or default can "
         "fill, a name in `defaults` or `fieldAliases` that matches nothing, and one of `transforms` that no record "
-        "needs: `fail` (the default where all formats are known) or `warn` (the default in streams, beyond "
-        "`scanLimit`, and with a `formatStore` in `from_pbio`). With `fail` and with `warn`, a column that only "
+        "needs. By default such a column is null with a warning, unless it looks like a misspelling of a field or no "
+        "column would be filled. Those two cases, names and transforms fail where all formats are known, and warn in "
+        "streams, beyond `scanLimit`, and with a `formatStore` in `from_pbio`. A column that only "
         "some formats lack is null there, with one warning per query; `ignore` gives no warning.",
     )
     filter: str | None = option(

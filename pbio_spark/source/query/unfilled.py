@@ -1,13 +1,14 @@
 """Reports columns that no record can fill, names that match nothing, and programs that no record needs.
 
 All readers follow one rule (option `onUnfilled`). If the user names something and nothing fills it, that is an error if
-all possible formats are known, else a warning. What only some formats lack is a warning, once for each query.
+all possible formats are known, else a warning. A reader may be deployed before its senders, so a column is such an
+error only if it looks like a mistake. What only some formats lack is a warning, once for each query.
 """
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NoReturn
 
@@ -22,8 +23,10 @@ from pbio_spark.columns import (
     ReadPlan,
     Selection,
     converter_to_unfilled,
+    first_mistake,
     is_below,
     listed,
+    names_at,
     route_of,
     schema_to_paths,
     struct_at,
@@ -126,15 +129,19 @@ class Unfilled:
         return {name.lower() for name in found.names} == {name.lower() for name in readers[0][0].data_schema.names}
 
     def _report_never_filled(self, paths: Sequence[str], readers: Sequence[tuple[Selection, Format]]) -> None:
-        path = paths[0]
-        own = path.rpartition(".")[2]
-        known = [*dict.fromkeys(name for selection, form in readers for name in _names_beside(path, selection, form))]
-        known = [name for name in known if name != own]
+        columns = {path for selection, _ in readers for path in schema_to_paths(selection.data_schema)}
+        described = (one for selection, _ in readers if selection.request for one in selection.request.described)
+        records = [form.record for form in dict.fromkeys((*(form for _, form in readers), *described))]
+        mistake = first_mistake(paths, columns, records)
+        path = mistake or paths[0]
+        parent, _, own = path.rpartition(".")
+        known = [name for name in names_at(records, parent) if name != own]
         what = f"columns {_quoted(paths)}" if len(paths) > 1 else f"column {_quoted(paths)}"
         self._fail(
             f"no record can fill the {what}: no format has such a field, and no transform or default makes one",
             path,
             suggestion(own, known),
+            is_mistake=bool(mistake or self.options.transform),  # no sender fills what the reader's program does not
         )
 
     def _report_sometimes_null(
@@ -188,11 +195,10 @@ class Unfilled:
             # If all formats have the column under its own name, no alias is needed.
             is_needed = len(structs) < len(types) or not all(struct.like(own) for struct in structs)
             if types and is_needed and not any(struct.like(name) for struct in structs):
-                known = list(dict.fromkeys(f.name for s in structs for f in s.fields if not f.notes.hidden))
                 self._fail(
                     f"the option fieldAliases says that {path!r} is called {name!r}, which no format has",
                     path,
-                    suggestion(name, known),
+                    suggestion(name, names_at(types, parent)),
                 )
 
     def _check_programs(self, pairs: Sequence[tuple[ReadPlan, Format]]) -> None:
@@ -219,9 +225,9 @@ class Unfilled:
                     else "name the wanted type with readerFormat or .schema(...)",
                 )
 
-    def _fail(self, reason: str, path: str, hint: str) -> None:
+    def _fail(self, reason: str, path: str, hint: str, *, is_mistake: bool = True) -> None:
         said = self.options.on_unfilled
-        if said == "fail" or (said is None and not self.is_open):
+        if said == "fail" or (said is None and is_mistake and not self.is_open):
             _raise(reason, path, hint)
         self._warn(reason, f"{reason}{f': {hint}' if hint else ''}")
 
@@ -301,14 +307,6 @@ def _has(record: Record, path: str) -> bool:
     parent, _, name = path.rpartition(".")
     struct = struct_at(record, parent)
     return struct is not None and bool(struct.like(name))
-
-
-def _names_beside(path: str, selection: Selection, form: Format) -> Iterator[str]:
-    """The fields beside a column's missing field, and those that transforms of the reader produce."""
-    described = selection.request.described if selection.request is not None else ()
-    for one in (form, *described):
-        struct = struct_at(one.record, path.rpartition(".")[0])
-        yield from (f.name for f in (() if struct is None else struct.fields) if not f.notes.hidden)
 
 
 def _renamed(path: str, form: Format, selection: Selection) -> str | None:

@@ -239,18 +239,21 @@ def test_settings_of_kafkas_clients_belong_to_a_store_in_kafka() -> None:
         ({"onReject": "drop"}, {"channelPattern": "a.*"}, Scope.STREAM),
         ({"channel": "a", "syncTimeout": "9s"}, {"delivery": "sync"}, Scope.WRITE),
         ({"channel": "a", "syncTimeout": "9s", "delivery": "async"}, {"delivery": "sync"}, Scope.WRITE_STREAM),
-        ({"channel": "a", "parameters": '{"m": 1}'}, {"modulator": "{ return 1; }"}, Scope.READ),
     ],
 )
-def test_an_option_that_changes_nothing_without_another_is_refused(
-    alone: dict[str, str], with_it: dict[str, str], scope: Scope
-) -> None:
-    with pytest.raises(PbioError, match=r"\[PBIO_BAD_OPTION\] option '\w+' needs ") as caught:
-        parse_options(alone, scope)
-    assert caught.value.hint
-    if "readerFormat" in with_it or "channel" in with_it:
-        assert "needs readerFormat or a channel" in caught.value.reason
+def test_an_option_that_changes_nothing_without_another_warns(alone, with_it, scope, caplog) -> None:
     parse_options({**alone, **with_it}, scope)
+    assert not caplog.messages
+    parse_options(alone, scope)
+    (name,) = alone.keys() - {"channel", "delivery"}
+    assert name in caplog.text
+
+
+def test_parameters_need_a_modulator() -> None:
+    alone = {"channel": "a", "parameters": '{"m": 1}'}
+    with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION.*modulator"):
+        parse_options(alone, Scope.READ)
+    assert parse_options({**alone, "modulator": "{ return 1; }"}, Scope.READ).parameters == {"m": 1}
 
 
 @pytest.mark.parametrize("table", [Options, Bp5Options])

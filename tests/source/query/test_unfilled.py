@@ -54,6 +54,28 @@ def refused(folder: Path, **options: Any) -> PbioError:
     return caught.value
 
 
+@pytest.mark.parametrize("name", ["fee", "temp2", "temps", "temperature_k"])
+@pytest.mark.parametrize("option", ["schema", "readerFormat"])
+def test_a_reader_may_be_deployed_before_its_senders(sensors: Path, option: str, name: str, caplog) -> None:
+    schema = columns(id=LongType(), temp=DoubleType(), **{name: DoubleType()})
+    asked = {option: schema if option == "schema" else json.dumps({"sensor": dict.fromkeys(schema.names, "double")})}
+    assert load(sensors / "1.ffs", **asked) == [{"id": n, "temp": n, name: None} for n in range(3)]
+    assert [repr(name) in message for message in caplog.messages] == [True]
+    assert refused(sensors / "1.ffs", onUnfilled="fail", **asked).field == f"$.{name}"
+
+
+def test_a_misspelling_beside_a_new_column_and_a_table_of_nulls_are_refused(sensors: Path) -> None:
+    assert refused(sensors, schema=columns(id=LongType(), fee=LongType(), tmep=DoubleType())).field == "$.tmep"
+    assert refused(sensors, schema=columns(fee=LongType(), tax=LongType())).field == "$.fee"
+
+
+def test_thresholds_without_a_reader_type_drop_nothing(sensors: Path, caplog) -> None:
+    assert load(sensors, onReject="drop", mismatchThreshold=0, diffThreshold=0) == load(sensors)
+    schema = columns(id=LongType(), quality=LongType())
+    assert len(load(sensors, schema=schema, onReject="drop", mismatchThreshold=0, diffThreshold=0)) == 4
+    assert "onReject" in caplog.text
+
+
 def test_a_column_that_no_record_can_fill(sensors: Path, caplog: pytest.LogCaptureFixture) -> None:
     schema = columns(id=LongType(), tmep=DoubleType())
     error = refused(sensors, schema=schema)
@@ -195,7 +217,7 @@ def test_a_program_that_never_writes_a_column(tmp_path: Path, caplog: pytest.Log
     with FileWriter(tmp_path / "a.ffs") as writer:
         writer.describe(old)
         writer.data(form, {"id": 1, "temp": 1.0, "place": "x"})
-    assert refused(tmp_path, readerFormat=record_to_json(V2)).field == "$.temperature_k"
+    assert refused(tmp_path, readerFormat=record_to_json(V2), onUnfilled="fail").field == "$.temperature_k"
     # A user who names an existing type has not written its fields.
     assert load(tmp_path, readerFormat="sensor@1")[0]["quality"] == 1
     (said,) = caplog.messages

@@ -1,11 +1,12 @@
 # `make demo` and `make test` need nothing but Python 3.11 to 3.13 and make; the rest they set up by themselves.
 .DEFAULT_GOAL := help
-.PHONY: help demo test kills soak lint bench profile docs notebooks clean
+.PHONY: help demo check test test-oldest lock fixtures kills soak lint bench profile docs notebooks clean
 MAKEFLAGS += --no-print-directory
 
 VENV := .venv
 BIN := $(VENV)/bin
 JOBS ?= 2
+LOCK := conf/requirements.txt
 READY := $(VENV)/.ready
 READY_FOR_DEMO := $(VENV)/.ready-for-demo
 
@@ -14,20 +15,41 @@ READY_FOR_DEMO := $(VENV)/.ready-for-demo
 SPARK := JAVA_HOME="$$(scripts/find-java.sh)" && export JAVA_HOME && \
 	PATH="$(abspath $(BIN)):$$PATH" PYSPARK_PYTHON="$(abspath $(BIN))/python" SPARK_CONF_DIR="$(CURDIR)/conf"
 
+# Tests start hundreds of processes, each of which would compile the sources again.
+unexport PYTHONDONTWRITEBYTECODE
+
+PYTEST = $(if $(LONG),PBIO_LONG=1) $(BIN)/python -m pytest -n $(JOBS) --dist loadfile
+
 help:  ## Show this list
-	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 demo: $(READY_FOR_DEMO)  ## Sample this machine through three generations of a sender and read it all with Spark
 	@$(SPARK) $(BIN)/python demo/monitor.py
 
+check: $(READY)  ## Before a commit: lint, and the quick tests, without JVM, broker or kills
+	@status=0; $(MAKE) lint || status=1; $(PYTEST) --quick || status=1; exit $$status
+
 test: $(READY)  ## Lint and run all tests, JOBS=2 files at a time; LONG=1 runs their thorough forms
-	@status=0; $(MAKE) lint || status=1; \
-	$(SPARK) $(if $(LONG),PBIO_LONG=1) $(BIN)/python -m pytest -n $(JOBS) --dist loadfile || status=1; exit $$status
+	@command -v mvn >/dev/null || scripts/install.sh "Maven, for the tests' Kafka broker," \
+		apt-get:maven dnf:maven apk:maven brew:maven || true
+	@status=0; $(MAKE) lint || status=1; $(SPARK) $(PYTEST) || status=1; exit $$status
+
+ifeq ($(VENV),.venv)
+test-oldest:  ## Run the tests with the oldest dependencies that pyproject.toml allows; ONLY=tests/cli picks some
+	@PYTHON=python3.11 $(MAKE) test-oldest VENV=build/oldest LOCK=conf/requirements-oldest.txt
+else
+test-oldest: $(READY)
+	@$(SPARK) $(PYTEST) -W ignore::DeprecationWarning $(ONLY)
+endif
+
+lock:  ## Pin the versions in conf/ again after a change of pyproject.toml; UPGRADE=1 takes the newest
+	@scripts/lock.sh $(if $(UPGRADE),--upgrade)
+
+fixtures: $(READY)  ## At a release: keep what this version stores and offers in tests/releases
+	@$(SPARK) $(BIN)/python -m tests.releases.add
 
 kills: $(READY)  ## Kill writers, Spark streams, subscribers and gateways KILLS times (100) while code and parameters change
-	@$(SPARK) PBIO_KILLS=$(or $(KILLS),100) $(BIN)/python -m pytest -s tests/gateways/grid/test_kills.py \
-		tests/gateways/evpath/test_kills.py tests/channels/derive/test_kills.py tests/channels/concentrator/test_kills.py \
-		tests/source/channels/test_kills.py
+	@$(SPARK) PBIO_KILLS=$(or $(KILLS),100) $(BIN)/python -m pytest -s -m kills
 
 soak: $(READY)  ## Run the long forms of tests of channels and gateways only; ONLY=tests/gateways picks some
 	@$(SPARK) PBIO_LONG=1 $(BIN)/python -m pytest $(or $(ONLY),tests/channels tests/source/channels/test_kills.py tests/gateways)
@@ -52,9 +74,12 @@ clean:  ## Remove the environment and everything that can be made again
 	rm -rf $(VENV) .mypy_cache .pytest_cache .ruff_cache .hypothesis build dist spark-warehouse metastore_db derby.log
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
+# The tools that build this package and pyspark are pinned, too.
+INSTALL = $(BIN)/python -m pip install --disable-pip-version-check --constraint $(LOCK)
 $(READY_FOR_DEMO): EXTRAS := spark
 $(READY): EXTRAS := test
-$(READY) $(READY_FOR_DEMO): pyproject.toml
+$(READY) $(READY_FOR_DEMO): pyproject.toml $(LOCK)
 	@python="$$(scripts/find-python.sh)" && echo "Setting up $(VENV) with $$python ..." && "$$python" -m venv $(VENV)
-	@$(BIN)/python -m pip install --disable-pip-version-check --editable '.[$(EXTRAS)]'
+	@$(INSTALL) pip setuptools hatchling editables
+	@$(INSTALL) --no-build-isolation --editable '.[$(EXTRAS)]'
 	@touch $(READY_FOR_DEMO) $@

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import sys
 from collections.abc import Iterator
@@ -16,10 +17,13 @@ if TYPE_CHECKING:
 
 ROOT = Path(__file__).parents[1]
 
+pytest_plugins = ["pytester", "tests.selection", "tests.kafka.fixtures"]
+
 # The short form says the same of the same code, so that what passes here passes everywhere; the long one looks further.
 settings.register_profile(
     "unhurried",
     deadline=None,
+    max_examples=200 if os.environ.get("PBIO_LONG") else 30,
     derandomize=not os.environ.get("PBIO_LONG"),
     suppress_health_check=[HealthCheck.too_slow],
 )
@@ -29,6 +33,26 @@ if not os.environ.get("PBIO_LONG"):
     # A killed process loses nothing that the system has taken, and no test cuts the power: the disk's time is saved.
     # That files and folders are synced, in order, is in tests/channels/faults.
     os.fsync = lambda _: None
+
+
+def pytest_collection_finish() -> None:
+    """The collector need not walk thousands of tests and their modules again and again."""
+    gc.freeze()
+    gc.set_threshold(20_000)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def short_lived_processes(tmp_path_factory: pytest.TempPathFactory) -> None:
+    """Tests start hundreds of processes that end before they are warm, so these are tuned for their start."""
+    import pyspark
+
+    os.environ.setdefault("SPARK_SUBMIT_OPTS", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xms512m")
+    os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
+    # Without pyspark.zip, which each process compiles anew, Spark's workers import the installed copy.
+    home = tmp_path_factory.mktemp("spark-home")
+    for name in ("bin", "jars"):
+        (home / name).symlink_to(Path(pyspark.__file__).with_name(name))
+    os.environ.setdefault("SPARK_HOME", str(home))
 
 
 @pytest.fixture(scope="session")

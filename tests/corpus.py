@@ -10,6 +10,7 @@ import pytest
 
 CORPUS = Path(__file__).parents[2] / "shared" / "corpus"
 ABSENT = "the corpus (../shared/corpus) is not on this machine"
+needs_corpus = pytest.mark.skipif(not CORPUS.is_dir(), reason=ABSENT)
 
 
 def ffs_files(*patterns: str) -> list[Any]:

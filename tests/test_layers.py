@@ -6,6 +6,7 @@ import ast
 import subprocess
 import sys
 from collections.abc import Iterator
+from functools import cache
 from importlib import import_module
 from itertools import combinations
 from pathlib import Path
@@ -61,9 +62,16 @@ SOURCES = {
 }
 
 
+@cache
+def syntax(module: str) -> list[ast.AST]:
+    """The statements of a module."""
+    nodes = ast.walk(ast.parse(SOURCES[module].read_bytes()))
+    return [node for node in nodes if isinstance(node, ast.stmt)]
+
+
 def imports(module: str) -> Iterator[str]:
     """Every module that a module imports anywhere in its text; names taken from a package count as its submodules."""
-    for node in ast.walk(ast.parse(SOURCES[module].read_text(encoding="utf-8"))):
+    for node in syntax(module):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom):
@@ -171,7 +179,7 @@ STILL_TOO_LARGE: dict[str, set[str]] = {
 
 
 def functions(module: str) -> Iterator[tuple[str, ast.FunctionDef | ast.AsyncFunctionDef]]:
-    for node in ast.walk(ast.parse(SOURCES[module].read_text(encoding="utf-8"))):
+    for node in syntax(module):
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
             yield f"{module}.{node.name}", node
 

@@ -59,8 +59,8 @@ def test_options_are_those_of_spark_and_values_may_be_objects(tmp_path: Path) ->
     assert read.schema.field("cpus").type == pa.int64()
     assert list(pbio.read(path, formatName=["Other", "Load"], recursiveFileLookup=True)) == ROWS
     schema = pa.schema([("load", pa.float64()), ("extra", pa.int32())])
-    assert error_of(lambda: pbio.read_arrow(path, schema=schema)).code == "PBIO_UNFILLED"
-    assert pbio.read_arrow(path, schema=schema, onUnfilled="ignore")["extra"].to_pylist() == [None, None]
+    assert error_of(lambda: pbio.read_arrow(path, schema=schema, onUnfilled="fail")).code == "PBIO_UNFILLED"
+    assert pbio.read_arrow(path, schema=schema)["extra"].to_pylist() == [None, None]
 
 
 def test_a_new_version_reaches_old_readers(tmp_path: Path) -> None:

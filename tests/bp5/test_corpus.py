@@ -13,7 +13,7 @@ from pbio_spark.bp5.folder import DatasetFolder
 from pbio_spark.bp5.meta.attributes import DatasetAttribute
 from pbio_spark.errors import PbioError
 from tests.bp5.values import read, spelled
-from tests.corpus import CORPUS, bp5_folder, bp5_sets
+from tests.corpus import ABSENT, CORPUS, bp5_folder, bp5_sets
 
 DAMAGED = CORPUS / "bp5" / "damaged"
 
@@ -65,7 +65,7 @@ def plain(value: Any) -> Any:
 
 def damaged() -> list[Any]:
     if not DAMAGED.exists():
-        return [pytest.param("", {}, marks=pytest.mark.skip("the corpus is not on this machine"))]
+        return [pytest.param("", {}, marks=pytest.mark.skip(ABSENT))]
     cases = json.loads((DAMAGED / "expected.json").read_text())["cases"]
     return [pytest.param(name, case["wanted"], id=name) for name, case in cases.items()]
 

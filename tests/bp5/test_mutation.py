@@ -26,8 +26,9 @@ from tests.bp5.made import Maker
 from tests.bp5.test_golden import GOLDEN
 from tests.bp5.values import read
 from tests.corpus import CORPUS
+from tests.selection import LONG
 
-MUTATIONS = int(os.environ.get("PBIO_MUTATIONS", 100_000 if os.environ.get("PBIO_LONG") == "1" else 300))
+MUTATIONS = int(os.environ.get("PBIO_MUTATIONS", 100_000 if LONG else 300))
 CORPUS_SETS = ("multiwriter.bp", "flush.bp", "joined.bp", "local.bp", "flatten.bp", "blocks.bp", "op_blosc_zstd.bp5")
 GOLDEN_SETS = (
     *(
@@ -143,6 +144,7 @@ def is_touched(steps: list[Step], number: int, name: str, begin: int, end: int) 
     return begin < high and low < end
 
 
+@pytest.mark.slow
 def test_wrong_bytes_are_errors_or_rows_and_stay_in_their_step(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Format, "from_body", lru_cache(1000)(Format.from_body))  # most descriptions stay as they are
     chance = random.Random(int(os.environ.get("PBIO_SEED", 5)))

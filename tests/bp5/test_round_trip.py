@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import tempfile
 from pathlib import Path
@@ -14,8 +13,8 @@ from hypothesis import strategies as st
 
 from tests.bp5.made import Maker, make
 from tests.bp5.values import read, spelled
+from tests.selection import LONG
 
-LONG = os.environ.get("PBIO_LONG") == "1"
 Steps: TypeAlias = list[dict[str, tuple[Any, Any]]]
 """By variable its value, and how it is put."""
 

@@ -34,6 +34,7 @@ def refusing(code: str, status: int, *, region: str = "eu-central-1", to_itself:
 
     class Handler(BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
+        disable_nagle_algorithm = True
 
         def answer(self) -> None:
             self.rfile.read(int(self.headers.get("Content-Length") or 0))
@@ -53,7 +54,7 @@ def refusing(code: str, status: int, *, region: str = "eu-central-1", to_itself:
             pass
 
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        Thread(target=server.serve_forever, daemon=True).start()
+        Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         yield f"http://127.0.0.1:{server.server_port}"
         server.shutdown()
 
@@ -67,10 +68,12 @@ def store(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Callable[..., None
     for name in ("AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE"):
         monkeypatch.setenv(name, str(tmp_path / "none"))
 
+    monkeypatch.setattr("s3fs.S3FileSystem.retries", 1)
+
     def settle(endpoint: str, **environment: str) -> None:
         for name, value in environment.items():
             monkeypatch.setenv(name, value)
-        once = {"retries": {"max_attempts": 1}, "connect_timeout": 5}
+        once = {"retries": {"total_max_attempts": 1}, "connect_timeout": 5}
         monkeypatch.setitem(fsspec.config.conf, "s3", {"endpoint_url": endpoint, "config_kwargs": once})
         fsspec.get_filesystem_class("s3").clear_instance_cache()
 

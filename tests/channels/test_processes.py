@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import random
 import time
 from multiprocessing.process import BaseProcess
@@ -15,8 +14,10 @@ from pbio_spark.channels.commits.commit import Data
 from tests.channels import consumer, producer
 from tests.channels.spaces import COUNT, again, everything
 from tests.children import end, start, wait_for_lines
+from tests.selection import LONG
 
-LONG = bool(os.environ.get("PBIO_LONG"))
+pytestmark = pytest.mark.kills
+
 EVENTS, KILLS = (5_000, 100) if LONG else (120, 4)
 """Of each of two producers on each of two channels; of the processes, by turns."""
 

@@ -7,11 +7,12 @@ from collections.abc import Callable
 from pathlib import Path
 
 import fsspec
+import numpy as np
 import pyarrow as pa
 import pytest
 
 from ecode.types import FLOAT64, INT64, Array, Field, record
-from pbio_spark import paths
+from pbio_spark import open_writer, paths
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.source.files.listing import list_files
@@ -20,7 +21,7 @@ from pbio_spark.source.files.planning import plan_partitions, scan_files, scan_t
 from pbio_spark.source.files.splits import read_splits
 from pbio_spark.source.options.options import Options
 from pbio_spark.source.write.writer import PbioWriter
-from pbio_spark.wire import FileWriter, Scanner
+from pbio_spark.wire import Scanner
 from pbio_spark.wire.hints.sidecar import STEP, Outline
 from tests.cli.conftest import Ran
 from tests.plans import plan_of
@@ -36,9 +37,8 @@ SPLIT = Options(max_partition_bytes=STEP)
 def path(tmp_path: Path, pbio: Pbio) -> Path:
     """A file of several blocks, with checksums beside it."""
     path = tmp_path / "a.ffs"
-    with FileWriter(path) as writer:
-        for n in range(COUNT):
-            writer.data(FORM, {"n": n, "values": [float(n)] * (1 << 16)})
+    with open_writer(path, FORM) as writer:
+        writer.write(pa.table({"n": range(COUNT), "values": [np.full(1 << 16, float(n)) for n in range(COUNT)]}))
     assert pbio("index", "--checksums", path).code == 0
     return path
 

@@ -89,6 +89,7 @@ def test_standard_input_may_be_a_pipe_or_a_file(readings: Path) -> None:
     assert piped.stdout == redirected.stdout == b"4\n"
 
 
+@pytest.mark.slow
 def test_json_lines_may_come_through_a_pipe(tmp_path: Path) -> None:
     space = tmp_path / "space"
     ChannelSpace.create(str(space)).create_channel("load", record("load", [Field("n", INT32)]))
@@ -378,11 +379,10 @@ def test_a_file_that_holds_no_records_is_named(pbio: Pbio, tmp_path: Path, readi
         assert ran.err.count("hint:") == 1
 
 
-def test_json_lines_become_no_file_that_other_programs_cannot_read(pbio: Pbio, tmp_path: Path) -> None:
+def test_json_lines_keep_names_with_parentheses(pbio: Pbio, tmp_path: Path) -> None:
     lines, made = tmp_path / "a.jsonl", tmp_path / "made.ffs"
     lines.write_text('{"sum(x)": 1}\n')
     for more in ([], ["--type", '{"t": {"sum(x)": "int32"}}']):
         ran = pbio("convert", lines, *more, "-o", made)
-        assert ran.code == 1
-        assert "PBIO_BAD_NAME" in ran.err
-    assert not made.exists()
+        assert ran.code == 0
+        assert '"sum(x)"' in pbio("cat", made, "--json").out

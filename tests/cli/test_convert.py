@@ -63,9 +63,6 @@ def test_all_suffixes_are_tried() -> None:
 @pytest.mark.parametrize(
     ("name", "said"),
     [
-        ("out.xls", ".parquet, .csv"),
-        ("out.parqet", "did you mean '.parquet'?"),
-        ("out", "--to"),
         ("folder/", "name a file in it"),
         ("folder", "name a file in it"),
         ("out.ffs", "JSON lines convert to records"),
@@ -224,3 +221,10 @@ def test_records_without_fields_are_rows_or_refused(pbio: Callable[..., Ran], tm
         ran = pbio("convert", ticks, "-o", target)
         assert (ran.code, target.exists()) == (1, False)
         assert "[PBIO_UNSUPPORTED_TYPE] the records have no fields" in ran.err
+
+
+@pytest.mark.parametrize(("name", "hint"), [("out.pq", "--to"), ("out", "--to"), ("out.cvs", "'.csv'")])
+def test_an_output_without_a_known_suffix_is_parquet(pbio, flat: Path, tmp_path: Path, name: str, hint: str) -> None:
+    assert hint in pbio("convert", flat, "-o", tmp_path / name).err
+    pbio("convert", flat, "-o", tmp_path / "out.parquet")
+    assert (tmp_path / name).read_bytes() == (tmp_path / "out.parquet").read_bytes()

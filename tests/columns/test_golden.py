@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import io
-import os
 
 import pyarrow as pa
 import pytest
@@ -16,11 +15,12 @@ from tests.columns.encode.test_generate import encode_rows
 from tests.columns.expected import record_to_row
 from tests.columns.records import same
 from tests.plans import plan_of
+from tests.selection import LONG
 from tests.wire.test_golden import FOLDER, dump_to_bytes
 
 # Characters as arrays, because strings end at their first NUL.
 SHOWN = Presentation(char_arrays_as="array", recursive_depth=3)
-FORMATS = slice(None) if os.environ.get("PBIO_LONG") else slice(0, 4, 3)
+FORMATS = slice(None) if LONG else slice(0, 4, 3)
 """The first four are of body version 2; le64 and be32 differ in everything that a kernel sees."""
 NAMES = sorted(path.stem for path in (FOLDER / "wire").glob("layout_*.hex") if "long_doubles" not in path.stem)
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from decimal import Decimal
@@ -52,6 +51,7 @@ from pbio_spark.wire import decode, encode
 from tests.columns.encode.test_generate import encode_rows
 from tests.columns.programs.test_binding import run
 from tests.columns.records import decode_records
+from tests.selection import LONG
 
 MACHINES = ("x86-64", "sparc")
 PAIR = Struct("pair", (Field("k", INT32), Field("v", FLOAT64)))
@@ -340,7 +340,7 @@ def assert_alike(columns: Iterable[SchemaColumn], tree: Iterable[Mapped]) -> Non
 
 
 @given(strategies.record_types(strategies.Limits(long_double=False)), LOOKS)
-@settings(max_examples=2000 if os.environ.get("PBIO_LONG") else 100, suppress_health_check=list(HealthCheck))
+@settings(max_examples=2000 if LONG else 30, suppress_health_check=list(HealthCheck))
 def test_an_inferred_schema_maps_onto_its_record_type_by_the_same_rules(made: Record, look: Presentation) -> None:
     assert_alike(record_to_columns(made, look), map_columns(made, ColumnSpec(record_to_arrow(made, look), look)))
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import string
 from collections.abc import Iterator
 from contextlib import suppress
@@ -14,9 +13,9 @@ import pytest
 
 import ecode
 from tests.ecode.engines import programs
+from tests.selection import LONG
 
-LONG = os.environ.get("PBIO_LONG") == "1"
-ROUNDS = 100_000 if LONG else 3_000
+ROUNDS = 100_000 if LONG else 800
 CORPUS = Path(__file__).parents[3] / "shared" / "corpus" / "ecode"
 TOKENS = """{ } ( ) [ ] ; , . -> ++ -- + - * / % & | ^ ~ ! < > <= >= == != && || ? : = += -= <<= >> << 0 1 2.5
 1e9 'a' "s"

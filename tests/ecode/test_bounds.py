@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import os
 from typing import Any
 
 import numpy as np
@@ -29,6 +28,7 @@ from ecode.types import (
     Struct,
     record,
 )
+from tests.selection import LONG
 
 TYPES = {
     "d": FLOAT64,
@@ -93,7 +93,7 @@ def found(text: str) -> list[tuple[str, str, float]]:
     return [(".".join(b.path), b.op, b.value) for b in program_to_bounds(ecode.compile(text, [INPUT]).typed)]
 
 
-@settings(max_examples=10_000 if os.environ.get("PBIO_LONG") else 200)
+@settings(max_examples=10_000 if LONG else 60)
 @given(PROGRAMS, st.lists(st.tuples(PART, PART), min_size=1, max_size=8))
 def test_what_passes_meets_all_bounds(text: str, parts: list[tuple[dict[str, Any], dict[str, Any]]]) -> None:
     program = ecode.compile(text, [INPUT])

@@ -1,30 +1,35 @@
 """All conformance cases with both engines: this project's own, and the corpus if it is there."""
 
-import os
 from pathlib import Path
 
 import pytest
 
+from tests.corpus import CORPUS, needs_corpus
 from tests.ecode import corpus
+from tests.selection import sample
 
 OWN = Path(__file__).parents[1] / "golden" / "ecode"
-FOLDER = Path(__file__).parents[3] / "shared" / "corpus" / "ecode"
+FOLDER = CORPUS / "ecode"
+PARTS = 12
 
 
-@pytest.mark.parametrize("engine", corpus.ENGINES)
-def test_corpus(engine: str) -> None:
-    if not FOLDER.is_dir():
-        pytest.skip(f"the conformance corpus is not there: {FOLDER.name}")
-    passed, failed = corpus.failures(FOLDER, corpus.ENGINES[engine])
+@needs_corpus
+def test_the_interpreter_runs_the_corpus() -> None:
+    passed, failed = corpus.failures(FOLDER, corpus.ENGINES["python"])
     assert failed == []
     assert passed == sum(1 for _ in corpus.cases(FOLDER)) > 400
 
 
+@needs_corpus
+@pytest.mark.parametrize("part", sample(range(PARTS), PARTS))
+def test_kernels_run_the_corpus(part: int) -> None:
+    for case in list(corpus.cases(FOLDER))[part::PARTS]:
+        corpus.check(case, corpus.ENGINES["numba"])
+
+
 @pytest.mark.parametrize("engine", corpus.ENGINES)
 def test_own_cases(engine: str) -> None:
-    """The interpreter runs them all. Compiling takes long: where the corpus is there, a kernel runs every fourth."""
     cases = list(corpus.cases(OWN))
-    is_part = engine == "numba" and FOLDER.is_dir() and not os.environ.get("PBIO_LONG")
-    for case in cases[:: 4 if is_part else 1]:
+    for case in cases:
         corpus.check(case, corpus.ENGINES[engine])
     assert len({case["id"] for case in cases}) == len(cases) > 75

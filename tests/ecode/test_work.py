@@ -10,6 +10,7 @@ import pytest
 import ecode
 from ecode.columns import columns_of, values_of
 from ecode.types import FLOAT64, INT32, STRING, Array, Field, Ref, Struct, record
+from tests.selection import sample
 
 PAIR = Struct("Pair", (Field("a", INT32), Field("m", INT32), Field("v", Array(FLOAT64, ("m",))), Field("s", STRING)))
 INPUT = record(
@@ -77,10 +78,11 @@ def test_both_engines_charge_the_same_at_the_same_place(text: str) -> None:
         assert "ECODE_BUDGET_EXCEEDED" in one
 
 
+@pytest.mark.parametrize("size", sample((30, 0, 8, 100, 400, 900, 2000), 4))  # each size is another kernel
 @pytest.mark.parametrize("text", WORKING)
-def test_both_engines_allocate_the_same(text: str) -> None:
-    found = [trapped(program_of(text, output_bytes=size), EVENT) for size in (0, 8, 30, 100, 400, 900, 2000)]
-    assert [one for one, _ in found] == [other for _, other in found]
+def test_both_engines_allocate_the_same(text: str, size: int) -> None:
+    one, other = trapped(program_of(text, output_bytes=size), EVENT)
+    assert one == other
 
 
 def test_the_analysis_bounds_what_is_charged() -> None:

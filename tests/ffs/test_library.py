@@ -24,6 +24,7 @@ def values(items: Iterable[dict[str, Any]]) -> list[str]:
     ]
 
 
+@pytest.mark.long  # it compares the two oracles with each other, in a process for each file
 @pytest.mark.parametrize(
     "path", ffs_files("generated/*.ffs", "foreign/*.ffs", "golden/file_output.*.bin", "golden/index_output.*.bin")
 )

@@ -22,8 +22,8 @@ from pbio_spark.kafka.outward import OutwardOptions, RelayOut
 from tests.children import end, run_pbio, start
 from tests.conftest import ROOT
 from tests.kafka.test_store import admin, make, say
+from tests.selection import LONG
 
-LONG = bool(os.environ.get("PBIO_LONG"))
 KILLS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 1))
 
 OLD = Format.of(pbio.parse_record({"Load": {"n": "int64", "host": "string", "load": "float64"}}), machine="sparc")
@@ -305,6 +305,7 @@ def run_killed(words: tuple[str, ...], out: Path, step: Callable[[int], object],
     assert (relay.exitcode, out.read_text().count("\n")) == (0, 1), out.read_text()
 
 
+@pytest.mark.kills
 def test_killed_relays_lose_and_double_nothing(space: ChannelSpace, broker: str, topic: str, tmp_path: Path) -> None:
     make(broker, topic)
     loads, chance, count = space.channel("loads"), random.Random(7), 0
@@ -383,6 +384,7 @@ def test_where_a_relay_starts_and_how_long_an_archive_waits(
     assert capsys.readouterr().out == "loads: events archived: 1\n"
 
 
+@pytest.mark.slow
 def test_the_command_line_says_what_is_wrong(space: ChannelSpace) -> None:
     def said(verb: str, *arguments: str) -> str:
         ran = subprocess.run(command(verb, space.root, "loads", *arguments), cwd=ROOT, capture_output=True, text=True)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import os
 import pickle
 import socket
 import subprocess
@@ -250,7 +249,7 @@ def test_a_broker_that_is_not_there(topic: str) -> None:
                 call(store)
 
 
-@pytest.mark.skipif(not os.environ.get("PBIO_LONG"), reason="a broker of its own takes long; PBIO_LONG=1")
+@pytest.mark.long
 def test_a_broker_that_goes_away_and_comes_back(broker: str, topic: str, tmp_path: Path) -> None:
     own = Broker(tmp_path)
     store = KafkaStore(f"kafka://{own.address}/{topic}", {"default.api.timeout.ms": "1000"})

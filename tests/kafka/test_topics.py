@@ -43,7 +43,7 @@ def test_the_first_serialiser_makes_a_topic_that_is_kept(broker: str, topic: str
 
 
 def test_a_topic_that_is_deleted_is_not_made_by_those_who_have_it_open(broker: str, topic: str) -> None:
-    store = KafkaStore(f"kafka://{broker}/{topic}", PATIENT)
+    store = KafkaStore(f"kafka://{broker}/{topic}", PATIENT | {"topic.metadata.propagation.max.ms": "3000"})
     store.put(ONE)
     client = admin(broker)
     client.delete_topics([topic])[topic].result()

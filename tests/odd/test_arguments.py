@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import math
-import os
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
@@ -21,6 +20,7 @@ import pytest
 import pbio_spark as pbio
 from ecode import EcodeError
 from morph import MorphError
+from tests.selection import LONG
 
 ODD: list[Any] = [
     *(None, True, 0, -1, 2**31, 2**63, -(2**63), 2**64, 1.5, math.nan, math.inf, np.int64(3), Decimal("1.5")),
@@ -28,7 +28,7 @@ ODD: list[Any] = [
     *([], [None], {}, {"": ""}, {1: 2}, (), object(), len, pa.table({"x": [1]}), Path("nowhere")),
     *(datetime(1, 1, 1), datetime(2026, 1, 31, tzinfo=UTC), timedelta(-1), timedelta.max),
 ]
-TRIED = len(ODD) if os.environ.get("PBIO_LONG") else 5
+TRIED = len(ODD) if LONG else 5
 Found: TypeAlias = "tuple[Any, Any] | None"
 """What a call gave, and what is right; None if only errors are looked at."""
 

@@ -18,11 +18,12 @@ from pbio_spark import cli
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FolderStore
+from tests.selection import LONG
 from tests.source.by_hand import save
 from tests.source.local import load, source
 from tests.source.samples import NEW, OLD, OTHER, write_readings
 
-CALLS = 1_000 if os.environ.get("PBIO_LONG") else 150
+CALLS = 1_000 if LONG else 150
 OURS = (PbioError, MorphError, EcodeError)
 
 PATHS = (

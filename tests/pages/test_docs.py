@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import doctest
 import importlib
+import linecache
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -44,6 +45,7 @@ def test_every_error_code_of_e_code_is_explained() -> None:
 
 @pytest.mark.parametrize("module", [*SOURCES, "benchmarks.__main__"])
 def test_examples_in_docstrings_run(module: str) -> None:
+    linecache.clearcache()  # else each example checks every file in it
     assert doctest.testmod(importlib.import_module(module)).failed == 0
 
 

@@ -11,7 +11,7 @@ SURFACE = Path(__file__).parent / "surface.py"
 
 
 def test_types_are_what_the_comments_say() -> None:
-    out, problems, _ = api.run(["--strict", "--no-incremental", "--follow-imports=silent", str(SURFACE)])
+    out, problems, _ = api.run(["--strict", str(SURFACE)])
     assert not problems
     revealed = {
         int(line): said for line, said in re.findall(r"surface\.py:(\d+): note: Revealed type is \"(.*)\"", out)

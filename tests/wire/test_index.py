@@ -87,8 +87,13 @@ def test_attributes_need_room_and_an_index() -> None:
 class Far(io.BytesIO):
     """A file whose end is near the last byte that an index can name."""
 
+    BEFORE = 2**32 - 1600
+
     def tell(self) -> int:
-        return super().tell() + 2**32 - 1600
+        return super().tell() + self.BEFORE
+
+    def seek(self, offset: int, whence: int = 0) -> int:
+        return super().seek(offset % self.BEFORE, whence)
 
 
 def test_an_indexed_file_has_an_end() -> None:

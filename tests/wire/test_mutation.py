@@ -6,7 +6,6 @@ PBIO_LONG=1 runs 200,000 damaged files and records; without it some thousands.
 from __future__ import annotations
 
 import io
-import os
 import random
 import tracemalloc
 from collections.abc import Iterator
@@ -22,11 +21,11 @@ from pbio_spark.formats import Format
 from pbio_spark.testing.strategies import formats, same_values, values
 from pbio_spark.wire import FileWriter, ItemKind, Scanner, decode, encode, items_to_json, read_index, record_to_json
 from tests.corpus import ffs_files
+from tests.selection import LONG
 from tests.wire.samples import TREE, sample
 
-LONG = bool(os.environ.get("PBIO_LONG"))
 SEEDS = range(32)
-DAMAGED = 160_000 if LONG else 3_200
+DAMAGED = 160_000 if LONG else 1_200
 WORDS = [0, 1, 2, 3, 7, 8, 12, 16, 24, 255, 256, 0x7FFFFFFF, 0x80000000, 0xFFFFFFFF]
 
 
@@ -123,8 +122,9 @@ def holds(value: Any) -> Iterator[Any]:
     yield from seen.values()
 
 
+@pytest.mark.slow
 @settings(
-    max_examples=5_000 if LONG else 400,
+    max_examples=5_000 if LONG else 60,
     deadline=None,
     suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large],
 )

@@ -4,21 +4,23 @@ from __future__ import annotations
 
 import io
 import json
-import os
 
+import pytest
 from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
 
 from pbio_spark.testing.strategies import Limits, formats, same_values, values
 from pbio_spark.wire import FileWriter, ItemKind, Scanner, attribute, decode, encode, read_index, record_to_json
+from tests.selection import LONG
 from tests.wire.json_values import json_to_values
 
-EXAMPLES = 2000 if os.environ.get("PBIO_LONG") else 200
+EXAMPLES = 2000 if LONG else 48
 relaxed = settings(
     max_examples=EXAMPLES, deadline=None, suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large]
 )
 
 
+@pytest.mark.slow
 @relaxed
 @given(st.data())
 def test_values_survive(data: st.DataObject) -> None:

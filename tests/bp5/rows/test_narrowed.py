@@ -19,6 +19,7 @@ from pbio_spark.bp5.rows.elements import boxes
 from pbio_spark.errors import PbioError
 from tests.bp5.made import Maker, make
 from tests.bp5.values import read
+from tests.selection import LONG
 
 VALUES = {
     "f8": st.sampled_from((0.0, -1.0, 2.5, 7.0, 1e9, math.nan, math.inf)),
@@ -60,7 +61,8 @@ def steps(draw: st.DrawFn) -> tuple[list[dict[str, Any]], dict[str, float]]:
     return made, units
 
 
-@settings(max_examples=2000 if os.environ.get("PBIO_LONG") else 60)
+@pytest.mark.slow
+@settings(max_examples=2000 if LONG else 15)
 @given(steps(), st.lists(CONDITIONS, min_size=1, max_size=3), st.sampled_from(("16m", "24")), st.booleans())
 def test_the_same_rows_come_with_and_without(
     made: tuple[list[dict[str, Any]], dict[str, float]], conditions: list[str], most: str, scaled: bool

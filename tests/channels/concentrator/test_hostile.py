@@ -38,10 +38,11 @@ from pbio_spark.channels.upkeep.check import problems
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from tests.channels.spaces import COUNT, again, values
+from tests.selection import LONG
 
 pytestmark = pytest.mark.usefixtures("sockets")
 
-TIMES = 20_000 if os.environ.get("PBIO_LONG") else 300
+TIMES = 20_000 if LONG else 300
 
 
 @pytest.fixture

@@ -17,10 +17,10 @@ from pbio_spark.channels.upkeep.check import problems
 from tests.channels.concentrator import writer
 from tests.channels.spaces import COUNT, again, everything
 from tests.children import end, run_pbio, start
+from tests.selection import LONG
 
-pytestmark = pytest.mark.usefixtures("sockets")
+pytestmark = [pytest.mark.kills, pytest.mark.usefixtures("sockets")]
 
-LONG = bool(os.environ.get("PBIO_LONG"))
 STOPS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 5))
 KILLS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 2))
 
@@ -160,7 +160,7 @@ def test_each_event_is_there_once_whatever_is_killed(tmp_path: Path) -> None:
     run(space, tmp_path, KILLS, {"w0": "auto", "w1": "auto", "w2": "auto", "w3": "off"})
 
 
-@pytest.mark.skipif(not (LONG or KILLS > 2), reason="long: moments at which it dies are tested on a bucket, too")
+@pytest.mark.skipif(not (LONG or KILLS > 2), reason="kills on a bucket are a long campaign; `make kills` runs it")
 def test_each_event_is_there_once_in_a_bucket_that_fails(tmp_path: Path, bucket: str) -> None:
     space = space_with_channels(bucket)
     run(space, tmp_path, max(1, KILLS // 4), {"w0": "auto", "w1": "auto"})

@@ -16,9 +16,11 @@ from tests.channels.derive import writer
 from tests.channels.derive.replay import check
 from tests.channels.spaces import again, everything
 from tests.children import end, start, wait_for_lines
+from tests.selection import LONG
 
-KILLS = int(os.environ.get("PBIO_KILLS", 100 if os.environ.get("PBIO_LONG") else 3))
-LONG = KILLS > 3
+pytestmark = pytest.mark.kills
+
+KILLS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 3))
 
 TICK = record("tick", [Field("n", INT64), Field("x", FLOAT64), Field("name", STRING)])
 SUM = record("sum", [Field("n", INT64), Field("sum", FLOAT64), Field("last", STRING)])

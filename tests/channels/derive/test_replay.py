@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import random
 from collections.abc import Callable
 from typing import Any
@@ -16,8 +15,8 @@ from pbio_spark.channels.publish import late
 from pbio_spark.errors import PbioError
 from tests.channels.derive.replay import check
 from tests.channels.spaces import values
+from tests.selection import LONG
 
-LONG = bool(os.environ.get("PBIO_LONG"))
 EVENT = record("event", [Field("n", INT64), Field("x", FLOAT64), Field("s", STRING)])
 SUM = record("sum", [Field("count", INT64), Field("total", FLOAT64), Field("last", STRING)])
 TWICE = ecode.service("double twice(double x)", lambda x: 2 * x)

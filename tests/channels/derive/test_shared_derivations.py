@@ -16,6 +16,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from tests.channels.spaces import again, everything, values
+from tests.selection import LONG
 
 POINT = record("point", [Field("x", INT64), Field("y", FLOAT64)])
 DOUBLED = "{ output.x = 2 * input.x; output.y = param.gain * input.y; return 1; }"
@@ -64,7 +65,7 @@ def test_a_filter_that_keeps_whole_groups_writes_no_bytes(space: ChannelSpace) -
     assert list(problems(again(space))) == []
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", range(30 if LONG else 2))
 def test_events_that_stay_where_they_are_keep_the_order_of_their_producers(space: ChannelSpace, seed: int) -> None:
     chance = random.Random(seed)
     space.create_channel("points", POINT)
@@ -175,6 +176,7 @@ def test_the_ends_of_parameters(space: ChannelSpace) -> None:
     assert [row["x"] for row in values(channel)] == list(ends)
 
 
+@pytest.mark.slow
 def test_a_long_chain_and_many_side_by_side(space: ChannelSpace) -> None:
     points = space.create_channel("points", POINT)
     parent = "points"
@@ -222,7 +224,7 @@ def test_words_that_a_subscription_does_not_know(space: ChannelSpace, options: d
         points.subscribe(**options)
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", range(30 if LONG else 2))
 def test_random_derivations_against_a_model(space: ChannelSpace, seed: int) -> None:
     """Chains, equal and unequal programs, parameters that change, several submissions a publication."""
     rng = random.Random(seed)

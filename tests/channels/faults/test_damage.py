@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import random
 import re
 import shutil
@@ -20,8 +19,9 @@ from pbio_spark.channels.upkeep.check import leftovers, problems
 from pbio_spark.channels.upkeep.expiry import expired
 from pbio_spark.errors import PbioError
 from tests.channels.spaces import COUNT, READING, everything, reading
+from tests.selection import LONG
 
-TRIALS = 2000 if os.environ.get("PBIO_LONG") else 40
+TRIALS = 2000 if LONG else 40
 
 
 @pytest.fixture
@@ -107,6 +107,7 @@ def use(root: str) -> None:
     attempt(with_space)
 
 
+@pytest.mark.slow
 def test_damage_anywhere_is_survived(sound: Path, tmp_path: Path) -> None:
     for trial in range(TRIALS):
         chance = random.Random(trial)

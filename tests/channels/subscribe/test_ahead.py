@@ -20,6 +20,7 @@ from pbio_spark.channels.subscribe import subscription
 from pbio_spark.channels.upkeep import folding
 from pbio_spark.errors import PbioError
 from tests.channels.spaces import COUNT, again
+from tests.selection import LONG
 
 NOW = timedelta(0)
 
@@ -74,7 +75,8 @@ def one_by_one(space: ChannelSpace, name: str, **more: Any) -> list[Event]:
         return seen(again(space), name, **more)
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(10 if LONG else 1))
 def test_events_read_ahead_are_those_read_one_by_one(space: ChannelSpace, seed: int) -> None:
     filled(space, seed)
     space.compact()

@@ -192,7 +192,7 @@ def test_a_subscriber_may_ask_for_less_or_for_other_widths(space: ChannelSpace) 
     assert seen == [{"name": f"reading {n}", "id": float(n)} for n in range(4)]
 
 
-def test_a_field_that_no_event_can_fill_is_refused_at_once(
+def test_a_field_that_no_event_can_fill_is_null_unless_it_is_refused(
     space: ChannelSpace, caplog: pytest.LogCaptureFixture
 ) -> None:
     def place(at: str, id_: str = "id") -> Record:
@@ -208,17 +208,19 @@ def test_a_field_that_no_event_can_fill_is_refused_at_once(
     ):
         for types in ({type_: print}, {type_: print, None: print}):
             with pytest.raises(PbioError, match=rf"(?s)PBIO_UNFILLED.*{said}.*on_unfilled"):
-                channel.subscribe(types)
+                channel.subscribe(types, on_unfilled="fail")
+    with pytest.raises(PbioError, match=r"PBIO_UNFILLED.*'idd'"):
+        channel.subscribe({place("abcdexz", "idd"): print})
     seen: list[Any] = []
     handlers: dict[Any, Any] = {place("abcdxz"): lambda event: seen.append(event.values["at"]["z"])}
     channel.subscribe(handlers, start="earliest", on_unfilled="ignore").run()
     assert "lack" not in caplog.text
-    channel.subscribe(handlers, start="earliest", on_unfilled="warn").run()
+    channel.subscribe(handlers, start="earliest").run()
     assert "lack at.z of the type place" in caplog.text
     assert seen == [None, None]
     # An event may have more fields than its channel's type, and the space knows its format then.
     channel.submit({"id": 2, "at": dict.fromkeys("abcdexyz", 3.0)}, format=record_to_format(place("abcdexyz")))
-    channel.subscribe(handlers, start="earliest").run()
+    channel.subscribe(handlers, start="earliest", on_unfilled="fail").run()
     assert seen[2:] == [None, 3.0]
 
 

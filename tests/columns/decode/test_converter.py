@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import struct
 from typing import Any
 
@@ -27,6 +26,7 @@ from pbio_spark.wire import VALUE_COST, decode, encode, room_of
 from tests.columns.encode.test_generate import encode_rows
 from tests.columns.expected import NotPresentableError, record_to_row
 from tests.columns.records import decode_records, same
+from tests.selection import LONG
 
 PRESENTATIONS = st.builds(
     Presentation,
@@ -60,14 +60,14 @@ def agree(data: st.DataObject, **options: bool) -> None:
 
 
 @given(st.data(), st.booleans())
-@settings(max_examples=300, deadline=None, suppress_health_check=list(HealthCheck))
+@settings(max_examples=3_000 if LONG else 60, deadline=None, suppress_health_check=list(HealthCheck))
 def test_kernels_agree_with_the_oracle(data: st.DataObject, fused: bool) -> None:
     agree(data, fused=fused, checked=True)
 
 
 @given(st.data(), st.booleans())
 @settings(
-    max_examples=10,
+    max_examples=100 if LONG else 4,
     deadline=None,
     suppress_health_check=list(HealthCheck),
     # Every step of shrinking would compile kernels: a failing example is small enough as it is.
@@ -87,8 +87,9 @@ def mutated(draw: st.DrawFn, record: bytes, start: int) -> bytes:
     return bytes(changed)
 
 
+@pytest.mark.slow
 @given(st.data(), st.booleans())
-@settings(max_examples=20_000 if os.environ.get("PBIO_LONG") else 300, suppress_health_check=list(HealthCheck))
+@settings(max_examples=20_000 if LONG else 60, suppress_health_check=list(HealthCheck))
 def test_damaged_records_are_refused_by_both_or_read_alike(data: st.DataObject, fused: bool) -> None:
     form = data.draw(strategies.formats(LIMITS))
     presentation = Presentation("binary", "decimal", data.draw(st.sampled_from(("ISO-8859-1", "binary"))))
@@ -250,7 +251,7 @@ LONGER = st.lists(strategies.values(NESTED), min_size=1, max_size=3)
 
 
 @given(LONGER, LONGER, st.integers(1, 2000))
-@settings(max_examples=40, deadline=None, suppress_health_check=list(HealthCheck))
+@settings(max_examples=200 if LONG else 15, deadline=None, suppress_health_check=list(HealthCheck))
 def test_a_decoder_that_has_seen_few_elements_reads_many(few: list[Any], many: list[Any], times: int) -> None:
     """The room for elements is that of the batch before: what does not fit is decoded again."""
     decoder = Decoder(compile_plan(format_to_plan(NESTED, ColumnSpec(record_to_arrow(NESTED.record))), fused=False))

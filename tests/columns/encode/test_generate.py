@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import os
 from typing import Any, cast
 from unittest.mock import patch
 
 import numpy as np
 import pyarrow as pa
+import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
@@ -28,6 +28,7 @@ from tests.columns.expected import NotPresentableError, record_to_row
 from tests.columns.records import decode_records, same
 from tests.ffs.native import natural, struct
 from tests.ffs_library import Context
+from tests.selection import LONG
 
 # What recursive structures share may have other extents than one of its owners says; no rows stand for that.
 LIMITS = strategies.Limits(long_double=False, recursive=False)
@@ -38,14 +39,13 @@ PRESENTATIONS = st.builds(
     st.just("UTF-8"),
     st.integers(1, 3),
 )
-LONG = bool(os.environ.get("PBIO_LONG"))
 FEW = settings(
-    max_examples=100 if LONG else 4,
+    max_examples=100 if LONG else 3,
     suppress_health_check=list(HealthCheck),
     # Every step of shrinking would compile a kernel: a failing example is small enough as it is.
     phases=(Phase.explicit, Phase.reuse, Phase.generate),
 )
-MANY = settings(max_examples=5_000 if LONG else 200, suppress_health_check=list(HealthCheck), phases=FEW.phases)
+MANY = settings(max_examples=5_000 if LONG else 48, suppress_health_check=list(HealthCheck), phases=FEW.phases)
 
 
 def encode_rows(form: Format, batch: pa.RecordBatch, null_value: float | None = None, *, checked: bool) -> list[bytes]:
@@ -119,6 +119,7 @@ def agree_on_rows(data: st.DataObject, *, checked: bool) -> None:
     assert same(decoded.batch.to_pylist(), batch.to_pylist())
 
 
+@pytest.mark.slow
 @MANY
 @given(st.data())
 def test_rows_come_back(data: st.DataObject) -> None:
@@ -161,7 +162,7 @@ def test_kernels_in_a_loop_agree_with_the_oracle(data: st.DataObject) -> None:
         agree_on_formats(data, checked=True)
 
 
-@settings(FEW, max_examples=FEW.max_examples // 2)
+@settings(FEW, max_examples=(FEW.max_examples + 1) // 2)
 @given(st.data())
 def test_compiled_kernels_in_a_loop_agree_with_the_oracle(data: st.DataObject) -> None:
     with patch(WIDE, 1):
@@ -175,6 +176,7 @@ def test_rows_come_back_from_kernels_in_a_loop(data: st.DataObject) -> None:
         agree_on_rows(data, checked=True)
 
 
+@pytest.mark.slow
 def test_a_thousand_fields_are_written_in_a_loop_as_without_it() -> None:
     kinds = [
         (pa.int32(), lambda i: i - 500),

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import io
-import os
 import random
 
 from pbio_spark.columns.files.compile import compile_converter
@@ -15,8 +14,9 @@ from pbio_spark.wire import Scanner
 from tests.columns.files.test_read import DEPTH, content_of, mixed
 from tests.corpus import CORPUS
 from tests.plans import changed, plan_of
+from tests.selection import LONG
 
-FILES = 200_000 if os.environ.get("PBIO_LONG") else 4_000
+FILES = 200_000 if LONG else 1_000
 LARGEST = 50_000
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from typing import Any
 
 import numpy as np
@@ -43,6 +42,7 @@ from pbio_spark.testing import strategies
 from pbio_spark.wire import decode, encode
 from tests.columns.checked import CheckedKernel
 from tests.columns.records import same
+from tests.selection import LONG
 
 LIMITS = strategies.Limits(long_double=False, recursive=False, depth=3)
 
@@ -97,9 +97,10 @@ def has_hidden_slots(form: Format) -> bool:
 
 
 PASS = "{ return 1; }"
-MANY = settings(max_examples=5_000 if os.environ.get("PBIO_LONG") else 100, suppress_health_check=list(HealthCheck))
+MANY = settings(max_examples=5_000 if LONG else 30, suppress_health_check=list(HealthCheck))
 
 
+@pytest.mark.slow
 @given(st.data())
 @MANY
 def test_programs_see_what_the_codec_sees(data: st.DataObject) -> None:
@@ -120,6 +121,7 @@ def test_programs_see_what_the_codec_sees(data: st.DataObject) -> None:
     assert same(found, wanted), (found, wanted)
 
 
+@pytest.mark.slow
 @given(st.data())
 @MANY
 def test_damaged_records_end_the_event_and_nothing_else(data: st.DataObject) -> None:

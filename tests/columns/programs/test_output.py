@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import pickle
 from dataclasses import replace
 from typing import Any
@@ -48,6 +47,7 @@ from tests.columns import arrow_rows
 from tests.columns.encode.test_generate import encode_rows
 from tests.columns.programs.test_binding import run
 from tests.columns.records import decode_records, same
+from tests.selection import LONG
 
 PRESENTATIONS = st.builds(
     Presentation,
@@ -56,7 +56,7 @@ PRESENTATIONS = st.builds(
     st.sampled_from(("ISO-8859-1", "binary", "UTF-8")),
 )
 LIMITS = strategies.Limits(long_double=False, recursive=False, depth=2)
-MANY = settings(max_examples=5_000 if os.environ.get("PBIO_LONG") else 150, suppress_health_check=list(HealthCheck))
+MANY = settings(max_examples=5_000 if LONG else 30, suppress_health_check=list(HealthCheck))
 
 
 def noted_formats() -> st.SearchStrategy[Format]:
@@ -121,6 +121,7 @@ def made_of(
     return batch, result.passed.astype(bool), bad
 
 
+@pytest.mark.slow
 @given(st.data(), st.booleans())
 @MANY
 def test_what_is_passed_on_is_what_the_decoder_gives(data: st.DataObject, noted: bool) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import io
-import os
 from collections.abc import Iterator
 from typing import Any
 
@@ -49,9 +48,9 @@ from pbio_spark.wire import FileWriter, decode, encode
 from tests.columns.checked import CheckedKernel
 from tests.columns.programs.test_binding import seen
 from tests.plans import changed, plan_of
+from tests.selection import LONG
 
 LIMITS = strategies.Limits(long_double=False, recursive=False, depth=3)
-LONG = bool(os.environ.get("PBIO_LONG"))
 MANY = settings(max_examples=1_200 if LONG else 20, deadline=None, suppress_health_check=list(HealthCheck))
 
 
@@ -114,6 +113,7 @@ def _numbers(
             yield from _numbers(element, path + "[0]" * len(dims), [*needs, *asked], structs, depth + 1)
 
 
+@pytest.mark.slow
 @given(st.data())
 @MANY
 def test_random_filters_are_those_of_plain_python_over_the_rows(data: st.DataObject) -> None:

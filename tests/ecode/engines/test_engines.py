@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ctypes
 import math
-import os
 import shutil
 import subprocess
 from pathlib import Path
@@ -19,10 +18,10 @@ import ecode
 from ecode.columns import BatchProgram, columns_of, values_of
 from ecode.types import FLOAT32, FLOAT64, INT32, Ref
 from tests.ecode.engines import programs, shapes
+from tests.selection import LONG
 
-LONG = os.environ.get("PBIO_LONG") == "1"
 PROGRAMS = settings(
-    max_examples=1000 if LONG else 25,
+    max_examples=1000 if LONG else 6,
     deadline=None,
     derandomize=not LONG,
     suppress_health_check=[HealthCheck.too_slow],
@@ -82,7 +81,7 @@ def test_engines_agree(seed: int) -> None:
 
 
 @pytest.mark.parametrize("part", range(10 if LONG else 1))
-@settings(PROGRAMS, max_examples=500 if LONG else 6)
+@settings(PROGRAMS, max_examples=500 if LONG else 3)
 @given(SEEDS)
 def test_engines_agree_on_other_shapes(part: int, seed: int) -> None:
     """On what the events cost, too: a budget of one unit less must end them. Parts show how far a long run is."""
@@ -110,6 +109,7 @@ def test_engines_agree_on_other_shapes(part: int, seed: int) -> None:
             assert str(caught.value) == str(trap), source
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("gcc") is None, reason="gcc is not installed")
 @settings(PROGRAMS, max_examples=200 if LONG else 5)
 @given(seed=SEEDS)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Sequence
 from contextlib import suppress
@@ -18,8 +17,8 @@ from ecode.columns.inputs import input_buffers
 from ecode.interpreter.row import Row
 from ecode.types import FLOAT32, FLOAT64, INT8, INT16, INT32, INT64, UINT16, UINT32, Array, Field, record
 from tests.columns.checked import CheckedKernel
+from tests.selection import LONG
 
-LONG = bool(os.environ.get("PBIO_LONG"))
 SIZES = {"n": INT32, "m": INT64}
 WIDTHS = Field("w", Array(INT32, (5,)))
 NUMBERS = (FLOAT64, FLOAT32, INT8, INT16, INT32, INT64, UINT16, UINT32)
@@ -129,12 +128,13 @@ def compiled(programs: list[ecode.Program], morphs: int, events: list[dict[str, 
     return found, made.kernel.source
 
 
-@pytest.mark.parametrize("seed", range(300 if LONG else 8))
+@pytest.mark.parametrize("seed", range(300 if LONG else 3))
 def test_rows_of_transforms_that_fill_arrays(seed: int) -> None:
     compare(seed, NUMBERS)
 
 
-@pytest.mark.parametrize("part", range(100 if LONG else 4))
+@pytest.mark.slow
+@pytest.mark.parametrize("part", range(100 if LONG else 1))
 def test_rows_of_transforms_touch_no_memory_but_theirs(part: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """Kernels as Python, every access checked. Python has no 32-bit floats, and divides none by zero."""
     monkeypatch.setattr(batch, "compile_kernel", lambda source: CheckedKernel(source, []))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
 from typing import Any
@@ -25,8 +24,9 @@ from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.testing.strategies import Limits, formats, values
 from pbio_spark.wire import decode, encode
 from tests.columns.arrow_rows import rows
+from tests.selection import LONG
 
-EXAMPLES = 500 if os.environ.get("PBIO_LONG") else 12  # each is compiled
+EXAMPLES = 500 if LONG else 4  # each is compiled
 relaxed = settings(
     max_examples=EXAMPLES,
     deadline=None,
@@ -56,6 +56,7 @@ def plain(value: Any) -> Any:
     return repr(value)
 
 
+@pytest.mark.slow
 @relaxed
 @given(st.data())
 def test_records_of_any_format_are_shown_as_in_tables(data: st.DataObject) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import pickle
 import random
 import struct
@@ -20,8 +19,7 @@ from pbio_spark.formats import FieldLayout, Format, OptInfo, StructLayout
 from pbio_spark.formats.body.layouts import MAX_BODY, body_to_layouts, layouts_to_body
 from pbio_spark.testing.strategies import formats
 from tests.corpus import ffs_json
-
-LONG = bool(os.environ.get("PBIO_LONG"))
+from tests.selection import LONG
 
 
 def test_every_body_of_the_corpus_is_read_and_written_byte_for_byte() -> None:
@@ -166,6 +164,7 @@ def test_contradictions_are_refused(structs: tuple[StructLayout, ...], code: str
         Format.from_body(body)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("machine", ["le64", "be32"])
 @pytest.mark.parametrize("version", [0, 1, 2])
 def test_every_byte_of_a_head_is_checked_or_harmless(machine: str, version: int) -> None:
@@ -190,7 +189,7 @@ def _outcome(body: bytes) -> str:
     return "ok"
 
 
-@settings(max_examples=2000 if LONG else 100)
+@settings(max_examples=2000 if LONG else 30)
 @given(formats(), st.integers(0, 2**32))
 def test_damaged_bodies_raise_nothing_but_pbio_errors(format_: Format, seed: int) -> None:
     chance = random.Random(seed)

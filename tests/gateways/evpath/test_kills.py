@@ -18,6 +18,8 @@ from contextlib import contextmanager, suppress
 from itertools import cycle
 from pathlib import Path
 
+import pytest
+
 from ecode.types import INT64, STRING, Field, record
 from pbio_spark.channels import Channel, ChannelSpace
 from pbio_spark.formats import Format
@@ -27,8 +29,11 @@ from tests.channels.spaces import again, everything
 from tests.children import end, run_pbio, start
 from tests.conftest import ROOT
 from tests.gateways.evpath.streams import thin_stream
+from tests.selection import LONG
 
-KILLS = int(os.environ.get("PBIO_KILLS", 100 if os.environ.get("PBIO_LONG") else 3))
+pytestmark = pytest.mark.kills
+
+KILLS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 3))
 EVENTS = max(30_000, 5_000 * KILLS)
 KIND = record("event", [Field("who", STRING), Field("n", INT64)])
 FORM = Format.of(KIND)

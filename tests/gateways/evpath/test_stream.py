@@ -23,8 +23,9 @@ from pbio_spark.gateways.evpath import ThinStream
 from pbio_spark.gateways.evpath.stream import STONE
 from pbio_spark.wire import FileWriter, ItemKind, Scanner, decode
 from tests.channels.spaces import READING, reading
+from tests.selection import LONG
 
-MUTATIONS = int(os.environ.get("PBIO_MUTATIONS", 1_000_000 if os.environ.get("PBIO_LONG") else 400))
+MUTATIONS = int(os.environ.get("PBIO_MUTATIONS", 1_000_000 if LONG else 400))
 SEED = int(os.environ.get("PBIO_SEED", 11))
 MOST = 1 << 20
 

@@ -17,6 +17,8 @@ from contextlib import suppress
 from itertools import cycle, pairwise
 from pathlib import Path
 
+import pytest
+
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid import GridConsumer, GridProducer
@@ -24,8 +26,11 @@ from tests.channels.spaces import everything
 from tests.conftest import ROOT
 from tests.gateways.grid.samples import NAME, TYPES, VALUES
 from tests.gateways.grid.spaces import new_space
+from tests.selection import LONG
 
-KILLS = int(os.environ.get("PBIO_KILLS", 100 if os.environ.get("PBIO_LONG") else 2))
+pytestmark = pytest.mark.kills
+
+KILLS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 2))
 BATCH = 100
 MOST_AGAIN = 5_000
 """How many events come again at most after each kill."""

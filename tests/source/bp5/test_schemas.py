@@ -6,6 +6,8 @@ from typing import Any
 
 import pyarrow as pa
 import pytest
+from chispa import assert_df_equality
+from pyspark.errors import PySparkException
 
 from pbio_spark.errors import PbioError
 from pbio_spark.source.bp5.options import parse_bp5_options
@@ -133,3 +135,13 @@ def test_blocks_of_several_types_are_text_and_an_empty_one_has_no_bounds() -> No
     assert values["i4_1"] == ("-2147483648", "2147483647", ["-2147483648", "2147483647", "1", "7"])
     assert values["c16_1"][2][:2] == ['{"re": 1.0, "im": -2.0}', '{"re": 0.0, "im": Infinity}']
     assert values["none"] == (None, None, [])
+
+
+def test_a_column_of_a_later_run_is_null_unless_it_looks_misspelled(spark) -> None:
+    def load(schema):
+        return spark.read.format("bp5").schema(schema).load(str(GOLDEN / "absent.bp"))
+
+    assert_df_equality(load("a BIGINT, fee INT"), load("a BIGINT").selectExpr("a", "CAST(NULL AS INT) fee"))
+    for schema in ("a BIGINT, ltae STRING", "fee INT"):
+        with pytest.raises(PySparkException, match="PBIO_UNFILLED"):
+            load(schema).collect()

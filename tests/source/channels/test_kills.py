@@ -25,11 +25,11 @@ from pbio_spark.channels.upkeep.check import problems
 from tests.channels.derive.replay import check
 from tests.channels.spaces import everything
 from tests.conftest import ROOT
+from tests.selection import LONG
 
-pytestmark = pytest.mark.spark
+pytestmark = [pytest.mark.spark, pytest.mark.kills]
 
-KILLS = int(os.environ.get("PBIO_KILLS", 100 if os.environ.get("PBIO_LONG") else 4))
-LONG = KILLS > 4
+KILLS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 2))
 EVENTS = 67 * KILLS if LONG else 40
 """Of each writer."""
 PER_FILE = 25 if LONG else 10

@@ -7,7 +7,6 @@ each read takes random options, as plain Python and as Spark's driver and tasks 
 
 from __future__ import annotations
 
-import os
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
@@ -24,10 +23,9 @@ from pyspark.sql.types import LongType, StructField, StructType
 import pbio_spark as pbio
 from pbio_spark.errors import PbioError
 from tests.odd.permissions import bound_by_permissions
+from tests.selection import LONG
 from tests.source.files.random_folder import NOW, RandomFolder
 from tests.source.local import batches, plan
-
-LONG = bool(os.environ.get("PBIO_LONG"))
 
 Rows: TypeAlias = "Counter[int | None]"
 """How often each number comes; None is the row of a bad record."""

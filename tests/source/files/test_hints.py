@@ -36,8 +36,9 @@ from pbio_spark.source.options.options import Options
 from pbio_spark.wire import FileWriter, ItemKind, Scanner, attribute, items_to_json
 from pbio_spark.wire.hints.sidecar import _digest, outline_to_json, read_sidecar, sidecar_path, write_sidecar
 from tests.plans import changed, plan_of
+from tests.selection import LONG
 
-CASES = 50_000 if os.environ.get("PBIO_LONG") else 150
+CASES = 50_000 if LONG else 150
 FORMATS = [
     record_to_format(record("r", [Field("n", INT32), Field("t", STRING), *more])) for more in ((), [Field("k", INT32)])
 ]
@@ -208,6 +209,7 @@ def damage_bytes(chance: random.Random, sample: Sample) -> None:
         sample.content[chance.randrange(start + (chance.random() < 0.9) * 4, end)] = chance.randrange(256)
 
 
+@pytest.mark.slow
 def test_a_damaged_index_changes_nothing(tmp_path: Path, plan: ReadPlan) -> None:
     chance = random.Random(21)
     samples = [
@@ -337,6 +339,7 @@ def shorten_file(chance: random.Random, sample: Sample) -> None:
     sample.content[:] = sample.content[: chance.choice([item.end for item in sample.items])]
 
 
+@pytest.mark.slow
 def test_a_damaged_outline_changes_nothing(tmp_path: Path, plan: ReadPlan) -> None:
     chance = random.Random(22)
     damages: list[Damage] = [damage_text, cut_text, damage_json, damage_json, replace_file, shorten_file]

@@ -21,9 +21,9 @@ from pbio_spark.errors import PbioError
 from pbio_spark.source.datasource import PbioDataSource
 from pbio_spark.source.follow.stream import PbioStreamReader
 from pbio_spark.wire import FileWriter
+from tests.selection import LONG
 from tests.source.samples import MIDDLE, formatted, reading
 
-LONG = bool(os.environ.get("PBIO_LONG"))
 FAILED_WITHIN = 80
 """Steps in which the seeds failed that once did."""
 SCHEMA = StructType([StructField("n", LongType())])
@@ -280,7 +280,7 @@ class World:
         assert self.came.keys() <= self.due | self.lost | set(range(self.number))
 
 
-@pytest.mark.parametrize("seed", range(400 if LONG else 8))
+@pytest.mark.parametrize("seed", range(400 if LONG else 4))
 def test_each_row_comes_once(tmp_path: Path, seed: int) -> None:
     World(tmp_path, seed).steps(150 if LONG else 40)
 

@@ -79,7 +79,8 @@ def test_new_files_and_growing_files(tmp_path: Path) -> None:
     assert stream.batch() == []
 
 
-def test_only_complete_records(tmp_path: Path) -> None:
+def test_only_complete_records(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pbio_spark.source.follow.follower.IDLE", 0)
     whole = write(tmp_path / "whole", range(2)).read_bytes()
     (tmp_path / "whole").unlink()
     stream = Stream(tmp_path)

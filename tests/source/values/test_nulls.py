@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from chispa import assert_df_equality
 from pyspark.sql import DataFrame, SparkSession
 
 from ecode.types import CHAR, FLOAT32, INT32, STRING, UINT16, Array, Field, Pointer, Ref, Struct, record
@@ -42,7 +43,7 @@ def table(spark: SparkSession) -> Iterator[str]:
 
 def check(found: DataFrame, rows: DataFrame) -> None:
     assert found.schema.simpleString() == rows.schema.simpleString()
-    assert sorted(map(repr, found.collect())) == sorted(map(repr, rows.collect()))
+    assert_df_equality(found.orderBy(rows.columns[0]), rows.orderBy(rows.columns[0]), ignore_nullable=True)
 
 
 def test_streamed_through_a_channel(

@@ -23,8 +23,9 @@ from pbio_spark.gateways.grid.protocol.nodes import XmlElement
 from pbio_spark.gateways.grid.values.shapes import ReceivedEvent, ShapeReader
 from pbio_spark.gateways.limits import GatewayLimits
 from tests.gateways.grid.samples import EVENT, MESSAGES, NAME, PLAN
+from tests.selection import LONG
 
-MUTATIONS = int(os.environ.get("PBIO_MUTATIONS", 1_000_000 if os.environ.get("PBIO_LONG") else 4_000))
+MUTATIONS = int(os.environ.get("PBIO_MUTATIONS", 1_000_000 if LONG else 4_000))
 SESSIONS = max(300, MUTATIONS // 20)
 SEED = int(os.environ.get("PBIO_SEED", 7))
 

@@ -234,10 +234,10 @@ def test_a_channel_without_events_has_the_fields_of_its_type(space: ChannelSpace
     wrong = StructType().add("n", "integer").add("m", "integer")
     assert load(space.root, channel="empty", schema=given) == []
     with pytest.raises(PbioError, match=r"PBIO_UNFILLED(.|\n)*'m'"):
-        plan(space.root, channel="empty", schema=wrong)
+        plan(space.root, channel="empty", schema=wrong, onUnfilled="fail")
     with pytest.raises(PbioError, match=r"PBIO_INCOMPATIBLE_TYPE"):
         plan(space.root, channel="empty", schema=StructType().add("n", "date"))
-    assert load(space.root, channel="empty", schema=wrong, onUnfilled="ignore") == []
+    assert load(space.root, channel="empty", schema=wrong) == []
     # No event says so, but the other channel's type: it is not misspelled.
     both = StructType().add("n", "integer").add("name", "string")
     space.create_channel("later", READING)
@@ -261,6 +261,7 @@ STEPS = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(steps=STEPS, cut=st.tuples(st.integers(0, 20), st.integers(0, 6)), most=st.sampled_from([60, 1 << 20]))
 @settings(max_examples=25)
 def test_spark_and_python_see_the_same(

@@ -19,13 +19,14 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats.record_json import record_to_json
 from tests.channels.spaces import NEW, again
 from tests.columns.checked import CheckedKernel
+from tests.selection import LONG
 from tests.source.channels.query import Query
 from tests.source.channels.skipping.made import COMMON, OF_CHANNEL, new_space, publish_records, publish_rows
 from tests.source.files.skipping.made import EVERY, WIDE
 from tests.source.files.skipping.test_rows import COMPARED, program
 from tests.source.local import load
 
-CASES, READS = (int(os.environ.get("PBIO_CASES", "2_000")), 3) if os.environ.get("PBIO_LONG") else (60, 1)
+CASES, READS = (int(os.environ.get("PBIO_CASES", "2_000")), 3) if LONG else (20, 1)
 NOW = timedelta(0)
 FLOATS = record("r", [Field("a", FLOAT32), Field("b", FLOAT64), Field("s", STRING)])
 WANTED: dict[str, list[Record | None]] = {
@@ -129,6 +130,7 @@ def compare(space: ChannelSpace, chance: random.Random) -> bool:
     return len(found) > 1
 
 
+@pytest.mark.slow
 def test_skipped_and_not_skipped_agree(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:

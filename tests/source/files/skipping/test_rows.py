@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import logging
-import os
 import random
 import shutil
 from pathlib import Path
@@ -38,9 +37,10 @@ from pbio_spark.source.files.outlines import file_to_outline
 from pbio_spark.source.options.options import Options
 from pbio_spark.source.write import output
 from pbio_spark.wire import FileWriter, Scanner, decode
+from tests.selection import LONG
 from tests.source.files.skipping.made import FORMATS, FS, index, write
 
-CASES = 5_000 if os.environ.get("PBIO_LONG") else 60
+CASES = 5_000 if LONG else 20
 NARROW = [record("r", [Field("a", INT8), Field("s", STRING)]), record("r", [Field("b", FLOAT32), Field("s", STRING)])]
 """What readers want that cannot hold all values of the files."""
 COMPARED = ("a", "b", "c", "f", "g", "h", "in.d", "in.e", "k")
@@ -82,8 +82,9 @@ def outcome(paths: list[str], **options: Any) -> tuple[Any, str]:
         return None, error.code
 
 
+@pytest.mark.slow
 def test_skipped_and_not_skipped_agree(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
-    chance = random.Random(None if os.environ.get("PBIO_LONG") else 7)
+    chance = random.Random(None if LONG else 7)
     caplog.set_level(logging.INFO, "pbio_spark.source")
     kept = 0
     for case in range(CASES):

@@ -1,4 +1,4 @@
-"""One broker for all tests of this folder; without Java, Maven or the client they are skipped, and say so."""
+"""One broker for all tests; without Java, Maven or the client they are skipped, or fail in CI."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ import pytest
 
 from tests.kafka.broker import running
 from tests.kafka.maven import BROKER, CONNECTOR, NoMavenError, jars, java
+from tests.selection import missing
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -20,12 +21,12 @@ if TYPE_CHECKING:
 def brokers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, str]]:
     """The addresses of a broker, `host:port`, the second with SASL: ann's password is `a secret`."""
     if find_spec("confluent_kafka") is None:
-        pytest.skip("confluent-kafka is not installed")
+        missing("confluent-kafka is not installed")
     try:
         java()
         jars(BROKER, transitive=True)
     except NoMavenError as error:
-        pytest.skip(str(error))
+        missing(str(error))
     with running(tmp_path_factory.mktemp("broker")) as addresses:
         yield addresses
 
@@ -48,7 +49,7 @@ def kafka_spark(spark: SparkSession, broker: str) -> SparkSession:
     try:
         connector = jars(CONNECTOR, transitive=False)
     except NoMavenError as error:
-        pytest.skip(str(error))
+        missing(str(error))
     for jar in connector:
         spark.sql(f"ADD JAR '{jar}'")
     return spark

@@ -1,0 +1,60 @@
+"""Which tests a run leaves out, and its last lines, which say so: the suite never shrinks in silence."""
+
+import os
+from collections import Counter
+
+import pytest
+
+from tests.corpus import CORPUS
+
+LONG = bool(os.environ.get("PBIO_LONG"))
+
+NOT_QUICK = {
+    "broker": "need a Kafka broker",
+    "spark": "need Spark's JVM",
+    "kills": "kill processes",
+    "slow": "take seconds each",
+}
+"""The markers of tests that `--quick` leaves out."""
+
+
+def sample(values, every):
+    """The parameters of a campaign: one in `every` always runs, and the others are `long`."""
+    return [pytest.param(value, marks=pytest.mark.long if n % every else ()) for n, value in enumerate(values)]
+
+
+def missing(reason):
+    """Skips a test for something that this machine lacks, or fails it in CI, which must have everything."""
+    if os.environ.get("CI", "").lower() in ("true", "1"):
+        pytest.fail(reason, pytrace=False)
+    pytest.skip(reason)
+
+
+def pytest_addoption(parser):
+    parser.addoption("--quick", action="store_true", help=f"leave out tests that {', '.join(NOT_QUICK.values())}")
+
+
+@pytest.hookimpl(tryfirst=True)  # so that -m sees the markers
+def pytest_collection_modifyitems(config, items):
+    for item in items:
+        for fixture, marker in (("spark", "spark"), ("brokers", "broker")):
+            if fixture in item.fixturenames:
+                item.add_marker(marker)
+        if item.get_closest_marker("long") and not LONG:
+            item.add_marker(pytest.mark.skip("they are long campaigns; `make test LONG=1` runs them"))
+        for marker, why in NOT_QUICK.items() if config.option.quick else ():
+            if item.get_closest_marker(marker):
+                item.add_marker(pytest.mark.skip(f"they {why}; `make test` runs them"))
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_terminal_summary(terminalreporter):
+    yield
+    skipped = Counter(report.longrepr[2].removeprefix("Skipped: ") for report in terminalreporter.getreports("skipped"))
+    terminalreporter.section("left out")
+    for reason, count in skipped.most_common():
+        terminalreporter.line(f"{count:5} tests: {reason}")
+    if not CORPUS.is_dir():
+        terminalreporter.line("With the corpus, its tests become about 1,000, and mutation tests get more inputs.")
+    if not LONG:
+        terminalreporter.line("Property, mutation and kill tests ran in their short form; LONG=1 runs the long one.")

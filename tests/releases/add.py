@@ -1,0 +1,44 @@
+"""Adds the fixtures of a release: `python -m tests.releases.add [SOURCE_TREE]`, by default those of this checkout."""
+
+import os
+import subprocess
+import sys
+import tarfile
+import tempfile
+import tomllib
+from pathlib import Path
+
+from tests.kafka.broker import running
+
+HERE = Path(__file__).parent
+
+
+def anonymous(member):
+    return None if member.name.endswith(".crc") else member.replace(uid=0, gid=0, uname="", gname="", deep=False)
+
+
+def add(tree):
+    release = tomllib.loads((tree / "pyproject.toml").read_text())["project"]["version"]
+    if (HERE / release).exists():
+        sys.exit(
+            f"release {release} has its fixtures, and they never change; raise the version in pyproject.toml first"
+        )
+
+    def run(script, *arguments):
+        """The scripts import the packages of the release, and nothing of this checkout."""
+        environment = {**os.environ, "PYTHONPATH": str(tree), "PYSPARK_PYTHON": sys.executable}
+        return subprocess.check_output([sys.executable, "-P", HERE / script, *arguments], env=environment, cwd=scratch)
+
+    with tempfile.TemporaryDirectory() as scratch, running(Path(scratch)) as (broker, _):
+        print(f"Storing data with release {release} ...", flush=True)
+        stored = Path(scratch, "stored").resolve()
+        run("store.py", stored, broker)
+        surface = run("surface.py")
+        (HERE / release).mkdir()
+        (HERE / release / "surface.json").write_bytes(surface)
+        with tarfile.open(HERE / release / "stored.tar.xz", "w:xz") as archive:  # it keeps the times that sidecars name
+            archive.add(stored, ".", filter=anonymous)
+
+
+if __name__ == "__main__":
+    add(Path(sys.argv[1]).resolve() if sys.argv[1:] else HERE.parents[1])

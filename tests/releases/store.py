@@ -1,0 +1,155 @@
+"""Stores some data of every stored format with the release that is imported: `store.py FOLDER BROKER`.
+
+Every release can run it. To cover a new format, add to it; what it stores already is what `test_stored` expects.
+"""
+
+import json
+import socket
+import subprocess
+import sys
+from datetime import UTC, datetime, timedelta
+from decimal import Decimal
+from importlib.util import find_spec
+from pathlib import Path
+
+import pyarrow as pa
+
+from pbio_spark.channels import ChannelSpace, Columns, Submission
+from pbio_spark.formats.evolve import evolve
+from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.record_json import json_to_record
+from pbio_spark.wire import FileWriter
+
+IS_FIRST_RELEASE = find_spec("pbio_spark.kafka") is None
+ROOT = "@ROOT@"
+"""Stands for the folder of the data in the offsets of streams."""
+
+METER = record_to_format(json_to_record({"meter": {"n": "int64", "site": "string"}}), "sparc")
+LATER = evolve(
+    METER,
+    record_to_format(json_to_record({"meter": {"tenths": "int64", "site": "string"}}), "x86-64"),
+    "{ old.n = new.tenths / 10; old.site = new.site; }",
+)
+SCHEMA = pa.schema([("n", pa.int64()), ("5 min", pa.list_(pa.float64()))])
+TYPED = {"at": datetime(2026, 1, 2, tzinfo=UTC), "price": Decimal("19.99"), "raw": b"\0\xff", "v": [0.5]}
+SLOW = "{ int i; double s = 0; for (i = 0; i < input.n; i++) s += i * 0.5 + s / 3e9; return 1 / input.n >= 0; }"
+WIDE, PRODUCERS = 12_000, 2_000
+
+
+def meters(*numbers):
+    return [{"n": n, "site": f"s{n}"} for n in numbers]
+
+
+def append(path, *numbers, **options):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with FileWriter(path, append=path.exists(), **options) as writer:
+        for row in meters(*numbers):
+            writer.data(METER, row)
+
+
+def feed(root, source, *numbers):
+    """More rows for one of the streams."""
+    if source == "folder":
+        append(root / "folder/day=1/a.ffs", *numbers)
+    elif source == "channel":
+        space = ChannelSpace.create(str(root / source), exist_ok=True)
+        space.create_channel("meters", METER, exist_ok=True).submit(meters(*numbers))
+    else:
+        import adios2
+
+        with adios2.Stream(str(root / source), "a" if (root / source).exists() else "w") as run:
+            for n in numbers:
+                run.begin_step()
+                run.write("n", n)
+                run.end_step()
+
+
+def copy_stream(spark, root, source):
+    """Copies what is new in a source into a channel of its name."""
+    reader = spark.readStream.format("bp5" if source == "run.bp" else "pbio").schema("n BIGINT")
+    if source == "channel":
+        reader = reader.options(channel="meters", startingOffsets="earliest")
+    writer = reader.load(str(root / source)).writeStream.format("pbio").trigger(availableNow=True)
+    writer = writer.options(channel=source, checkpointLocation=str(root / "checkpoints" / source))
+    writer.start(str(root / "sink")).awaitTermination()
+
+
+def store_files(root):
+    append(root / "indexed.ffs", 0, 1, indexed=True)
+    with FileWriter(root / "large.ffs") as writer:
+        for n in range(50):
+            writer.data(METER, {"n": n, "site": "s" * 100_000})
+        writer.data(LATER, {"tenths": 500, "site": ""})
+    command = [sys.executable, "-c", "from pbio_spark.cli import main; main()", "index", root / "large.ffs"]
+    subprocess.run(command + ([] if IS_FIRST_RELEASE else ["--checksums"]), check=True)
+
+
+def store_space(root):
+    space = ChannelSpace.create(str(root / "space"))
+    channel = space.create_channel("meters", METER)
+    space.derive_channel("high", "meters", filter="{ return input.n >= param.least; }", parameters={"least": 90})
+    space.create_channel("schema", SCHEMA).submit({"n": 1, "5 min": [0.5]})
+    space.derive_channel("slow", "schema", filter=SLOW)
+    for n in range(200):
+        channel.submit(meters(n), producer="p", sequence=n)
+        if n == 99:
+            space.set_parameters("high", {"least": 198})
+            channel.subscribe(lambda _: None, start="earliest", name="audit", expire_after=timedelta(99_999)).run()
+    space.compact()
+    space.vacuum(grace=timedelta(0), linger=timedelta(0))
+    space.set_parameters("high", {"least": 300})  # after the last checkpoint
+    space.publish([Submission("meters", [{"tenths": 2000, "site": "s200"}], format=LATER)], transaction=("job", 1))
+
+
+def store_wide_commit(root):
+    """So many events and producers that the data file has a footer, and groups, numbers and states have files."""
+    space = ChannelSpace.create(str(root / "wide"))
+    channel = space.create_channel("meters", METER)
+    if not IS_FIRST_RELEASE:
+        space.derive_channel("seventh", "meters", filter="{ return ++state.seen == 7; }", state={"seen": 0})
+    rows = [{"n": n, "site": "", "by": f"producer {n % PRODUCERS}", "number": n // PRODUCERS * 2} for n in range(WIDE)]
+    channel.submit(pa.Table.from_pylist(rows), columns=Columns(producer="by", sequence="number"))
+
+
+def store_with_spark(root):
+    from pyspark.sql import SparkSession
+
+    spark = SparkSession.builder.getOrCreate()
+    rows, options = ([TYPED], {}) if IS_FIRST_RELEASE else ([TYPED, dict.fromkeys(TYPED)], {"nulls": "mask"})
+    frame = spark.createDataFrame(rows, "at TIMESTAMP, price DECIMAL(9,2), raw BINARY, v ARRAY<DOUBLE>").coalesce(1)
+    frame.write.format("pbio").mode("append").options(**options).save(str(root / "typed"))
+    sink = ChannelSpace.create(str(root / "sink"))
+    for source in ("folder", "channel") if IS_FIRST_RELEASE else ("folder", "channel", "run.bp"):
+        sink.create_channel(source, pa.schema([("n", pa.int64())]))
+        for numbers in ((0, 1), (2, 3)):
+            feed(root, source, *numbers)
+            copy_stream(spark, root, source)
+    for path in root.glob("checkpoints/*/offsets/[0-9]"):
+        path.write_text(path.read_text().replace(str(root), ROOT))
+
+
+def store_in_kafka(root, broker):
+    from confluent_kafka.admin import AdminClient, NewTopic
+
+    from pbio_spark.kafka.address import Address
+    from pbio_spark.kafka.client import Client
+    from pbio_spark.kafka.log_reader import TopicReader
+    from pbio_spark.kafka.outward import RelayOut
+
+    admin = AdminClient({"bootstrap.servers": broker})
+    admin.create_topics([NewTopic("released", 1, 1)])["released"].result()
+    RelayOut(ChannelSpace.open(str(root / "channel")).channel("meters"), Address(broker, "released")).run()
+    topics = {"released": [], "pbio-formats": [], "pbio-relays": []}
+    for topic, messages in topics.items():
+        TopicReader(Client(broker, {}), topic).read(messages.append)
+    (root / "kafka.json").write_text(
+        json.dumps(topics, default=lambda one: [(one.key() or b"").hex(), one.value().hex()])
+    )
+
+
+if __name__ == "__main__":
+    socket.gethostname = lambda: "host"  # commits name their source
+    for store in (store_files, store_space, store_wide_commit, store_with_spark):
+        store(Path(sys.argv[1]))
+    if not IS_FIRST_RELEASE:
+        store_in_kafka(Path(sys.argv[1]), sys.argv[2])

@@ -1,0 +1,117 @@
+"""Stored data opens whole: files and channel spaces of each release are read and continued."""
+
+import json
+from datetime import timedelta
+
+import pyarrow as pa
+import pytest
+
+import pbio_spark as pbio
+from pbio_spark.channels.upkeep.check import problems
+from pbio_spark.kafka.address import Address
+from pbio_spark.kafka.outward import OutwardOptions, RelayOut
+from pbio_spark.versions import UPGRADE
+from tests.kafka.test_relay import messages
+from tests.kafka.test_store import make, say
+from tests.releases.conftest import after_the_first
+from tests.releases.store import LATER, METER, PRODUCERS, SCHEMA, SLOW, TYPED, WIDE, append, feed, meters
+from tests.source.local import load, plan
+
+
+def numbers(path, channel, **options):
+    subscription = pbio.ChannelSpace.open(str(path)).channel(channel).subscribe(start="earliest", **options)
+    return [event.values["n"] for event in subscription.events()]
+
+
+def test_files_keep_their_values_and_format_ids(root, release):
+    assert list(pbio.read(root / "typed")) == ([TYPED] if release == "0.1.0" else [TYPED, dict.fromkeys(TYPED)])
+    assert list(pbio.read_formats(root / "large.ffs")) == [METER, LATER]
+    append(root / "indexed.ffs", 2, indexed=True)
+    assert list(pbio.read(root / "indexed.ffs")) == meters(0, 1, 2)
+
+
+def test_a_sidecar_gives_the_columns_and_splits_of_a_file_beyond_the_scan_limit(root):
+    options = {"scanLimit": "1k", "maxPartitionBytes": "3m"}
+    assert len(plan(root / "large.ffs", **options).partitions()) == 2
+    assert [row["tenths"] for row in load(root / "large.ffs", **options)] == [None] * 50 + [500]
+
+
+@pytest.mark.parametrize("has_checkpoints", [True, False])
+def test_a_space_continues(root, has_checkpoints, caplog):
+    path = root / "space"
+    for checkpoint in () if has_checkpoints else path.glob("_log/*.checkpoint"):
+        checkpoint.unlink()
+    space = pbio.ChannelSpace.open(str(path))
+    assert list(problems(space)) == []
+    assert numbers(path, "meters", name="audit") == [*range(100, 201)]
+    assert space.channel("meters").submit(meters(199), producer="p", sequence=199).events == 0
+    assert space.publish([pbio.Submission("meters", meters(0))], transaction=("job", 0)).events == 0
+    space.channel("meters").submit(meters(299, 300))
+    space.set_parameters("high", {"least": 400})
+    space.channel("meters").submit(meters(399, 400))
+    space.history.checkpoint()
+    space.compact()
+    space.vacuum(grace=timedelta(0), linger=timedelta(0))
+    assert numbers(path, "meters") == [*range(201), 299, 300, 399, 400]
+    assert numbers(path, "high") == [*range(90, 100), 198, 199, 300, 400]
+    assert list(problems(space)) == []
+    assert "checkpoint" not in caplog.text
+
+
+def test_the_lines_that_made_channels_open_them(root):
+    space = pbio.ChannelSpace.open(str(root / "space"))
+    space.derive_channel("slow", "schema", filter=SLOW, exist_ok=True)
+    space.create_channel("schema", SCHEMA, exist_ok=True).submit({"n": 2, "5 min": []})
+    assert numbers(root / "space", "schema") == [1, 2]
+    with pytest.raises(pbio.PbioError, match="PBIO_CHANNEL_EXISTS"):
+        space.create_channel("schema", SCHEMA.set(0, pa.field("n", pa.int32())), exist_ok=True)
+
+
+@pytest.mark.parametrize("release", ["0.1.0"])
+@pytest.mark.parametrize("limit", [b"", b'"max_cost":1000000,'], ids=["own checkpoints", "checkpoints of 0.9.0"])
+def test_a_derivation_keeps_its_limits(root, limit):
+    for path in root.glob("space/_log/*.checkpoint"):
+        path.write_bytes(path.read_bytes().replace(b'"parent":', limit + b'"parent":'))
+    space = pbio.ChannelSpace.open(str(root / "space"))
+    space.channel("schema").submit([{"n": 0, "5 min": []}] * 1001)  # each divides by zero
+    space.channel("schema").submit({"n": 9_999_999, "5 min": []})
+    assert numbers(root / "space", "slow") == [9_999_999]
+    assert list(problems(space)) == []
+
+
+def test_a_wide_commit_keeps_its_producers_and_numbers(root):
+    events = pbio.ChannelSpace.open(str(root / "wide")).channel("meters").subscribe(start="earliest").events()
+    found = sorted((event.values["n"], event.producer, event.sequence) for event in events)
+    assert found == [(n, f"producer {n % PRODUCERS}", n // PRODUCERS * 2) for n in range(WIDE)]
+
+
+@after_the_first
+def test_states_continue_and_footers_are_used(root):
+    assert {path.suffix for path in root.glob("*/_log/*")} >= {".fold", ".groups", ".numbers", ".states"}
+    (data,) = root.glob("wide/data/*")
+    pbio.ChannelSpace.open(str(root / "wide")).channel("meters").submit(meters(-1, -2), producer="producer 5")
+    assert numbers(root / "wide", "seventh") == [-1]
+    with data.open("r+b") as file:  # only a reader that skips these records succeeds
+        file.seek(100_000)
+        file.write(b"\xff" * 1000)
+    assert numbers(root / "wide", "meters", filter="{ return input.n < 0; }") == [-1, -2]
+
+
+@after_the_first
+def test_a_relay_continues_from_its_progress_in_kafka(root, broker, topic):
+    stored = json.loads((root / "kafka.json").read_text())
+    for name, pairs in stored.items():
+        make(broker, f"{topic}-{name}", cleanup_policy="delete" if name == "released" else "compact")
+        for key, value in (map(bytes.fromhex, pair) for pair in pairs):
+            progress_key = key.replace(b'released"', f'{topic}-released"'.encode())
+            say(broker, f"{topic}-{name}", (progress_key, value))
+    options = OutwardOptions(formats=f"kafka://{broker}/{topic}-pbio-formats", progress=f"{topic}-pbio-relays")
+    assert list(pbio.KafkaStore(options.formats)) == [METER]
+    feed(root, "channel", 4)
+    channel, to = pbio.ChannelSpace.open(str(root / "channel")).channel("meters"), Address(broker, f"{topic}-released")
+    assert RelayOut(channel, to, options).run() == 1
+    decode = pbio.PbioDeserializer(options.formats)
+    assert [decode(message.value()) for message in messages(broker, to.topic)] == meters(*range(5))
+    say(broker, options.progress, (progress_key, b'{"version": 2}'))
+    with pytest.raises(pbio.PbioError, match=UPGRADE):
+        RelayOut(channel, to, options)

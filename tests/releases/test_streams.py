@@ -1,0 +1,63 @@
+"""Streams continue from the checkpoints of each release: every row arrives once."""
+
+import json
+
+import pytest
+from pyspark.sql.types import LongType, StructType
+
+import pbio_spark as pbio
+from tests.releases.store import append, copy_stream, feed
+from tests.releases.test_stored import numbers
+from tests.source.local import source
+
+COLUMNS = StructType().add("n", LongType()).add("day", LongType())
+
+
+def offset(root, batch, stream="folder"):
+    return json.loads((root / f"checkpoints/{stream}/offsets/{batch}").read_text().splitlines()[-1])
+
+
+def batch(root, start, end=None, **options):
+    """The rows and the end of a batch of a query that has just started: one that is repeated, or else a new one."""
+    reader = source(root / "folder", onNewFormat="fail", **options).streamReader(COLUMNS)
+    end = end or json.loads(json.dumps(reader.latestOffset(start, reader.getDefaultReadLimit())))
+    rows = [row for part in reader.partitions(start, end) for rows in reader.read(part) for row in rows.to_pylist()]
+    assert {row["day"] for row in rows} <= {1}
+    return sorted(row["n"] for row in rows), end
+
+
+def test_queries_that_died_in_a_batch_continue(root, spark):
+    streams = [path.name for path in (root / "checkpoints").iterdir()]
+    assert {"folder", "channel"} <= set(streams)
+    for stream in streams:
+        (root / "checkpoints" / stream / "commits/1").unlink()
+        feed(root, stream, 4, 5)
+        copy_stream(spark, root, stream)
+        assert sorted(numbers(root / "sink", stream)) == [0, 1, 2, 3, 4, 5]
+
+
+@pytest.mark.parametrize("name", ["a.ffs", "rotated.ffs"])
+def test_a_file_continues_under_any_name(root, name):
+    path = (root / "folder/day=1/a.ffs").rename(root / "folder/day=1" / name)
+    assert batch(root, offset(root, 1))[0] == []
+    append(path, 4)
+    feed(root, "folder", 5, 6, 7, 8, 9)
+    assert batch(root, offset(root, 0), offset(root, 1))[0] == [2, 3]
+    rows, end = batch(root, offset(root, 1))
+    assert rows == [4, 5, 6, 7, 8, 9]
+    append(path, 10)
+    assert batch(root, end)[0] == [10]
+
+
+def test_another_file_of_the_same_name_is_read_from_its_start(root):
+    (root / "folder/day=1/a.ffs").unlink()
+    feed(root, "folder", 5, 6, 7, 8, 9)
+    rows, end = batch(root, offset(root, 1))
+    assert (rows, batch(root, end)[0]) == ([5, 6, 7, 8, 9], [])
+
+
+def test_rows_of_an_unfinished_batch_are_not_lost_in_silence(root):
+    (root / "folder/day=1/a.ffs").unlink()
+    with pytest.raises(pbio.PbioError, match="PBIO_ROWS_GONE"):
+        batch(root, offset(root, 0), offset(root, 1))
+    assert batch(root, offset(root, 0), offset(root, 1), ignoreMissingFiles=True)[0] == []

@@ -1,0 +1,44 @@
+"""Programs keep working: nothing that a release offered leaves the public surface."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+import morph
+import pbio_spark as pbio
+from tests.releases.surface import REQUIRED, surface
+
+SNAPSHOTS = {path.parent.name: path for path in sorted(Path(__file__).parent.glob("*/surface.json"))}
+
+SUPERSEDED = {
+    "0.1.0": {("ecode:Limits", "budget=10000000"), ("ecode:Function", "cost at 9"), ("morph:Lineage", "formats at 0")},
+    "0.9.0": {("pbio_spark:Channel.subscribe", "on_unfilled=fail")},
+}
+"""Where releases contradict each other, the later one stands; docs/upgrading.md lists these for users."""
+
+
+def breaks(release):
+    offered = json.loads(SNAPSHOTS[release].read_text())
+    now = surface(name for name in offered if name.partition(":")[2].isidentifier())
+    found = {(name, "gone") for name in offered.keys() - now.keys()}
+    for name in offered.keys() & now.keys():
+        old, new = set(offered[name]), set(now[name])
+        found |= {(name, fact) for fact in old ^ new if fact.startswith(REQUIRED) == (fact in new)}
+    return found
+
+
+@pytest.mark.parametrize("release", SNAPSHOTS)
+def test_nothing_leaves_the_surface(release):
+    assert breaks(release) == SUPERSEDED.get(release, set())
+
+
+def test_breaks_are_noticed(monkeypatch):
+    monkeypatch.delattr(pbio.Channel, "submit")
+    monkeypatch.setattr(pbio.Format.of, "__defaults__", None)
+    monkeypatch.delitem(morph.errors.CODES, "MORPH_MAX_HOPS")
+    assert breaks("0.9.0") >= {
+        ("pbio_spark:Channel.submit", "gone"),
+        ("pbio_spark:Format.of", "requires machine"),
+        ("error MORPH_MAX_HOPS", "gone"),
+    }

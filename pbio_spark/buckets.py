@@ -142,6 +142,11 @@ def failure_hint(error: BaseException) -> str | None:
     return known
 
 
+def is_conflict(error: BaseException) -> bool:
+    """Whether S3 dropped a conditional write because another one was under way, which may fail in turn."""
+    return "ConditionalRequestConflict" in _names(error)
+
+
 def is_raised_by_s3(error: BaseException) -> bool:
     """Whether S3's library raised an exception, of whatever class: it refuses some settings with a ValueError."""
     frames = [frame for frame, _ in walk_tb(error.__traceback__)]

@@ -175,7 +175,7 @@ class NewFile:
                 self._file.close()
             try:
                 with refusals(self.path):
-                    os.link(self._temporary, self.path)
+                    _link(self._temporary, self.path)
             except FileExistsError:
                 return False
             except (OSError, PbioError):
@@ -199,6 +199,18 @@ class NewFile:
         temporary, self._temporary = self._temporary, ""
         if temporary:
             _tidy(temporary)
+
+
+def _link(temporary: str, path: str) -> None:
+    """Give a file of this program a second name. Raises OSError, and PBIO_CANNOT_CREATE where none can have one."""
+    try:
+        os.link(temporary, path)
+    except OSError as error:
+        if error.errno not in (errno.EPERM, errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOSYS):
+            raise
+        reason = "the file system has no hard links, so it cannot create a complete file only if it is new"
+        hint = "use a local disk or NFS; name a bucket by its URL (s3://...), not through a mount"
+        raise PbioError("PBIO_CANNOT_CREATE", reason, file=path, hint=hint) from error
 
 
 def replace_file(path: str, data: bytes) -> None:

@@ -6,7 +6,6 @@ import os
 from collections.abc import Callable
 from pathlib import Path
 
-import fsspec
 import numpy as np
 import pyarrow as pa
 import pytest
@@ -20,11 +19,11 @@ from pbio_spark.source.files.outlines import outline_files
 from pbio_spark.source.files.planning import plan_partitions, scan_files, scan_to_schema
 from pbio_spark.source.files.splits import read_splits
 from pbio_spark.source.options.options import Options
-from pbio_spark.source.write.writer import PbioWriter
 from pbio_spark.wire import Scanner
-from pbio_spark.wire.hints.sidecar import STEP, Outline
+from pbio_spark.wire.hints.sidecar import STEP
 from tests.cli.conftest import Ran
 from tests.plans import plan_of
+from tests.source.by_hand import save
 
 Pbio = Callable[..., Ran]
 
@@ -96,17 +95,14 @@ def test_a_rewritten_file_has_no_checksums(path: Path, pbio: Pbio) -> None:
     assert pbio("verify", path).code == 0
 
 
-def test_a_writer_makes_the_checksums_that_a_look_at_the_file_makes(tmp_path: Path) -> None:
-    schema = pa.schema([("n", pa.int64()), ("text", pa.string())])
-    writer = PbioWriter(str(tmp_path / "out"), Options(checksums=True), schema, overwrite=False)
-    file = writer.output(fsspec.filesystem("file"), str(tmp_path), "a.ffs")
-    for _ in range(5):
-        file.add(writer.encoder.encode(pa.record_batch([range(3000), ["x" * 1000] * 3000], schema=schema)))
-    done = file.close()
-    assert len(done.points) == 3
-    outline = Outline(done.size, 0.0, (), (), done.points, True)
-    with (tmp_path / "a.ffs").open("rb") as source:
-        assert done.sums == outline.with_sums(source).sums
+@pytest.mark.parametrize("rows", [100, 15_000], ids=["one block", "four"])
+def test_a_write_with_checksums_stores_them(tmp_path: Path, rows: int) -> None:
+    save(tmp_path, pa.record_batch({"n": range(rows), "text": ["x" * 1000] * rows}), checksums=True)
+    (path,) = tmp_path.glob("*.ffs")
+    assert read(path) == list(range(rows))
+    flip(path, path.read_bytes().index(b"xx", path.stat().st_size // 2))
+    with pytest.raises(PbioError, match="PBIO_CHECKSUM"):
+        read(path)
 
 
 def test_verify_opens_a_file_once(path: Path, pbio: Pbio, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -8,7 +8,9 @@ writers could both believe that they were first.
 from __future__ import annotations
 
 import os
+import random
 import shutil
+import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from tempfile import SpooledTemporaryFile
@@ -16,6 +18,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO, TypeAlias, TypeVar, cast
 
 from fsspec.implementations.local import LocalFileSystem
 
+from pbio_spark.buckets import is_conflict
 from pbio_spark.channels.log.layout import FOLDERS, is_own, is_temporary, name_of, new_temporary_path
 from pbio_spark.disk import (
     NewFile,
@@ -42,6 +45,9 @@ Path: TypeAlias = "str | os.PathLike[str]"
 CONDITIONAL = {"s3", "s3a", "memory"}
 """Protocols whose file systems create a file only if it is new, in one step. The memory file system does so for the
 threads of one process."""
+
+CONFLICT_PAUSES = (0.05, 0.1, 0.2, 0.4, 0.8, 1.6)
+"""The longest pauses, in seconds, before each repetition of a conditional request that met another."""
 
 MOST_IN_MEMORY = 64 << 20
 """The bytes of the largest file that is kept in memory when it is fetched from a store; larger ones go to a disk."""
@@ -77,6 +83,7 @@ class Folder:
         # Changes by others must be visible at once, so this file system must not cache listings.
         self._fs: AbstractFileSystem
         self._fs, _ = locate(root, **{**storage_options, "use_listings_cache": False})
+        self._needs_probe = not self.is_local and "memory" not in protocols
 
     def path(self, name: str) -> str:
         """The path of a file, for messages and other readers."""
@@ -203,17 +210,44 @@ class Folder:
 
         Args:
             data: bytes, or a sequence of buffers.
+
+        Raises PBIO_CANNOT_CREATE if the file system turns out to lack exclusive creation.
         """
+        if self._needs_probe:
+            self._probe()
+        return self._create(name, data)
+
+    def _probe(self) -> None:
+        """Create one file twice: some stores, proxies and clients ignore the condition of a request."""
+        name = new_temporary_path()
+        with definite():
+            self._create(name, b"")
+            overwrites = self._create(name, b"")
+        with suppress(PbioError):  # a publisher need not be allowed to remove files
+            self.remove(name)
+        if overwrites:
+            reason = "the store overwrites a file that it should create only if it is new, which loses commits"
+            hint = "use a store and proxies that honour If-None-Match, and s3fs 2024.12 or later"
+            raise PbioError("PBIO_CANNOT_CREATE", reason, file=self.root, hint=hint)
+        self._needs_probe = False
+
+    def _create(self, name: str, data: bytes | Sequence[Any]) -> bool:
         path = self.path(name)
         pieces: Sequence[Any] = [data] if isinstance(data, bytes) else data
-        if not self.is_local:
+        if self.is_local:
+            return self._written(name, lambda: create_file(path, pieces))
+        pauses = list(CONFLICT_PAUSES)
+        while True:
             try:
                 with self._sending(path):
                     self._fs.pipe_file(path, b"".join(pieces), mode="create")
+                return True
             except FileExistsError:
                 return False
-            return True
-        return self._written(name, lambda: create_file(path, pieces))
+            except PbioError as error:
+                if not (pauses and is_conflict(error)):
+                    raise
+            time.sleep(random.uniform(0, pauses.pop(0)))
 
     def begin(self, name: str) -> NewFile:
         """Begin a file on the local disk, as `add` does; call its methods inside `adding`."""
@@ -234,7 +268,7 @@ class Folder:
     def add(self, name: str, data: bytes | Sequence[Any]) -> None:
         """Create a file that is used only once another names it: if that fails, nothing has happened."""
         with definite():
-            self.create(name, data)
+            self._create(name, data)
 
     def replace(self, name: str, data: bytes) -> None:
         """Create a file or replace it as a whole."""

@@ -122,8 +122,7 @@ class FolderLog:
                 return True
             failure = None
         except PbioError as error:
-            # A store gives the same answer to two simultaneous requests (S3: ConditionalRequestConflict). An existing
-            # commit is durable; on a disk it might not be, if syncing failed.
+            # In a store, an existing commit is durable; on a disk it might not be, if syncing failed.
             if error.code != UNKNOWN:
                 raise
             failure = error

@@ -197,6 +197,7 @@ class _Writer:
                 file=self.root,
                 hint="write again: nothing was published",
             )
+        _check_shared(space, packed)
         publisher = Publisher(space.folder, space.history, space.formats, self._tools.deriver)
         published = publisher.publish(
             packed, transaction, fail_on_loss=self._fail_on_loss, is_gapless=isinstance(self, ChannelStreamWriter)
@@ -272,6 +273,18 @@ class ChannelStreamWriter(_Writer, DataSourceStreamArrowWriter):
 
     def abort(self, messages: Sequence[WriterCommitMessage | None], batch_id: int) -> None:
         self._discard(messages)
+
+
+def _check_shared(space: ChannelSpace, packed: Iterable[Packed]) -> None:
+    """Raise PBIO_PATH_NOT_FOUND if a task wrote to a disk of its own: a commit of that file would stop readers."""
+    for one in packed if space.folder.is_local else ():
+        if space.folder.size(one.file.path) is None:
+            raise PbioError(
+                "PBIO_PATH_NOT_FOUND",
+                "the driver does not see a file that a task wrote, so nothing was published",
+                file=space.folder.path(one.file.path),
+                hint="mount the space under the same path on the driver and all executors, or keep it in a bucket",
+            )
 
 
 def _packed(messages: Iterable[WriterCommitMessage | None]) -> list[Packed]:

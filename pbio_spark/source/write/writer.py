@@ -191,7 +191,14 @@ class PbioWriter(DataSourceArrowWriter):
                 counts = (file.records, *(0 for _ in self.priors))
                 modified = placed.modified if placed is not None else 0
                 outline = Outline(
-                    file.size, modified, self.formats, counts, file.points, True, ranges=self._ranges(file)
+                    file.size,
+                    modified,
+                    self.formats,
+                    counts,
+                    file.points,
+                    True,
+                    sums=file.sums,
+                    ranges=self._ranges(file),
                 )
                 with fs.open(target, "rb") as source:
                     write_sidecar(fs, target, outline.with_samples(source))

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.paths import full_path, move_file, opened
+from pbio_spark.paths import full_path, is_local, move_file, opened
 from pbio_spark.versions import SIDECAR, LaterVersionError
 from pbio_spark.wire.hints.ranges import Ranges, ranges_from_json, ranges_to_json
 
@@ -244,7 +244,12 @@ def read_sidecar(fs: AbstractFileSystem, path: str, size: int, modified: float) 
         outline = outline_from_json(text)
     except LaterVersionError as error:
         raise error.at(file=full_path(fs, sidecar_path(path))) from None
-    return outline if outline is not None and outline.is_of(size, modified) else None
+    if outline is None:
+        return None
+    # A store may list milliseconds, but states the time of a single object in whole seconds.
+    if not is_local(fs) and min(modified, outline.modified) == max(modified, outline.modified) // 1:
+        outline = replace(outline, modified=modified)
+    return outline if outline.is_of(size, modified) else None
 
 
 def write_sidecar(fs: AbstractFileSystem, path: str, outline: Outline) -> None:

@@ -34,16 +34,25 @@ def no_attribute(module: str, name: str, known: Iterable[str]) -> AttributeError
     return AttributeError(f"module {module!r} has no attribute {name!r}{'; ' if hint else ''}{hint}")
 
 
-def misspelled(name: str, known: Iterable[str]) -> str | None:
-    """The known name that another looks like a typing mistake of: a stricter test than that of `did_you_mean`.
+def misspelled(name: str, known: Iterable[str]) -> bool:
+    """Whether a name looks like a typing mistake of a known one: a stricter test than that of `did_you_mean`.
 
-    Names with other digits are other names, as `load1` and `load5` are.
+    Names with other digits, or with another word, are other names.
 
-    >>> [misspelled(name, ["temp", "load1", "free_kb"]) for name in ("tmep", "lod1", "load5", "used_kb")]
-    ['temp', 'load1', None, None]
+    >>> known = ["temp", "y", "load1", "rx_bytes", "speedMax"]
+    >>> [misspelled(name, known) for name in ("tmep", "yy", "lod1", "rx_byts", "rxbytes", "speed_max")]
+    [True, True, True, True, True, True]
+    >>> [misspelled(name, known) for name in ("temperature", "z", "load5", "tx_bytes", "speedMin", "speedMaxAt")]
+    [False, False, False, False, False, False]
     """
-    digits = re.findall(r"\d+", name)
-    by_folded = {other.casefold(): other for other in known if re.findall(r"\d+", other) == digits}
-    near = difflib.get_close_matches(name.casefold(), by_folded, n=1, cutoff=0.75)
-    near += [other for other in by_folded if not digits and set(other) == set(name.casefold())]  # doubled or swapped
-    return by_folded[near[0]] if near else None
+    own = _words(name)
+    for words in map(_words, known):
+        one, other = ("".join(word for word in a if word not in b) for a, b in ((own, words), (words, own)))
+        is_near = set(one) == set(other) or difflib.SequenceMatcher(None, one, other).ratio() >= 0.75
+        if is_near and not re.search(r"\d", one + other):
+            return True
+    return False
+
+
+def _words(name: str) -> list[str]:
+    return re.findall(r"\d+|[^\W\d_]+", re.sub(r"(?<=[a-z])(?=[A-Z])", "_", name).casefold())

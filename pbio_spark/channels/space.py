@@ -227,14 +227,18 @@ class ChannelSpace:
                 )
             if name in state.names:
                 known = state.named(name)
-                is_alike = exist_ok and making(known.derivation) == making(derivation)
-                if is_alike and is_format_of(type_, channel_format(known, self.formats)):
+                if exist_ok and making(known.derivation) == making(derivation) and self._has_type(known, type_):
                     return None
                 raise self._exists(known, exist_ok)
             return Create(name, form.id.hex(), derivation and current(derivation, state), kept)
 
         self.history.commit(create)
         return self.channel(name)
+
+    def _has_type(self, info: ChannelInfo, type_: AnyType) -> bool:
+        created = self.history.entry(info.id)
+        is_old = created is not None and created.prior is None
+        return is_format_of(type_, channel_format(info, self.formats), is_of_first_release=is_old)
 
     def _exists(self, info: ChannelInfo, is_other: bool) -> PbioError:
         """PBIO_CHANNEL_EXISTS; with `is_other`, for a channel that differs from the one to be created."""

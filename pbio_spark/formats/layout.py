@@ -16,7 +16,7 @@ from collections.abc import Container, Iterable, Mapping
 
 from ecode.types import STRING, Array, Field, Pointer, Record, Ref, Struct, Type
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.body.opt_info import notes_to_opt_info
+from pbio_spark.formats.body.opt_info import notes_to_opt_info, renamed
 from pbio_spark.formats.body.slots import innermost_first, slot_alignment, slot_size
 from pbio_spark.formats.body.struct_layout import FieldLayout, OptInfo, StructLayout
 from pbio_spark.formats.body.type_string import shorten, type_string_to_type, type_to_type_string
@@ -46,9 +46,13 @@ def record_to_format(
             hint="make one with pbio_spark.record(name, fields), or pbio_spark.parse_record(json)",
         )
     target = machine_named(machine)
+    names = {struct.name: _stored_names(struct) for struct in record.structs}
+    if any(names.values()):
+        record = Record(
+            tuple(Struct(s.name, tuple(renamed(f, names[s.name]) for f in s.fields)) for s in record.structs)
+        )
     structs = {struct.name: struct for struct in record.structs}
     strings = {(s.name, f.name): _type_string(s, f, structs) for s in record.structs for f in s.fields}
-    names = {struct.name: _stored_names(struct) for struct in record.structs}
     lengths: dict[str, int] = {}
     alignments: dict[str, int] = {}
     offsets: dict[tuple[str, str], int] = {}
@@ -65,7 +69,7 @@ def record_to_format(
             struct.name,
             tuple(
                 FieldLayout(
-                    names[struct.name].get(f.name, f.name),
+                    f.name,
                     strings[struct.name, f.name],
                     _element_size(f.type, lengths, target.pointer_size),
                     offsets[struct.name, f.name],

@@ -79,6 +79,25 @@ def test_a_derivation_keeps_its_limits(root, limit):
     assert list(problems(space)) == []
 
 
+@pytest.mark.parametrize("release", ["0.1.0"])
+def test_a_derivation_that_was_replaced_keeps_its_new_limits(root):
+    space = pbio.ChannelSpace.open(str(root / "space"))
+    space.replace_channel("slow", filter=SLOW)
+    space.history.checkpoint()
+    path = max(root.glob("space/_log/*.checkpoint"))
+    path.write_bytes(path.read_bytes().replace(b'"format":2,', b""))  # as 0.9.0 writes it
+    pbio.ChannelSpace.open(space.root).channel("schema").submit([{"n": n, "5 min": []} for n in (5, 999_999)])
+    assert numbers(space.root, "slow") == [5]
+    assert list(problems(space)) == []
+
+
+def test_a_new_channel_without_nulls_is_not_one_with_them(tmp_path):
+    space, field = pbio.ChannelSpace.create(tmp_path), pa.field("n", pa.int64())
+    space.create_channel("c", pa.schema([field.with_nullable(False)]))
+    with pytest.raises(pbio.PbioError, match="PBIO_CHANNEL_EXISTS"):
+        space.create_channel("c", pa.schema([field]), exist_ok=True)
+
+
 def test_a_wide_commit_keeps_its_producers_and_numbers(root):
     events = pbio.ChannelSpace.open(str(root / "wide")).channel("meters").subscribe(start="earliest").events()
     found = sorted((event.values["n"], event.producer, event.sequence) for event in events)

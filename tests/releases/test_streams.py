@@ -61,3 +61,19 @@ def test_rows_of_an_unfinished_batch_are_not_lost_in_silence(root):
     with pytest.raises(pbio.PbioError, match="PBIO_ROWS_GONE"):
         batch(root, offset(root, 0), offset(root, 1))
     assert batch(root, offset(root, 0), offset(root, 1), ignoreMissingFiles=True)[0] == []
+
+
+@pytest.mark.parametrize("release", ["0.1.0"])
+def test_the_copied_entry_of_a_vanished_file_is_not_part_of_a_batch(root):
+    start = offset(root, 1)
+    end = start | {"watermark": start["watermark"] + 1}
+    assert batch(root, start, end)[0] == []
+    (root / "folder/day=1/a.ffs").unlink()
+    assert batch(root, start, end)[0] == []
+
+
+@pytest.mark.parametrize("release", ["0.1.0"])
+def test_a_checkpoint_is_not_migrated_without_its_folder(root):
+    (root / "folder").rename(root / "unmounted")
+    with pytest.raises(pbio.PbioError, match="PBIO_PATH_NOT_FOUND"):
+        batch(root, offset(root, 1), ignoreMissingFiles=True)

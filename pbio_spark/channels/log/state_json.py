@@ -21,8 +21,9 @@ from pbio_spark.channels.commits.checked import (
     bad,
     parse,
 )
-from pbio_spark.channels.commits.commit import Commit, Create
+from pbio_spark.channels.commits.commit import Commit, Create, Replace
 from pbio_spark.channels.commits.commit_json import json_to_states, states_to_json
+from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.commits.derivation_json import (
     block_to_json,
     derivation_to_json,
@@ -118,9 +119,11 @@ def _restore_limits(state: State, commit_at: Callable[[int], Commit | None]) -> 
         if created is None or created.prior is not None:
             return  # the remaining channels are younger still
         first = created.change.derivation if isinstance(created.change, Create) else None
-        if first is not None and (first.filter, first.transform) == (how.filter, how.transform):
-            how = replace(how, max_cost=first.max_cost, max_traps=first.max_traps)
-            state.channels[info.id] = replace(info, derivation=how)
+        changed = commit_at(info.version)
+        if first is None or changed is None or isinstance(changed.change, Replace):
+            continue
+        if how == Derivation(first.parent, first.filter, first.transform, how.parameters):
+            state.channels[info.id] = replace(info, derivation=replace(first, parameters=how.parameters))
 
 
 def _derived_to_json(state: State) -> dict[str, Any]:

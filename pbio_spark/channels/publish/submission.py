@@ -187,12 +187,12 @@ def type_to_format(type_: AnyType, nulls: Nulls = "mask") -> Format:
     return record_to_format(columns_to_record(spark_json_to_arrow(type_.jsonValue()), "event", nulls))
 
 
-def is_format_of(type_: AnyType, stored: Format) -> bool:
-    """Whether a channel's format is the one that some release makes for a type.
+def is_format_of(type_: AnyType, stored: Format, *, is_of_first_release: bool) -> bool:
+    """Whether a channel's format is the one that its release makes for a type.
 
     Releases differ in the hidden fields that they give a schema (0.1.0 has none for nulls) and in stored names.
     """
-    made = type_to_format(type_, nulls_in(stored.record))
+    made = type_to_format(type_, nulls_in(stored.record) if is_of_first_release else "mask")
     if isinstance(type_, Format | Record | Mapping | str):
         return (made.record, made.machine, made.transforms) == (stored.record, stored.machine, stored.transforms)
     return made.name == stored.name and _shown(made.record) == _shown(stored.record)

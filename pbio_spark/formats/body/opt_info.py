@@ -15,7 +15,7 @@ import json
 import math
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from typing import Any, Literal, Never, TypeAlias
 
 from ecode.types import (
@@ -85,10 +85,10 @@ def _text(data: bytes, what: str) -> str:
 
 
 def notes_to_opt_info(noted: Iterable[Field], stored_names: Mapping[str, str] | None = None) -> tuple[OptInfo, ...]:
-    """The block of notes on the fields of one structure, some of which are stored under other names; empty without."""
+    """The block of notes on the stored fields of one structure, with their real names if those differ; or nothing."""
     said = {field.name: _to_json(field.notes) for field in noted if field.notes != NO_NOTES}
     for name, stored in (stored_names or {}).items():
-        said[stored] = {"name": name, **said.pop(name, {})}
+        said[stored] = {"name": name, **said.get(stored, {})}
     if not said:
         return ()
     text = json.dumps({"fields": said}, separators=(",", ":"), allow_nan=False)
@@ -128,24 +128,26 @@ def opt_info_to_fields(blocks: Iterable[OptInfo], types: Mapping[str, Type]) -> 
         notes[name] = _from_json(name, types[name], values)
     _check_nulls(types, notes)
     real = {name: values["name"] for name, values in items if "name" in values}
-    _check_names(real, types, notes)
-    return tuple(Field(real.get(name, name), type_, notes.get(name, NO_NOTES)) for name, type_ in types.items())
-
-
-def _check_names(real: Mapping[str, object], types: Mapping[str, Type], notes: Mapping[str, Notes]) -> None:
-    """Checks that real names are unique, and that no field with one is referred to by its stored name."""
-    if not real:
-        return
-    used: set[object] = {said.null_items for said in notes.values()}
-    for type_ in types.values():
-        while isinstance(type_, Array | Pointer):
-            used.update(type_.dims if isinstance(type_, Array) else ())
-            type_ = type_.element if isinstance(type_, Array) else type_.target
     taken = set(types)
     for stored, name in real.items():
-        if not isinstance(name, str) or not _REAL_NAME.fullmatch(name) or name in taken or stored in used:
-            _bad("`name` must be a name that no other field has, of a field that no other refers to", stored)
+        if not isinstance(name, str) or not _REAL_NAME.fullmatch(name) or name in taken:
+            _bad("`name` must be a name that no other field has", stored)
         taken.add(name)
+    return tuple(renamed(Field(name, type_, notes.get(name, NO_NOTES)), real) for name, type_ in types.items())
+
+
+def renamed(field: Field, names: Mapping[str, str]) -> Field:
+    """A field of a structure in which some fields get other names: it may be one of them, or refer to them."""
+
+    def of(type_: Type) -> Type:
+        if isinstance(type_, Array):
+            return Array(of(type_.element), tuple(names.get(d, d) if isinstance(d, str) else d for d in type_.dims))
+        return Pointer(of(type_.target)) if isinstance(type_, Pointer) else type_
+
+    if not names:
+        return field
+    notes = replace(field.notes, null_items=names.get(field.notes.null_items or "", field.notes.null_items))
+    return Field(names.get(field.name, field.name), of(field.type), notes)
 
 
 def _check_nulls(types: Mapping[str, Type], notes: Mapping[str, Notes]) -> None:

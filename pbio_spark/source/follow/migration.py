@@ -47,18 +47,29 @@ class _Entry:
         return hashlib.sha256(record).hexdigest()[:16] == self.hash
 
 
-def migrate(said: Mapping[str, Any], folders: Folders) -> Progress:
+def migrate(said: Mapping[str, Any], before: Mapping[str, Any], folders: Folders) -> Progress:
     """The progress in an offset of version 1.
 
-    Raises PBIO_BAD_OFFSET, PBIO_FILE_CHANGED, and what `Folders.look` raises.
+    Args:
+        before: the offset at the start of the batch that ends with this one. The entry of a vanished file is a copy
+            from there, and its `from` is not about this batch.
+
+    Raises PBIO_BAD_OFFSET, PBIO_FILE_CHANGED, PBIO_PATH_NOT_FOUND, and what `Folders.look` raises.
     """
     with parsing(said):
-        entries = {key_of(path): _entry(path, file) for path, file in said["files"].items()}
+        entries = {
+            key_of(path): _entry(path, file, is_read=file != before["files"].get(path))
+            for path, file in said["files"].items()
+        }
         files = {key: entry.file for key, entry in entries.items()}
         progress = Progress(tuple(said["names"]), (), float(said["watermark"]), tuple(files.values()))
     formats: set[bytes] = set()
+    sights = folders.look(progress)
+    for path in folders.absent:  # all its files would count as new when it returns
+        reason = "the folder is needed to migrate the checkpoint of release 0.1.0"
+        raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=path, hint="put it back, or an empty one if it is gone")
     try:
-        for file, sight, source in _find(entries, folders.look(progress)):
+        for file, sight, source in _find(entries, sights):
             files[file.key] = _digested(file, sight, source, formats)
     except FileNotFoundError as error:
         reason = f"a file was renamed or removed while the checkpoint was migrated: {error}"
@@ -66,7 +77,7 @@ def migrate(said: Mapping[str, Any], folders: Folders) -> Progress:
     return replace(progress, formats=tuple(sorted(formats)), files=tuple(files.values()))
 
 
-def _entry(path: str, said: Mapping[str, Any]) -> _Entry:
+def _entry(path: str, said: Mapping[str, Any], *, is_read: bool) -> _Entry:
     def mark(offset: int, ordinal: int) -> Mark:
         return Mark(int(offset), int(ordinal), "0" * DIGITS if offset else "")
 
@@ -78,7 +89,7 @@ def _entry(path: str, said: Mapping[str, Any]) -> _Entry:
         stamp="",
         modified=float(said["modified"]),
         path=path,
-        start=mark(*said["from"]) if "from" in said else None,
+        start=mark(*said["from"]) if is_read and "from" in said else None,
         damaged=said.get("damaged"),
     )
     last, hashed = said.get("last", (0, ""))

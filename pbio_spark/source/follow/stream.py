@@ -75,7 +75,7 @@ class PbioStreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         self._planner = QueryPlanner(options, schema, is_projection=True, is_stream=True, is_open=True)
         self._latest: dict[str, Any] | None = None
         """The most recent offset that this reader planned."""
-        self._migrated: tuple[dict[str, Any], Progress] | None = None
+        self._migrated: tuple[object, Progress] | None = None
 
     def initialOffset(self) -> dict[str, Any]:  # noqa: N802 - Spark's name
         return progress_to_json(Progress())
@@ -87,7 +87,7 @@ class PbioStreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         self._follower.stop_growing()
 
     def latestOffset(self, start: dict[str, Any], limit: ReadLimit) -> dict[str, Any]:  # noqa: N802
-        before = self._progress(start)
+        before = self._progress(start, start)
         latest = self._follower.latest(before, *self._limits.under(limit))
         if latest is before:
             return start
@@ -97,20 +97,20 @@ class PbioStreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
     def partitions(self, start: dict[str, Any], end: dict[str, Any]) -> list[InputPartition]:
         if start == end:
             return []
-        progress = self._progress(end)
+        progress = self._progress(end, start)
         is_latest = end == self._latest
         if is_latest:
             self._follower.refuse_new_formats()
         splits = [self._split(*place) for place in self._follower.places(progress, is_latest=is_latest)]
         return [PbioStreamPartition(self._plan_for(group, progress), group) for group in pack(splits, self._options)]
 
-    def _progress(self, offset: dict[str, Any]) -> Progress:
+    def _progress(self, offset: dict[str, Any], before: dict[str, Any]) -> Progress:
         with parsing(offset):
             version = FILE_OFFSET.version_of(offset)
         if version > 1:
             return progress_from_json(offset)
-        if self._migrated is None or self._migrated[0] != offset:  # it reads files, and an idle stream keeps asking
-            self._migrated = offset, migrate(offset, self._follower.folders)
+        if self._migrated is None or self._migrated[0] != (offset, before):  # it reads files, and idle streams ask
+            self._migrated = (offset, before), migrate(offset, before, self._follower.folders)
         return self._migrated[1]
 
     def _split(self, file: FileProgress, sight: Sight) -> FollowedSplit:

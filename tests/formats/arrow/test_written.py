@@ -90,10 +90,16 @@ def test_an_aggregate_is_written_as_spark_names_it(spark, tmp_path: Path) -> Non
     assert_df_equality(spark.read.format("pbio").load(str(tmp_path)), totals, ignore_nullable=True)
 
 
-@pytest.mark.parametrize(("stored", "name"), [("v", "n"), ("v", 5), ("v", "\ud800"), ("v", "a\0"), ("n", "count")])
-def test_a_note_cannot_give_any_name(stored: str, name: object) -> None:
+def test_a_count_may_have_such_a_name() -> None:
+    counted = record("r", [Field("n(3)", INT32), Field("v", Array(INT32, ("n(3)",)))])
+    form = Format.from_body(Format.of(counted).body)
+    assert (form.record, form.structs[0].fields[1].type) == (counted, "integer[n_3]")
+
+
+@pytest.mark.parametrize("name", ["n", 5, "\ud800", "a\0"])
+def test_a_note_cannot_give_any_name(name: object) -> None:
     (layout,) = record_to_format(record("r", [Field("n", INT32), Field("v", Array(INT32, ("n",)))])).structs
-    notes = OptInfo(NOTES, json.dumps({"fields": {stored: {"name": name}}}).encode())
+    notes = OptInfo(NOTES, json.dumps({"fields": {"v": {"name": name}}}).encode())
     with pytest.raises(PbioError, match="PBIO_BAD_OPT_INFO"):
         Format.from_structs([replace(layout, opt_info=(notes,))])
 

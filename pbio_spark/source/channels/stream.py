@@ -7,7 +7,7 @@ import sys
 import threading
 import time
 from collections.abc import Iterator, Mapping
-from typing import Any, NoReturn
+from typing import Any
 
 import pyarrow as pa
 from pyspark.sql.datasource import DataSourceStreamReader, InputPartition
@@ -48,17 +48,30 @@ class ChannelStreamPartition(InputPartition):
 
 
 def _leave_in_order() -> None:
-    """Have `stop` called when Spark ends this process, which it does with a signal."""
+    """Have `stop` called when Spark ends this process: it sends a signal and closes the socket, in either order."""
     is_main = threading.current_thread() is threading.main_thread()
     if in_worker() and is_main and signal.getsignal(signal.SIGTERM) is signal.SIG_DFL:
         signal.signal(signal.SIGTERM, _end)
 
 
-def _end(number: int, _: object) -> NoReturn:
-    signal.signal(number, signal.SIG_IGN)  # it comes twice, and the second would interrupt `stop`
+def _end(number: int, _: object) -> None:
+    """The closed socket leads to `stop`, which an exception from here could interrupt."""
+    signal.signal(number, signal.SIG_IGN)  # it comes twice
+    signal.alarm(_GRACE)  # which ends the process if the socket stays open
     _ended.set()
-    sys.exit(0)
 
+
+def _is_ended() -> bool:
+    """Whether Spark has ended this process. After the socket was closed, the signal may still be on its way."""
+    deadline = time.monotonic() + _GRACE
+    is_closed = isinstance(sys.exception(), EOFError | ConnectionError)
+    while is_closed and not _ended.is_set() and time.monotonic() < deadline:
+        time.sleep(0.01)
+    return _ended.is_set()
+
+
+_GRACE = 30
+"""How many seconds a process outlives the signal, or the socket."""
 
 _ended = threading.Event()
 """Whether Spark has ended this process; if not, but `stop` is called, the driver has died."""
@@ -186,7 +199,7 @@ class ChannelStreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
 
         A query whose driver has died may be restarted, and then finds its code.
         """
-        if self._opened is not None and self._opened[0].eager is not None and (_ended.is_set() or not in_worker()):
+        if self._opened is not None and self._opened[0].eager is not None and (not in_worker() or _is_ended()):
             self._opened[0].eager.leave()
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import json
 import logging
+import os
+import subprocess
+import sys
 from typing import Any
 
 import pytest
@@ -13,6 +16,7 @@ from pbio_spark.channels import Channel, ChannelSpace, Modulator
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.record_json import record_to_json
 from tests.channels.derive.replay import check
+from tests.conftest import ROOT
 from tests.source.channels.query import Query
 from tests.source.local import load, source
 
@@ -83,6 +87,26 @@ def test_a_killed_query_resumes_with_the_same_code_and_state(space: ChannelSpace
     assert derived(space) == []
 
 
+RUNNER = """
+import os, signal, sys, threading
+from pbio_spark import ChannelSpace
+from tests.source.channels.query import Query
+
+query = Query(ChannelSpace.open(sys.argv[1]), channel="stocks", modulator="{ return 1; }")
+threading.Timer(0.2, os.kill, (os.getpid(), signal.SIGTERM)).start()
+try:
+    raise EOFError
+except EOFError:
+    query.planner.stop()
+"""
+
+
+def test_the_code_goes_though_spark_closes_the_socket_before_its_signal(space: ChannelSpace, stocks: Channel) -> None:
+    environment = {**os.environ, "SPARK_PYTHON_RUNTIME": "PYTHON_WORKER"}
+    subprocess.run([sys.executable, "-c", RUNNER, space.root], cwd=ROOT, env=environment, check=True)
+    assert derived(space) == []
+
+
 def test_a_query_that_was_stopped_does_not_pass_over_events_in_silence(
     space: ChannelSpace, stocks: Channel, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -112,7 +136,7 @@ def test_other_code_on_an_old_checkpoint_is_said(space: ChannelSpace, stocks: Ch
     submit(stocks, 3)
     assert prices(query) == [3]
     submit(stocks, 4)
-    with pytest.raises(PbioError, match="other code or parameters"):
+    with pytest.raises(PbioError, match=r"PBIO_EVENTS_GONE.*other code"):
         of(space, query.offset, subscriber="desk", parameters='{"least": 0.0}').batches()
     assert prices(of(space, query.offset, subscriber="desk")) == [4]
 

@@ -34,12 +34,15 @@ def pytest_addoption(parser):
     parser.addoption("--quick", action="store_true", help=f"leave out tests that {', '.join(NOT_QUICK.values())}")
 
 
-@pytest.hookimpl(tryfirst=True)  # so that -m sees the markers
+@pytest.hookimpl(tryfirst=True)  # so that -m and xdist see the markers
 def pytest_collection_modifyitems(config, items):
     for item in items:
         for fixture, marker in (("spark", "spark"), ("brokers", "broker")):
             if fixture in item.fixturenames:
                 item.add_marker(marker)
+        # One worker starts the session and the broker; the tests of another file share their kernels and fixtures.
+        is_jvm = not {"spark", "brokers"}.isdisjoint(item.fixturenames)
+        item.add_marker(pytest.mark.xdist_group("jvm" if is_jvm else item.location[0]))
         if item.get_closest_marker("long") and not LONG:
             item.add_marker(pytest.mark.skip("they are long campaigns; `make test LONG=1` runs them"))
         for marker, why in NOT_QUICK.items() if config.option.quick else ():

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from threading import Thread
@@ -177,7 +179,9 @@ def test_a_reply_that_does_not_say_why(store: Callable[..., None], code: str, st
 @pytest.mark.parametrize(
     ("to_itself", "hint"), [(False, "AWS_DEFAULT_REGION"), (True, "check the network and the endpoint")]
 )
-def test_a_store_that_redirects_for_ever(store: Callable[..., None], to_itself: bool, hint: str) -> None:
+def test_a_store_that_redirects_for_ever(store: Callable[..., None], to_itself: bool, hint: str, request) -> None:
+    request.addfinalizer(partial(sys.setrecursionlimit, sys.getrecursionlimit()))
+    sys.setrecursionlimit(500)  # the library redirects up to this limit, which other tests may have raised
     with refusing("PermanentRedirect", 301, region="", to_itself=to_itself) as url:
         store(url, **KEYS)
         check({"PBIO_FILE_SYSTEM", "PBIO_OUTCOME_UNKNOWN"}, hint)

@@ -11,7 +11,7 @@ import pyarrow as pa
 import pytest
 
 from ecode.types import FLOAT64, INT64, Array, Field, record
-from pbio_spark import open_writer, paths
+from pbio_spark import open_writer, paths, read_arrow
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.source.files.listing import list_files
@@ -99,10 +99,10 @@ def test_a_rewritten_file_has_no_checksums(path: Path, pbio: Pbio) -> None:
 def test_a_write_with_checksums_stores_them(tmp_path: Path, rows: int) -> None:
     save(tmp_path, pa.record_batch({"n": range(rows), "text": ["x" * 1000] * rows}), checksums=True)
     (path,) = tmp_path.glob("*.ffs")
-    assert read(path) == list(range(rows))
+    assert read_arrow(path)["n"].to_pylist() == list(range(rows))
     flip(path, path.read_bytes().index(b"xx", path.stat().st_size // 2))
     with pytest.raises(PbioError, match="PBIO_CHECKSUM"):
-        read(path)
+        read_arrow(path)
 
 
 def test_verify_opens_a_file_once(path: Path, pbio: Pbio, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -243,7 +243,7 @@ def test_a_writer_that_is_never_closed_says_what_is_lost(tmp_path: Path, caplog:
 def test_an_unknown_field_is_refused_as_it_is_written(tmp_path: Path) -> None:
     with pbio.open_writer(tmp_path / "x.ffs", {"a": {"id": "int", "temp": "float64"}}) as writer:
         writer.write({"id": 1, "temp": 0.5})
-        with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_UNKNOWN_COLUMN.*row 1.*did you mean 'temp'"):
+        with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_UNKNOWN_COLUMN.*row 1.*hint.*'temp'"):
             writer.write({"id": 1, "tmp": 2.0})
     assert [row["id"] for row in pbio.read(tmp_path / "x.ffs")] == [1]
 

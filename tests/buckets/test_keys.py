@@ -91,7 +91,7 @@ def test_objects_that_no_path_leads_to_are_no_silent_miss(
     put(f"{root}/data/k=1/x.ffs", 2)
     assert sorted(numbers(f"{root}/data", recursiveFileLookup=recursive)) == [1, 2]
     put(f"{root}/data/k=1//x.ffs", 3)
-    with pytest.raises(PbioError, match=r"\[PBIO_BAD_PATH\].*no path leads to them") as caught:
+    with pytest.raises(PbioError, match=r"PBIO_BAD_PATH.*no path") as caught:
         numbers(f"{root}/data", recursiveFileLookup=recursive)
     assert "data/k=1//" in caught.value.reason
     assert numbers(f"{root}/data/k=1/x.ffs") == [2]

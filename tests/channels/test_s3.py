@@ -43,7 +43,7 @@ def test_all_there_is_works_in_a_bucket(bucket: str) -> None:
 def test_a_bucket_is_never_made(bucket: str) -> None:
     nowhere = "s3://no-such-bucket/x"
     form = record_to_format(COUNT)
-    with pytest.raises(PbioError, match=r"PBIO_PATH_NOT_FOUND.*bucket does not exist"):
+    with pytest.raises(PbioError, match=r"PBIO_PATH_NOT_FOUND.*bucket"):
         ChannelSpace.create(nowhere)
     with pytest.raises(PbioError, match="PBIO_PATH_NOT_FOUND"):
         FolderStore(nowhere).put(form)

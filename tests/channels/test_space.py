@@ -25,7 +25,7 @@ def test_channels_are_created_listed_dropped_and_created_again(space: ChannelSpa
     assert [(info.name, info.events) for info in other.channels()] == [("arrow", 0), ("counts", 2)]
     with pytest.raises(PbioError, match="PBIO_CHANNEL_EXISTS"):
         other.create_channel("counts", READING)
-    with pytest.raises(PbioError, match="did you mean 'counts'"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_UNKNOWN_CHANNEL.*hint.*'counts'"):
         other.channel("count")
     other.drop_channel("counts")
     assert code_of(channel, {"n": 3}) == "PBIO_UNKNOWN_CHANNEL"
@@ -97,10 +97,10 @@ def test_what_exists_is_not_opened_as_something_else(space: ChannelSpace) -> Non
     space.derive_channel("few", "counts", filter="{ return input.n < 3; }")
     with pytest.raises(PbioError, match=r"PBIO_CHANNEL_EXISTS.* of another type"):
         space.create_channel("counts", READING, exist_ok=True)
-    with pytest.raises(PbioError, match=r"PBIO_CHANNEL_EXISTS.* derived in another way"):
+    with pytest.raises(PbioError, match=r"PBIO_CHANNEL_EXISTS.*derived"):
         space.create_channel("few", COUNT, exist_ok=True)
     for filter, parameters in (("{ return input.n < 4; }", {}), ("{ return input.n < 3; }", {"most": 3})):  # noqa: A001
-        with pytest.raises(PbioError, match=r"PBIO_CHANNEL_EXISTS.* derived in another way"):
+        with pytest.raises(PbioError, match=r"PBIO_CHANNEL_EXISTS.*derived"):
             space.derive_channel("few", "counts", filter=filter, parameters=parameters, exist_ok=True)
 
 

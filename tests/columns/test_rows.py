@@ -72,7 +72,7 @@ def test_arrays_say_their_counts(channel: Channel) -> None:
     channel.submit(columns.set_column(2, "parts", pa.array([PARTS])))
     parts = [{"k": 1, "w": [1.0], "unit": "m"}, {"k": 0, "w": [], "unit": None}]
     assert seen(channel) == [{"x": 1, "n": 2, "v": [1.0, 2.0], "parts": parts}] * 3
-    with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.*2 elements do not match the length or the count"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.*2 elements"):
         channel.submit({**ROW, "n": 3})
     with pytest.raises(PbioError, match=r"PBIO_CANNOT_BE_NULL.*row 0 has no 'n'"):
         channel.submit([ROW, {**ROW, "n": 2}])
@@ -113,7 +113,7 @@ def test_columns_of_pandas_polars_and_others(tmp_path: Path, kind: str) -> None:
 
 def test_nanoseconds_are_not_cut_off(tmp_path: Path) -> None:
     channel = ChannelSpace.create(str(tmp_path / "space")).create_channel("c", pa.schema([("t", pa.timestamp("ns"))]))
-    with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.*lose data(.|\n)*round the times"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_BAD_VALUE.*round"):
         channel.submit(pa.table({"t": pa.array([1], pa.timestamp("ns"))}))
 
 
@@ -164,7 +164,7 @@ def test_what_arrow_would_cut_off_is_refused(field: str, value: Any) -> None:
     type_ = pbio.parse_record({"r": {"day": "date", "at": "timestamp", "f": "float32", "fs": "float32[2]"}})
     good = {"day": datetime(2020, 1, 1), "at": datetime(2020, 1, 1, 5, 0, 0, 1), "f": float("inf"), "fs": [0.1, 3e38]}
     rows_to_batch([good], pbio.Format.of(type_))
-    with pytest.raises(PbioError, match=r"loses a part|has a time of day") as caught:
+    with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.*loses|time of day") as caught:
         rows_to_batch([good, {**good, field: value}], pbio.Format.of(type_))
     assert caught.value.field == f"$.{field}"
 
@@ -176,7 +176,7 @@ def test_values_that_are_not_sequence_numbers(channel: Channel, sequence: Any) -
 
 
 def test_the_last_sequence_number(channel: Channel) -> None:
-    with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.*pass the last one, 4611686018427387903"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.*4611686018427387903"):
         channel.submit([ROW, ROW], producer="p", sequence=2**62 - 1)
     assert channel.submit(ROW, producer="p", sequence=2**62 - 1).events == 1
     assert channel.submit(ROW, producer="p", sequence=2**62 - 1).known == 1

@@ -156,10 +156,10 @@ def test_a_source_refuses_what_costs_too_much_and_says_how_much() -> None:
     cheap = program_of("int i, s = 0; for (i = 0; i < 9000; i++) s += i; return s;")
     slow = program_of("int i, s = 1; for (i = 0; i < 900000; i++) s = s * 3 + i; return s;")
     ecode.check_source({"filter": cheap})
-    with pytest.raises(ecode.CostError, match=r"the filter takes up to 9,900,0\d\d units") as caught:
+    with pytest.raises(ecode.CostError, match=r"ECODE_COST.*filter.*9,900,0\d\d") as caught:
         ecode.check_source({"filter": slow}, raise_by="max_cost=")
     assert "max_cost=" in caught.value.hint
     ecode.check_source({"filter": slow}, 10_000_000)
-    with pytest.raises(ecode.CostError, match=r"the filter takes .* and the transform takes"):
+    with pytest.raises(ecode.CostError, match=r"ECODE_COST.*filter.*transform"):
         ecode.check_source({"filter": cheap, "transform": cheap}, cheap.analysis.fixed_cost + 1)
     ecode.check_source({"filter": program_of("while (input.n) ; return 1;")})

@@ -124,5 +124,5 @@ def test_a_folder_without_files_makes_no_picture(tmp_path: Path, draw: Callable[
 
 
 def test_scores_of_nothing_make_no_picture() -> None:
-    with pytest.raises(PbioError, match="the scores are empty"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.*empty"):
         score_map(scores({}))

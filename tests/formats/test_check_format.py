@@ -44,5 +44,5 @@ def test_bytes_of_any_kind_are_a_record() -> None:
         assert pbio.decode(FORM, kind(data)) == {"x": 1}  # type: ignore[arg-type]
     odd: Any
     for odd in (None, "x", 1, [1]):
-        with pytest.raises(pbio.PbioError, match="expected the bytes of a record"):
+        with pytest.raises(pbio.PbioError, match=r"PBIO_BAD_TYPE.*bytes"):
             pbio.decode(FORM, odd)

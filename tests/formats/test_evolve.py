@@ -93,5 +93,5 @@ def test_a_damaged_transform_stops_nothing() -> None:
 
 def test_a_transform_that_is_not_a_program_is_refused() -> None:
     form = record_to_format(record("load", [Field("average", INT32)]))
-    with pytest.raises(PbioError, match="a transform cannot be of type function"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_PROGRAM.*function"):
         evolve(form, form, lambda old: old)  # type: ignore[arg-type]

@@ -98,7 +98,7 @@ def test_a_structure_inside_another_gets_the_way_to_say_it(said: Any, type_: str
 
 @pytest.mark.parametrize("said", ["int32[][]", "(int32[])[]"])
 def test_one_array_of_any_length_for_a_field(said: str) -> None:
-    with pytest.raises(PbioError, match="one array of any length") as caught:
+    with pytest.raises(PbioError, match=r"PBIO_BAD_TYPE.*any length") as caught:
         json_to_record({"t": {"x": said}})
     assert caught.value.field == "$.t.x"
 
@@ -165,7 +165,7 @@ def test_what_values_mean_comes_back(text: str) -> None:
     ids=["avro", "spark", "names"],
 )
 def test_a_schema_of_others_is_named(schema: dict[str, object]) -> None:
-    with pytest.raises(PbioError, match="as Avro's and Spark's schemas do") as caught:
+    with pytest.raises(PbioError, match=r"PBIO_BAD_TYPE.*Avro") as caught:
         json_to_record(schema)
     name = schema.get("name", "Row")
     assert f'{{"{name}": {{' in str(caught.value.hint)
@@ -184,5 +184,5 @@ def test_a_type_of_python_gets_its_name(said: type, hint: str) -> None:
 
 def test_json_as_editors_and_python_write_it() -> None:
     assert json_to_record('\ufeff{"t": {"x": "int32"}}\r\n') == json_to_record({"t": {"x": "int32"}})
-    with pytest.raises(PbioError, match="JSON takes double quotes; in Python give the dict itself"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_TYPE.*double quotes"):
         json_to_record(str({"t": {"x": "int32"}}))

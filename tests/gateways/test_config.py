@@ -113,7 +113,7 @@ def test_what_is_not_an_address_is_refused(text: str) -> None:
 
 @pytest.mark.parametrize("text", ["localhost:70010", "65536", "[::1]:99999999999999999999"])
 def test_a_port_that_is_too_large_is_said_to_be(text: str) -> None:
-    with pytest.raises(PbioError, match=r"the port [0-9]+ is too large") as raised:
+    with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION.*port [0-9]+") as raised:
         to_address(text)
     assert raised.value.hint == "ports are 0 to 65535"
 

@@ -220,9 +220,9 @@ def test_bad_messages_fail_with_their_place_or_are_left_out(space: ChannelSpace,
     assert [(event.values["n"], event.producer) for event in events] == [(0, "\N{SNOWMAN}"), (2, "\N{SNOWMAN}")]
     say(broker, topic, (None, good(new(3))))
     assert RelayIn(loads, source, InwardOptions(formats=store)).run() == 1
-    with pytest.raises(PbioError, match=r"\[PBIO_BAD_OPTION\] there is no topic"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION.*no topic"):
         RelayIn(loads, Address(broker, "nowhere"))
-    with pytest.raises(PbioError, match=r"\[PBIO_BAD_OPTION\] there is no topic"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION.*no topic"):
         RelayOut(loads, Address(broker, "nowhere"))
 
 
@@ -266,7 +266,7 @@ def test_brokers_that_are_lost_end_an_archive_that_does_not_follow(
             return []
 
     monkeypatch.setattr(relay, "_consumer", Lost())
-    with pytest.raises(PbioError, match=r"\[PBIO_KAFKA\](.|\n)*no answer in time"):
+    with pytest.raises(PbioError, match=r"PBIO_KAFKA.*no answer"):
         relay.run()
 
 

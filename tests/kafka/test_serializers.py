@@ -113,7 +113,7 @@ def test_addresses_and_settings_are_refused_when_they_are_given() -> None:
     pytest.importorskip("confluent_kafka")
     with pytest.raises(PbioError, match=r"\[PBIO_BAD_OPTION\](.|\n)*kafka://localhost:9092/formats"):
         PbioDeserializer("kafka:/h:1/formats", OLD)
-    with pytest.raises(PbioError, match=r"\[PBIO_BAD_OPTION\](.|\n)*did you mean 'security.protocol'"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_BAD_OPTION.*hint.*'security.protocol'"):
         PbioDeserializer("kafka://h:1/formats", OLD, settings={"securty.protocol": "SSL"})
 
 
@@ -164,7 +164,7 @@ def test_a_wrong_record_or_store_is_refused() -> None:
     deserialize = PbioDeserializer(store)
     for given in (record, bytearray(record), memoryview(record)):
         assert deserialize(given) == {"host": "a", "load": 1.0}  # type: ignore[arg-type]
-    with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.* a str is not a record"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.*\bstr\b"):
         deserialize("text")  # type: ignore[arg-type]
     for odd in (None, 3, OLD, object()):
         for make_ in (lambda store: PbioSerializer(OLD, store), PbioDeserializer):
@@ -193,7 +193,7 @@ def test_a_folder_is_a_store_by_its_path(tmp_path: Path) -> None:
 
 
 def test_none_is_told_what_has_nulls() -> None:
-    with pytest.raises(PbioError, match=r"None cannot be stored as float64.*\*float64"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.*None.*\*float64"):
         PbioSerializer(OLD, MemoryStore())({"host": "a", "load": None})
 
 

@@ -73,7 +73,7 @@ def test_a_misspelled_topic_is_an_error_and_is_not_made(broker: str, topic: str,
     for relay in (RelayIn, RelayOut):
         with pytest.raises(PbioError, match=rf"\[PBIO_BAD_OPTION\] there is no topic(.|\n)*did you mean '{topic}'"):
             relay(loads, Address(broker, f"{topic}x"))
-    with pytest.raises(PbioError, match=r"there is no topic(.|\n)*kafka-topics --create"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_BAD_OPTION.*kafka-topics --create"):
         RelayOut(loads, Address(broker, "Qq"))
     assert topics(broker) == before
     assert space.subscribers() == []
@@ -82,9 +82,9 @@ def test_a_misspelled_topic_is_an_error_and_is_not_made(broker: str, topic: str,
 def test_a_relay_into_what_relays_keep_is_refused(broker: str, topic: str, tmp_path: Any) -> None:
     loads = ChannelSpace.create(str(tmp_path / "space")).create_channel("loads", OLD)
     for kept in ({"formats": f"kafka://{broker}/{topic}"}, {"progress": topic}):
-        with pytest.raises(PbioError, match="keeps formats or the positions"):
+        with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION.*formats.*positions"):
             RelayOut(loads, Address(broker, topic), OutwardOptions(**kept))  # type: ignore[arg-type]
-    with pytest.raises(PbioError, match="keeps formats or the positions"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION.*formats.*positions"):
         RelayIn(loads, Address(broker, topic), InwardOptions(f"kafka://{broker}/{topic}"))
     assert topic not in topics(broker)
 
@@ -100,7 +100,7 @@ def test_a_compacted_topic_keeps_the_last_event_of_each_producer(
     assert "keeps only the last event of each producer" in caplog.text
     assert relay.run() == 1
     loads.submit([{"host": "b", "load": 0.5}])
-    with pytest.raises(PbioError, match="no events without a producer") as caught:
+    with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION.*producer") as caught:
         relay.run()
     assert caught.value.code == "PBIO_BAD_OPTION"
     relay.close()
@@ -135,5 +135,5 @@ def test_a_topic_that_goes_as_a_relay_starts_is_missing(
     make(broker, topic)
     monkeypatch.setattr(Client, "topic", lambda self, topic: None)
     for relay in (RelayIn, RelayOut):
-        with pytest.raises(PbioError, match=r"\[PBIO_BAD_OPTION\] there is no topic"):
+        with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION.*no topic"):
             relay(channel, Address(broker, topic))

@@ -361,6 +361,6 @@ def test_the_order_of_candidates_never_matters(formats: dict[str, Record], data:
 
 
 def test_an_unknown_format_is_an_error_where_it_is_asked_for_by_name() -> None:
-    with pytest.raises(MorphError, match="did you mean 'new'") as caught:
+    with pytest.raises(MorphError, match=r"(?s)MORPH_UNKNOWN_FORMAT.*hint.*'new'") as caught:
         monitors().known("newer")
     assert str(pickle.loads(pickle.dumps(caught.value))) == str(caught.value)

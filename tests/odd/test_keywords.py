@@ -78,7 +78,7 @@ def test_an_empty_filter_keeps_nothing_and_is_refused(space: pbio.ChannelSpace, 
         lambda: space.derive_channel("none", "c", filter=empty),
         lambda: space.channel("c").subscribe(modulator=pbio.Modulator(filter=empty)),
     ):
-        with pytest.raises(PbioError, match=r"PBIO_BAD_PROGRAM.* the filter is empty"):
+        with pytest.raises(PbioError, match=r"PBIO_BAD_PROGRAM.*filter.*empty"):
             call()
 
 

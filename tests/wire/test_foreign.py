@@ -26,7 +26,7 @@ def said(data: bytes) -> str:
 @pytest.mark.parametrize("form", [*FORMATS, WIDE], ids=str)
 def test_a_body_is_named_as_one(form: Format) -> None:
     assert f"it is the body of the format '{form.name}', ID {form.id.hex()}" in said(form.body)
-    with pytest.raises(PbioError, match=r"\[PBIO_BAD_RECORD\](.|\n)*hint: it is the body of the format 'Load'"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_BAD_RECORD.*body.*'Load'"):
         decode(WIDE, FORMATS[0].body)
     for cut in range(1, len(form.body)):
         assert "Confluent" not in said(form.body[:cut])

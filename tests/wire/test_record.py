@@ -339,7 +339,7 @@ def test_what_is_stored_otherwise_gets_the_way_to_say_it(type_: str, value: Any,
 
 
 def test_an_unknown_field_has_a_hint() -> None:
-    with pytest.raises(PbioError, match=r"did you mean 'unit'\?"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_BAD_VALUE.*hint.*'unit'"):
         encode(READING, {"n": 0, "v": None, "unti": "kPa"})
 
 

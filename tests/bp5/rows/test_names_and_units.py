@@ -112,7 +112,7 @@ def test_the_unit_is_that_of_the_steps_that_are_read(tmp_path: Path) -> None:
     with pytest.raises(PbioError, match=r"unitSI changes from 2.0 to 3.0 in step 2"):
         values()
     late = units(tmp_path / "late.bp", (x, {1: 2.0}))
-    with pytest.raises(PbioError, match="unitSI is set in step 1, but values come from step 0 on"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_BP5.*unitSI.*step 1.*step 0"):
         read(late, applyUnitSI="true")
 
 
@@ -164,10 +164,8 @@ def test_attributes_belong_to_the_variable_with_the_longest_name(tmp_path: Path)
 
 def test_the_hint_for_columns_that_are_one_to_spark_says_what_helps(tmp_path: Path) -> None:
     run = make(tmp_path / "run.bp", [{"Step": 1, "Temp": 1.0, "temp": 2.0}])
-    with pytest.raises(PbioError, match=r"'step' and 'Step'[^$]*[$].Step\n  hint: rename one with stepColumn"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_NAME_COLLISION.*'step'.*'Step'.*[$].Step.*stepColumn"):
         read(run)
-    with pytest.raises(
-        PbioError, match=r"'Temp' and 'temp'[^$]*[$].temp\n  hint: read one at a time, with the option var"
-    ):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_NAME_COLLISION.*'Temp'.*'temp'.*[$].temp.*variables"):
         read(run, stepColumn="n")
     assert read(run, stepColumn="n", variables="Step,temp").to_pylist() == [{"n": 0, "Step": 1, "temp": 2.0}]

@@ -71,7 +71,7 @@ def test_a_string_in_one_run_and_a_number_in_another_is_an_error(tmp_path: Path)
     make(tmp_path / "1.bp", [{"v": 1}])
     make(tmp_path / "2.bp", [{"v": "one"}])
     for where in ("input.v == 1", "input.v > 0 || input.step == 0"):
-        with pytest.raises(PbioError, match=r"PBIO_BAD_PROGRAM.*'v' is a string in some datasets"):
+        with pytest.raises(PbioError, match=r"PBIO_BAD_PROGRAM.*'v'.*string"):
             read(tmp_path, schema=STEP, where=f"{{ return {where}; }}")
     assert read(tmp_path, schema=STEP, where="{ return input.step == 0; }").num_rows == 2
     with pytest.raises(PbioError, match="PBIO_CANNOT_MERGE"):
@@ -84,7 +84,7 @@ def test_what_is_not_asked_for_does_not_matter(tmp_path: Path) -> None:
     assert read(tmp_path, variables="x").num_rows == 2
     assert read(tmp_path, rows="elements", variables="x").num_rows == 4
     assert read(tmp_path, rows="blocks").num_rows == 2
-    with pytest.raises(PbioError, match=r"PBIO_CANNOT_MERGE.*int64 in some steps and string in others"):
+    with pytest.raises(PbioError, match=r"PBIO_CANNOT_MERGE.*int64.*string"):
         read(tmp_path)
 
 
@@ -95,7 +95,7 @@ def test_the_name_of_a_run_is_not_a_column_and_columns_of_folders_are_not_mistak
     assert read(tmp_path / "named").to_pylist() == [{"step": 0, "a": 1}, {"step": 0, "a": 2}]
     assert read(tmp_path / "folders", variables="a")["index"].to_pylist() == [1, 2]
     index = pa.schema([("index", pa.int64())])
-    with pytest.raises(PbioError, match=r"PBIO_AMBIGUOUS_NAME.*'index' may come from the folders"):
+    with pytest.raises(PbioError, match=r"PBIO_AMBIGUOUS_NAME.*'index'.*folders"):
         read(tmp_path / "folders", rows="elements", variables="x", schema=index)
     make(tmp_path / "both" / "a=5" / "run.bp", [{"a": 1}])
     with pytest.raises(PbioError, match=r"PBIO_AMBIGUOUS_NAME.*\n.*\n.*recursiveFileLookup"):

@@ -212,9 +212,9 @@ def test_required_means_that_there_is_one(counts: Channel, tmp_path: Path) -> No
     with pytest.raises(PbioError, match="pbio space concentrate") as caught:
         ChannelSpace.open(root, concentrator="required")
     assert caught.value.code == "PBIO_CONCENTRATOR"
-    with pytest.raises(PbioError, match=r"did you mean 'required'\?"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_BAD_OPTION.*hint.*'required'"):
         ChannelSpace.open(root, concentrator="requird")  # type: ignore[arg-type]
-    with pytest.raises(PbioError, match="no concentrator can see"):
+    with pytest.raises(PbioError, match=r"PBIO_CONCENTRATOR.*concentrator.*see"):
         ChannelSpace.create("memory://required", concentrator="required")
     with Concentrator(again(counts.space)) as concentrator:
         required = ChannelSpace.open(root, concentrator="required").channel("counts")
@@ -269,7 +269,7 @@ def test_a_folder_that_others_can_enter_is_not_used(
     counts: Channel, sockets: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     sockets.chmod(0o755)
-    with pytest.raises(PbioError, match="not private to you"):
+    with pytest.raises(PbioError, match=r"PBIO_CONCENTRATOR.*private"):
         Concentrator(again(counts.space))
     sockets.chmod(0o700)
     with Concentrator(again(counts.space)) as concentrator:
@@ -289,7 +289,7 @@ def test_one_of_another_version_is_left_alone(
         for n in range(3):
             counts.submit([{"n": n}])
         assert concentrator.totals.publications == 0
-        with pytest.raises(PbioError, match="cannot use the concentrator of this space: it speaks version"):
+        with pytest.raises(PbioError, match=r"PBIO_CONCENTRATOR.*version"):
             ChannelSpace.open(counts.space.root, concentrator="required")
     assert caplog.text.count("it speaks version") == 2  # asked again only where one is required
     assert len(values(counts)) == 3

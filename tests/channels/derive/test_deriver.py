@@ -167,9 +167,7 @@ def test_what_cannot_be_derived_is_refused_when_it_is_asked_for(
 
 
 def test_the_cost_of_an_event_has_a_limit_that_can_be_raised(stocks: Channel) -> None:
-    with pytest.raises(
-        PbioError, match=r"the filter takes up to 9,9\d\d,\d\d\d units .* 1,000,000 are allowed"
-    ) as caught:
+    with pytest.raises(PbioError, match=r"PBIO_BAD_PROGRAM.*filter.*9,9\d\d,\d\d\d.*1,000,000") as caught:
         stocks.space.derive_channel("slow", "stocks", filter=SLOW)
     assert "max_cost=" in str(caught.value.hint)
     slow = stocks.space.derive_channel("slow", "stocks", filter=SLOW, max_cost=10_000_000)

@@ -136,7 +136,7 @@ def test_wrong_parameters_and_blocks_are_refused_at_once(base: Channel) -> None:
         with pytest.raises(PbioError) as caught:
             space.set_parameters("some", one)
         assert caught.value.code == "PBIO_BAD_OPTION"
-    with pytest.raises(PbioError, match="unknown parameter block 'nowhere'"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION.*block 'nowhere'"):
         space.derive_channel("other", "base", filter="{ return 1; }", parameters="nowhere")
     with pytest.raises(PbioError, match="PBIO_UNKNOWN_CHANNEL"):
         space.set_parameters("nowhere", {"least": 1})
@@ -184,7 +184,7 @@ def test_a_derivation_that_is_dropped_or_replaced_mid_publish(base: Channel, mon
     space.publish([Submission("base", rows(1, 2))])
     replaced = space.channel("replaced")
     assert (numbers(base), numbers(replaced), states(replaced)) == ([1, 2], [], {"": {"n": 20}})
-    with pytest.raises(PbioError, match="before the channels derived from it"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION.*derived"):
         rival.drop_channel("base")
     check(space)
 

@@ -242,10 +242,10 @@ def test_a_commit_or_a_file_that_is_there_twice(counts: Channel) -> None:
     change(space, 3, lambda said: said["data"].update(files=there))
     assert any("names a file of another commit" in problem.reason for problem in problems(again(space)))
     change(space, 3, lambda said: said["data"].update(files=there * 2))
-    with pytest.raises(PbioError, match="a data file is named twice"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_LOG.*twice"):
         again(space).channel("counts")
     second.write_bytes(first.read_bytes())
-    with pytest.raises(PbioError, match="found commit 2 in the place of commit 3"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_LOG.*commit 2.*commit 3"):
         again(space).channel("counts")
     second.write_bytes(kept)
     assert values(again(space).channel("counts")) == [{"n": 1}, {"n": 2}]
@@ -274,7 +274,7 @@ def test_a_space_that_was_removed_recreated_or_restored_gets_nothing_of_the_old_
         counts.submit({"n": 3})
     anew.create_channel("counts", COUNT).submit([{"n": n} for n in range(3)])
     anew.channel("counts").submit({"n": 9})
-    with pytest.raises(PbioError, match="belongs to another space"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_LOG.*another space"):
         counts.submit({"n": 3})
     assert len(values(again(anew).channel("counts"))) == 4
     assert list(problems(again(anew))) == []

@@ -71,7 +71,7 @@ def test_equal_code_is_one_channel_until_the_last_subscriber_leaves(stocks: Chan
     stocks.submit(rows(60))
     assert [event.values["price"] for event in second.events()] == [60]
     third = eager(stocks, None, DEAR)
-    with pytest.raises(PbioError, match="other subscribers share this code"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION.*share"):
         second.replace(BOUND)
     third.close()
     second.close()
@@ -229,6 +229,6 @@ def test_closing_while_another_thread_reads_leaves_nothing(stocks: Channel, monk
     for thread in closing:
         thread.join()
     assert closing
-    with pytest.raises(PbioError, match="the subscription has ended"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION.*ended"):
         next(subscription.events())
     assert names(stocks.space) == ["stocks"]

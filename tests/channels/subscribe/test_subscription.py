@@ -289,7 +289,7 @@ def test_a_type_that_no_event_can_reach_is_refused_at_once(space: ChannelSpace) 
     """Unless another subscriber takes the events, or they are dropped; any format of the space may reach it."""
     channel = space.create_channel("loads", OLD)
     for types in ({NEW: print}, {NEW: print, record("other", [Field("unlike", STRING)]): print}):
-        with pytest.raises(PbioError, match=r"(?s)PBIO_REJECTED.*the nearest wanted type is.*on_unfilled='warn' waits"):
+        with pytest.raises(PbioError, match=r"(?s)PBIO_REJECTED.*nearest.*on_unfilled='warn'"):
             channel.subscribe(types)
     for said in ({"on_reject": "drop"}, {"on_unfilled": "warn"}, {"on_unfilled": "ignore"}):
         assert channel.subscribe({NEW: print}, **said).run() == 0  # type: ignore[arg-type]
@@ -307,7 +307,7 @@ def test_what_is_not_a_handler_is_refused_before_anything_is_read(counts: Channe
 
 
 def test_a_filter_that_is_not_a_program_is_refused(counts: Channel) -> None:
-    with pytest.raises(PbioError, match="a program cannot be of type function") as caught:
+    with pytest.raises(PbioError, match=r"PBIO_BAD_PROGRAM.*function") as caught:
         counts.subscribe(print, filter=lambda event: True)  # type: ignore[arg-type]
     assert caught.value.code == "PBIO_BAD_PROGRAM"
 

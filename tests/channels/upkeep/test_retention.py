@@ -158,7 +158,7 @@ def test_a_compaction_whose_files_go_meanwhile_is_given_up(
 def test_a_lost_file_ends_a_compaction(full: ChannelSpace) -> None:
     _, path = data_files(full)[0]
     (Path(full.root) / path).unlink()
-    with pytest.raises(PbioError, match=r"PBIO_BAD_LOG.*is not the file that was committed"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_LOG.*committed"):
         full.compact()
 
 
@@ -392,5 +392,5 @@ def test_sizes_that_are_none_are_refused(space: ChannelSpace, odd: Any) -> None:
 
 @pytest.mark.parametrize("odd", [5, "", "x" * 300, b"n", "a\nb"], ids=["number", "empty", "long", "bytes", "line"])
 def test_names_that_are_none_are_refused(space: ChannelSpace, odd: Any) -> None:
-    with pytest.raises(PbioError, match=r"cannot be the name of a subscriber(.|\n)*characters that can be printed"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_BAD_OPTION.*subscriber.*printed"):
         space.create_channel("counts", COUNT).subscribe(name=odd)

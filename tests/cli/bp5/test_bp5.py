@@ -63,5 +63,5 @@ def test_cat_takes_options_of_the_source_and_names_that_differ_in_case_only(tmp_
         said("-o", "fromstop=1")
     with pytest.raises(PbioError, match="PBIO_NAME_COLLISION"):
         CliRunner().invoke(app, ["schema", str(run)], catch_exceptions=False)
-    with pytest.raises(PbioError, match="'Temp' is a global value, which has no blocks"):
+    with pytest.raises(PbioError, match=r"PBIO_INCOMPATIBLE_TYPE.*'Temp'.*blocks"):
         said("--rows", "blocks", "-v", "Temp")

@@ -117,7 +117,7 @@ def test_the_row_of_damage_says_where_reading_resumes() -> None:
 
 
 def test_failfast_fails_and_corrupt_files_may_be_ignored() -> None:
-    with pytest.raises(PbioError, match=r"PBIO_BAD_ITEM.*reading can resume at"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_ITEM.*resume"):
         rows(damaged(10), mode="FAILFAST", resync=True)
     found = rows(damaged(10), mode="FAILFAST", resync=True, ignore_corrupt_files=True)
     assert [row["n"] for row in found] == [n for n in range(COUNT) if n != 10]

@@ -146,7 +146,7 @@ def test_a_transform_need_not_return_anything() -> None:
     )
     assert rows(plan, content(formats)) == [{"twice": 8}, {"twice": 6}, {"twice": 18}]
     sometimes = "{ if (input.total > 4) return 0; output.twice = 2 * input.total; }"
-    with pytest.raises(PbioError, match="must end in a return"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_PROGRAM.*return"):
         rows(changed(plan, request=replace(plan.selection.request, make=sometimes)), content(formats))
 
 
@@ -236,7 +236,7 @@ def test_elements_before_their_count_get_the_order_that_works() -> None:
         if first:
             assert rows(reading(old.record, (old, new)), data) == [{"n": 2, "v": [1, 2]}]
         else:
-            with pytest.raises(PbioError, match="set the count of an array before its elements"):
+            with pytest.raises(PbioError, match=r"(?s)PBIO_TRAP.*count.*elements"):
                 rows(reading(old.record, (old, new)), data)
 
 

@@ -306,7 +306,7 @@ def test_a_value_that_the_programs_type_lacks_is_named() -> None:
     target = record("r", [Field("x", INT8)])
     request = Request(targets=(("mine", target),), keep="{ return input.x == 0; }")
     plan = plan_of(pa.schema([]), formats=(form,), request=request)
-    with pytest.raises(PbioError, match=r"\$\.x does not fit int8"):
+    with pytest.raises(PbioError, match=r"PBIO_VALUE_BEYOND_TYPE.*\$\.x.*int8"):
         rows(plan, content((form, {"x": 2**40})))
 
 

@@ -202,5 +202,5 @@ def test_size_fields_whose_product_wraps_are_not_believed() -> None:
     for n, m in ((1 << 32, 1 << 32), (1 << 62, 4), (MOST, MOST), (1, 1)):
         column.children["n"].data = np.array([n])
         column.children["m"].data = np.array([m])
-        with pytest.raises(ParameterError, match=r"differ\n  hint: leave the column of the size out"):
+        with pytest.raises(ParameterError, match=r"(?s)ECODE_PARAMETER.*differ.*size"):
             program.kernel().run({"input": column}, 1)

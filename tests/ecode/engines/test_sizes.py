@@ -112,9 +112,9 @@ def test_mistakes_are_said_once_and_in_words_of_the_program() -> None:
     with pytest.raises(ecode.CompileError) as caught:
         ecode.compile("{ int x = x; return x; }")
     assert len(caught.value.diagnostics) == 1
-    with pytest.raises(ecode.CompileError, match="E-code has no switch"):
+    with pytest.raises(ecode.CompileError, match=r"(?s)ECODE_PARSE.*switch"):
         ecode.compile("{ switch (1) { case 1: return 2; } return 1; }")
     with pytest.raises(ecode.ParameterError, match="has no 'params'"):
         described({})
-    with pytest.raises(ecode.ParameterError, match="expected a mapping of parameters, not '5'"):
+    with pytest.raises(ecode.ParameterError, match=r"ECODE_PARAMETER.*mapping.*'5'"):
         ecode.compile("{ return 1; }").run(5)  # type: ignore[arg-type]

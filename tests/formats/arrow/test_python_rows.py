@@ -83,7 +83,7 @@ def test_a_time_comes_back_from_its_text(moment: int) -> None:
         else:
             assert text == f"{moment} us since 1970-01-01"
             assert abs(moment) > 970000000000000000
-            with pytest.raises(PbioError, match="more than five digits"):
+            with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.*digits"):
                 check_years(pa.array([0, moment], type_), "at")
 
 

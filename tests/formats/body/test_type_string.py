@@ -108,7 +108,7 @@ def test_each_kind_has_its_sizes(text: str, sizes: set[int]) -> None:
 
 
 def test_a_near_miss_gets_a_hint() -> None:
-    with pytest.raises(PbioError, match="did you mean 'integer'"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_BAD_TYPE_STRING.*hint.*'integer'"):
         type_string_to_type("interger", 4, STRUCTS.__contains__)
 
 

@@ -56,7 +56,7 @@ def test_a_peer_that_closes_the_connection_is_named_before_an_event_is_lost(
     monkeypatch.setattr(outward, "_WATCH", 600.0)  # the machine may be busy
     with peer(serve) as address:
         sender = ThinSender(channel, address, 7, name="viewer")
-        with pytest.raises(PbioError, match="the peer closed the connection") as raised:
+        with pytest.raises(PbioError, match=r"PBIO_DISCONNECTED.*closed") as raised:
             sender.run(follow=follow)
     assert (raised.value.code, sender.sent) == ("PBIO_DISCONNECTED", 0)
     assert raised.value.hint == "is it a thin listener, and does it know stone 7?"
@@ -70,7 +70,7 @@ def test_a_gateway_that_does_not_know_the_stone_gets_no_events(
     other = ChannelSpace.create(str(tmp_path / "other"))
     other.create_channel("readings", READING)
     with running(other, ThinSettings(stones={3: Stone("readings")})) as gateway:
-        with pytest.raises(PbioError, match="does it know stone 4"):
+        with pytest.raises(PbioError, match=r"(?s)PBIO_DISCONNECTED.*stone 4"):
             ThinSender(channel, gateway.address, 4).run()
         monkeypatch.undo()
         assert ThinSender(channel, gateway.address, 3).run() == 100
@@ -103,7 +103,7 @@ def test_a_peer_that_reads_nothing_for_long_is_given_up(channel: Channel, monkey
     monkeypatch.setattr(outward.ThinSender, "_encode", lambda *_: bytes(64 << 20))
     done = threading.Event()
     with peer(lambda _: done.wait() and None) as address:  # type: ignore[func-returns-value]
-        with pytest.raises(PbioError, match=r"the peer has taken no bytes for 0\.2 s") as raised:
+        with pytest.raises(PbioError, match=r"PBIO_DISCONNECTED.*0\.2 s") as raised:
             ThinSender(channel, address, 7).run()
         done.set()
     assert raised.value.code == "PBIO_DISCONNECTED"

@@ -155,12 +155,12 @@ def test_a_program_of_a_stream_may_ask_about_variables_that_come_later(
 def test_a_name_in_a_program_that_is_nearly_one_there_is_is_an_error_if_that_is_not_borne(tmp_path: Path) -> None:
     run = make(tmp_path / "run.bp", [{"time": 1, "grid": np.arange(3.0)}])
     schema, where = pa.schema([("time", pa.int64())]), "{ return input.tiem < 1; }"
-    with pytest.raises(PbioError, match="no dataset has a variable 'tiem'") as caught:
+    with pytest.raises(PbioError, match=r"PBIO_BAD_PROGRAM.*'tiem'") as caught:
         Stream(run, schema=schema, where=where).batch("time")
     assert "did you mean 'time'? onUnfilled=warn" in str(caught.value)
     assert Stream(run, schema=schema, where=where, onUnfilled="warn").batch("time") == [1]
     assert read(run, schema=schema, where=where, onUnfilled="ignore")["time"].to_pylist() == [1]
-    with pytest.raises(PbioError, match="no dataset has a variable 'later'"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_PROGRAM.*'later'"):
         read(run, schema=schema, where="{ return present(input.later); }")
     said = r"'grid' is a global array of double, which a program for rows=steps(.|\n)*rows=elements"
     with pytest.raises(PbioError, match=said):

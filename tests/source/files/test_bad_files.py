@@ -100,7 +100,7 @@ def test_a_tail_that_is_cut_off(tmp_path: Path) -> None:
 
 @pytest.mark.spark
 def test_spark_shows_our_errors(spark: SparkSession, damaged: Path) -> None:
-    with pytest.raises(PySparkException, match=r"\[PBIO_UNKNOWN_OPTION\](.|\n)*did you mean 'mode'"):
+    with pytest.raises(PySparkException, match=r"(?s)PBIO_UNKNOWN_OPTION.*hint.*'mode'"):
         spark.read.format("pbio").option("mod", "x").load(str(damaged))
     with pytest.raises(PySparkException, match=r"\[PBIO_NO_PATH\](.|\n)*CREATE TEMPORARY VIEW"):
         spark.read.format("pbio").load()

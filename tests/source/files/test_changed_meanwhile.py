@@ -207,7 +207,7 @@ def test_tasks_do_not_mix_rows_of_a_file_with_index_that_is_rewritten_in_place(t
     assert others
     in_place(count, indexed=True)(path)
     for place in others:
-        with pytest.raises(PbioError, match=r"\[PBIO_FILE_CHANGED\] the file was rewritten since"):
+        with pytest.raises(PbioError, match=r"PBIO_FILE_CHANGED.*rewritten since"):
             list(reader.read(place))
 
 
@@ -229,7 +229,7 @@ def test_where_files_have_no_times_or_identities_their_bytes_decide(
     assert sum(batch.num_rows for batch in batches(reader)) == 100
     REWRITINGS[change](divided)
     for place in reader.partitions()[1:]:
-        with pytest.raises(PbioError, match=r"\[PBIO_FILE_CHANGED\] the file was rewritten since"):
+        with pytest.raises(PbioError, match=r"PBIO_FILE_CHANGED.*rewritten since"):
             list(reader.read(place))
 
 
@@ -259,7 +259,7 @@ def test_an_object_is_another_if_its_tag_is(divided: Path, planned: str, found: 
     state = look(source)
     assert state == OpenState(file.size, 0.0, found)
     split = Split(file, STEP, file.size, None)
-    with nullcontext() if is_same else pytest.raises(PbioError, match=r"\[PBIO_FILE_CHANGED\] the file was replaced"):
+    with nullcontext() if is_same else pytest.raises(PbioError, match=r"PBIO_FILE_CHANGED.*replaced"):
         check_planned(split, source, state)
 
 
@@ -295,7 +295,7 @@ def test_a_file_of_the_planned_size_that_one_task_reads_is_what_it_is_then(divid
 def test_a_larger_file_in_the_place_of_the_planned_one_is_not_cut_off(divided: Path) -> None:
     reader = plan(divided.parent)
     REWRITINGS["a larger one"](divided)
-    with pytest.raises(PbioError, match=r"\[PBIO_FILE_CHANGED\] the file was replaced"):
+    with pytest.raises(PbioError, match=r"PBIO_FILE_CHANGED.*replaced"):
         batches(reader)
 
 

@@ -91,7 +91,7 @@ def test_several_names_are_listed_with_counts(generations: Path) -> None:
 
 
 def test_a_name_that_is_not_there(generations: Path) -> None:
-    with pytest.raises(PbioError, match=r"\[PBIO_NO_SCHEMA\](.|\n)*did you mean 'reading'"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_NO_SCHEMA.*hint.*'reading'"):
         load(generations, formatName="readings")
 
 
@@ -142,7 +142,7 @@ def test_a_reader_format_need_not_have_records_nor_be_read(tmp_path: Path) -> No
     other = {"readerFormat": "event", "onReject": "drop"}
     assert load(tmp_path, formatName="reading", **other) == []
     assert load(tmp_path, formatId=formatted(OTHER).id.hex(), readerFormat=there, onReject="drop") == []
-    with pytest.raises(PbioError, match=r"\[PBIO_UNKNOWN_FORMAT\](.|\n)*did you mean 'event'"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_UNKNOWN_FORMAT.*hint.*'event'"):
         load(tmp_path, formatName="reading", readerFormat="evnt")
 
 
@@ -177,7 +177,7 @@ def test_formats_from_a_store(tmp_path: Path) -> None:
     with pytest.raises(PbioError, match=r"\[PBIO_UNKNOWN_FORMAT\](.|\n)*formatStore"):
         load(tmp_path / "data")
     FolderStore(str(tmp_path)).put(formatted(MIDDLE))
-    with pytest.raises(PbioError, match=r"\[PBIO_UNKNOWN_FORMAT\](.|\n)*which is not in .*other") as caught:
+    with pytest.raises(PbioError, match=r"(?s)PBIO_UNKNOWN_FORMAT.*not in .*other") as caught:
         load(tmp_path / "data", formatStore=tmp_path / "other")
     assert "name its store" not in str(caught.value)
     assert load(tmp_path / "data", formatStore=tmp_path) == [{"n": 0, "unit": None}, {"n": 1, "unit": "u1"}]
@@ -294,7 +294,7 @@ def test_many_small_files_make_few_tasks_and_batches(tmp_path: Path) -> None:
 def test_options_are_checked() -> None:
     with pytest.raises(PbioError, match=r"^\[PBIO_UNKNOWN_OPTION\]"):
         source("/nowhere", formatname2="x").schema()
-    with pytest.raises(PbioError, match="'maxFilesPerTrigger' does not apply to read"):
+    with pytest.raises(PbioError, match=r"PBIO_UNKNOWN_OPTION.*'maxFilesPerTrigger'.*read"):
         source("/nowhere", maxFilesPerTrigger=1).reader(WIDE)
 
 

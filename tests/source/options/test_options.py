@@ -113,7 +113,7 @@ def test_an_option_that_is_none_is_not_given() -> None:
     assert options_to_strings({"mode": None, "MODE": "FAILFAST", "limit": None}) == {"MODE": "FAILFAST"}
     with pytest.raises(PbioError, match="are one option"):
         options_to_strings({"mode": "FAILFAST", "MODE": "FAILFAST"})
-    with pytest.raises(PbioError, match="did you mean 'mode'"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_UNKNOWN_OPTION.*hint.*'mode'"):
         options_of({"moed": None}, Scope.READ, ())
 
 
@@ -139,9 +139,9 @@ def test_seconds_and_dates_are_not_taken_for_milliseconds() -> None:
 
 
 def test_unknown_options_suggest_a_near_one() -> None:
-    with pytest.raises(PbioError, match=r"^\[PBIO_UNKNOWN_OPTION\].*'formatnames'.*\n.*did you mean 'formatName'"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_UNKNOWN_OPTION.*'formatnames'.*'formatName'"):
         parse_options({"formatnames": "a"}, Scope.READ)
-    with pytest.raises(PbioError, match="the options are formatStore, "):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_UNKNOWN_OPTION.*formatStore, "):
         parse_options({"xyzzy": "a"}, Scope.READ)
 
 

@@ -64,10 +64,10 @@ def test_every_reader_reads_every_generation(spark: SparkSession, folder: Path) 
 def test_a_target_by_its_id(spark: SparkSession, folder: Path) -> None:
     rev0 = generations("be32")[0].id.hex()
     assert rows(read(spark, folder, readerFormat=rev0, **ANY), "host", "total") == sorted(AS_REV0 * 2)
-    with pytest.raises(Exception, match=r"PBIO_UNKNOWN_FORMAT.*\n.*did you mean 'Load'"):
+    with pytest.raises(Exception, match=r"(?s)PBIO_UNKNOWN_FORMAT.*hint.*'Load'"):
         read(spark, folder, readerFormat="Lod").collect()
     assert rows(read(spark, folder, readerFormat="Load@1", **ANY), "host", "total") == sorted(AS_REV0 * 2)
-    with pytest.raises(Exception, match=r"PBIO_SEVERAL_FORMATS.*3 record types are called 'Load'"):
+    with pytest.raises(Exception, match=r"PBIO_SEVERAL_FORMATS.*3 record types.*'Load'"):
         read(spark, folder, readerFormat="Load").collect()
 
 

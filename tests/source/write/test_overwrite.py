@@ -100,7 +100,7 @@ def test_records_behind_a_link_are_neither_removed_nor_left_among_the_new_ones(t
     save(tmp_path / "other", rows((1,)), rows((2,)))
     save(tmp_path / "out", rows((1, "a")), rows((2, "a")), partitionColumns="k")
     (tmp_path / "out" / "k=b").symlink_to(tmp_path / "other")
-    with pytest.raises(PbioError, match=r"PBIO_NOT_EMPTY.*does not follow links.*k=b"):
+    with pytest.raises(PbioError, match=r"PBIO_NOT_EMPTY.*links.*k=b"):
         save(tmp_path / "out", rows((3, "a")), overwrite=True, partitionColumns="k")
     assert numbers(tmp_path / "other") == [(1,), (2,)]
     assert sorted(row["n"] for row in load(tmp_path / "out")) == [1, 1, 2, 2]

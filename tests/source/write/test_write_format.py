@@ -118,7 +118,7 @@ def test_columns_are_the_fields_of_the_format() -> None:
     for name in ("values", "name", "maybe", "id"):
         with pytest.raises(PbioError, match=rf"PBIO_UNKNOWN_COLUMN\] no column fills(.|\n)*\$\.{name}"):
             format_to_encoder(form, schema.remove(schema.get_field_index(name)), is_complete=True)
-    with pytest.raises(PbioError, match="did you mean 'name'"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_UNKNOWN_COLUMN.*hint.*'name'"):
         format_to_encoder(form, schema.append(pa.field("nmae", pa.string())), is_complete=True)
 
 

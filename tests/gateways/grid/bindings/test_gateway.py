@@ -29,7 +29,7 @@ def test_queries_and_names(tmp_path: Path) -> None:
             weather = EventName("Humidity", "http://www.example.org/weather")
             odd = EventName("Odd", weather.namespace)
             assert await consumer.names() == [weather, odd, EventName(NAME), EventName("weather")]
-            with pytest.raises(PbioError, match="has been published yet"):
+            with pytest.raises(PbioError, match=r"PBIO_REFUSED.*published"):
                 await consumer.query(weather)
             before = datetime.now(UTC)
             space.channel("weather").submit({"c": 21.5})
@@ -42,9 +42,9 @@ def test_queries_and_names(tmp_path: Path) -> None:
             space.channel("weather").submit([{"c": 1.0}, {"c": 2.0}], event_time=when)
             assert (await consumer.query(weather, {"Period": (1, "min")})).values["c"] == "2.0"
             assert (await consumer.query(weather)).time == when
-            with pytest.raises(PbioError, match="a query takes no parameters but Fields"):
+            with pytest.raises(PbioError, match=r"PBIO_REFUSED.*Fields"):
                 await consumer.query(weather, {"After": "earliest"})
-            with pytest.raises(PbioError, match=r"cannot be an element in XML \(\$\[\"a b\"\]\)"):
+            with pytest.raises(PbioError, match=r"PBIO_REFUSED.*XML.*\$\[.a b.\]"):
                 await consumer.query("NotXml")
         async with consumer_of(space, names=names, only_names=True) as consumer:
             assert await consumer.names() == [weather, odd]

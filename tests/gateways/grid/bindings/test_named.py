@@ -155,7 +155,7 @@ def test_the_last_connection_that_asks_for_a_name_has_it(tmp_path: Path) -> None
             assert await take(events, 1) == [0]
             await until(space, 0)
             taken = await other.subscribe(NAME, VIEWER)
-            with pytest.raises(PbioError, match="another connection subscribes as 'viewer'"):
+            with pytest.raises(PbioError, match=r"PBIO_REFUSED.*connection.*'viewer'"):
                 await anext(events)
             assert await all_of(events) == []
             await asyncio.to_thread(submit, space, [1])
@@ -213,9 +213,9 @@ def test_a_peer_has_so_many_names_and_no_other_subscribers(tmp_path: Path) -> No
         async with consumer_of(space, subscribers=2) as consumer:
             for name in ("viewer", "other", "viewer"):
                 await consumer.subscribe(NAME, {"Subscriber": name})
-            with pytest.raises(PbioError, match="a peer may have 2 named subscribers"):
+            with pytest.raises(PbioError, match=r"PBIO_REFUSED.*2 named"):
                 await consumer.subscribe(NAME, {"Subscriber": "third"})
-            with pytest.raises(PbioError, match="a query takes no parameters"):
+            with pytest.raises(PbioError, match=r"PBIO_REFUSED.*parameters"):
                 await consumer.query(NAME, VIEWER)
 
     asyncio.run(main())

@@ -157,7 +157,7 @@ def test_parameters_of_a_derived_channel_are_set(tmp_path: Path) -> None:
                     await consumer.subscribe("High", asked)
                 assert reason in caught.value.reason
         async with consumer_of(space, set_parameters=False) as consumer:
-            with pytest.raises(PbioError, match="cannot be set from here"):
+            with pytest.raises(PbioError, match=r"PBIO_REFUSED.*be set"):
                 await consumer.subscribe("High", {"limit": 1.5})
 
     asyncio.run(main())
@@ -196,7 +196,7 @@ def test_a_value_that_xml_cannot_hold_is_an_error_of_its_event(tmp_path: Path) -
         async with consumer_of(space) as consumer, await consumer.subscribe(NAME) as events:
             await asyncio.to_thread(space.channel(NAME).submit, {**VALUES, "HostName": "\x01"})
             await asyncio.to_thread(submit, space, [1])
-            with pytest.raises(PbioError, match=r"XML 1.0 cannot hold the character U\+0001"):
+            with pytest.raises(PbioError, match=r"PBIO_REFUSED.*U\+0001"):
                 await anext(events)
             assert await take(events, 1) == [1]
 

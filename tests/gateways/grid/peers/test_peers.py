@@ -163,7 +163,7 @@ def test_an_event_without_a_value_is_refused_and_nothing_is_sent() -> None:
             with pytest.raises(PbioError, match="PBIO_UNKNOWN_COLUMN") as caught:
                 await producer.publish(NAME, {**VALUES, "Laod1": 1.5})
             assert "did you mean" in str(caught.value.hint)
-            with pytest.raises(PbioError, match="has no events 'x'"):
+            with pytest.raises(PbioError, match=r"PBIO_REFUSED.*events 'x'"):
                 await producer.publish("x", VALUES)
             before = datetime.now(UTC)
             await producer.publish(NAME, {**VALUES, "TimeStamp": None})

@@ -100,7 +100,7 @@ def test_the_papers_event() -> None:
     assert reader.read(message.replace(b"foo.gov", b"&lt;foo")).values["HostName"] == "<foo"  # type: ignore[union-attr]
     with pytest.raises(EventError, match="not a number"):
         reader.read(message.replace(b"1.6", b"1_6"))
-    with pytest.raises(EventError, match="text where elements are expected"):
+    with pytest.raises(EventError, match=r"PBIO_BAD_VALUE.*text.*elements"):
         reader.read(message.replace(b"<Load5>1.6</Load5>", b"1.6<Load5></Load5>"))
 
 
@@ -249,7 +249,7 @@ def test_times_and_numbers_of_events_whose_type_has_none() -> None:
     when = datetime(2000, 1, 1, 12, 30, 0, 5, UTC)
     text = EventWriter(bare).write({"f": 1.0}, when, 7)
     assert read_event(bare, parse(text.encode())) == ReadEvent({"f": 1.0}, when, 7)
-    with pytest.raises(PbioError, match="the event has no time"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.*no time"):
         EventWriter(bare).write({"f": 1.0})
     as_text = record_to_plan(record("t", [Field("TimeStamp", STRING), Field("Sequence", INT64)]), "t", "urn:t")
     values_ = {"TimeStamp": "2000-01-01T13:30:00.000005123+01:00", "Sequence": 3}
@@ -301,7 +301,7 @@ def test_what_xml_cannot_name_is_refused() -> None:
         with pytest.raises(PbioError, match="PBIO_UNSUPPORTED_TYPE") as caught:
             record_to_plan(record("t", fields), name, EVENTS)
         assert caught.value.field == where
-    with pytest.raises(PbioError, match="no value 'b' for b_accuracy"):
+    with pytest.raises(PbioError, match=r"PBIO_UNSUPPORTED_TYPE.*'b'.*b_accuracy"):
         record_to_plan(record("t", [Field("b_accuracy", STRING, Notes(logical="accuracy"))]), "t", EVENTS)
 
 
@@ -318,7 +318,7 @@ def test_accuracy_and_units_are_attributes() -> None:
     assert "<maybe" not in text
     assert read_event(plan, parse(text.encode())).values == given_
     bad = {**given_, "colour": "green"}
-    with pytest.raises(PbioError, match="not one of dark blue, red"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.*dark blue, red"):
         EventWriter(plan).write(bad)
 
 

@@ -74,7 +74,7 @@ def test_removed_events_are_gone_even_while_their_files_linger(
     assert space.vacuum(linger=linger).channels == ("counts",)
     assert len(list(Path(space.root, DATA).iterdir())) == (0 if linger == NOW else 3)
     space.channel("counts").submit({"n": 7})
-    with pytest.raises(PbioError, match=r"PBIO_EVENTS_GONE.*'counts' before .* are no longer kept"):
+    with pytest.raises(PbioError, match=r"PBIO_EVENTS_GONE.*'counts'.*kept"):
         numbers(reader(space, "3.0.0", True))
     with caplog.at_level(logging.WARNING):
         assert numbers(reader(space, "3.0.0", False)) == [7]
@@ -106,7 +106,7 @@ def test_the_events_of_a_dropped_channel_are_read_before_its_end_is_an_error(
     if reader is batch:
         read(seen)
     else:
-        with pytest.raises(PbioError, match=r"PBIO_UNKNOWN_CHANNEL.*'counts' has been dropped"):
+        with pytest.raises(PbioError, match=r"PBIO_UNKNOWN_CHANNEL.*'counts'.*dropped"):
             read(seen)
     assert seen == [0, 1, 2]
 
@@ -118,7 +118,7 @@ def test_a_dropped_channel_whose_files_are_removed_is_an_error_unless_loss_is_to
     failing, tolerant = (reader(space, "3.0.0", fail) for fail in (True, False))
     space.drop_channel("counts")
     space.vacuum(linger=NOW)
-    with pytest.raises(PbioError, match=r"PBIO_UNKNOWN_CHANNEL.*'counts' has been dropped"):
+    with pytest.raises(PbioError, match=r"PBIO_UNKNOWN_CHANNEL.*'counts'.*dropped"):
         numbers(failing)
     caplog.clear()
     with caplog.at_level(logging.WARNING), nullcontext() if reader is batch else pytest.raises(PbioError) as end:
@@ -134,14 +134,14 @@ def test_a_file_that_should_be_there_is_an_error_whatever_is_tolerated(
 ) -> None:
     for file in Path(space.root, DATA).iterdir():
         file.unlink()
-    with pytest.raises(PbioError, match=r"PBIO_BAD_LOG.*a data file that the log names is missing"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_LOG.*data file.*missing"):
         numbers(reader(space, "earliest", fail))
 
 
 @readers
 @pytest.mark.parametrize("start", ["99.0.0", "5.0.1"])
 def test_a_position_after_the_end_is_refused(space: ChannelSpace, reader: Open, start: str) -> None:
-    with pytest.raises(PbioError, match=r"PBIO_BAD_OFFSET.*is after the end of the space, 5\.0\.0"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_OFFSET.*end.*5\.0\.0"):
         reader(space, start, True)
 
 

@@ -144,7 +144,7 @@ def test_a_record_that_swallows_another_is_not_sound(space: ChannelSpace) -> Non
     edited(path, place(space, "counts", 0) + 4, (20 + 28).to_bytes(4))
     with pytest.raises(PbioError, match="PBIO_BAD_RECORD"):
         numbers(space)
-    with pytest.raises(PbioError, match="the file has 2 events where the log has 3"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_LOG.*2 events.* 3"):
         numbers(space, mode="dropmalformed")
 
 

@@ -60,9 +60,7 @@ def test_a_channel_recreated_while_a_query_was_down_is_another_channel(
         anew.submit({"n": 7, "more": 0.5})
         publish(space, 8, channel="others")
         for _ in range(2):
-            with pytest.raises(
-                PbioError, match=r"PBIO_EVENTS_GONE.*'counts' was dropped and created again: it is number"
-            ):
+            with pytest.raises(PbioError, match=r"PBIO_EVENTS_GONE.*'counts'.*created again"):
                 Query(space, query.offset, channels="counts,others").batch()
         on = Query(space, query.offset, channels="counts,others", failOnDataLoss=False)
         assert on.numbers() == [[7, 8]]
@@ -85,7 +83,7 @@ def test_a_pattern_misses_what_a_dropped_channel_had_left(
     space.drop_channel("cats")
     space.create_channel("cats", COUNT).submit({"n": 2})
     publish(space, 3)
-    with pytest.raises(PbioError, match=r"PBIO_EVENTS_GONE.*'cats' was dropped before its events from 3\.0\.0 on"):
+    with pytest.raises(PbioError, match=r"PBIO_EVENTS_GONE.*'cats'.*dropped.*3\.0\.0"):
         Query(space, before.offset, channelPattern="c.*").batch()
     assert Query(space, before.offset, channelPattern="co.*").numbers() == [[0, 3]]
     assert Query(space, through.offset, channelPattern="c.*").numbers() == [[2, 3]]

@@ -42,7 +42,7 @@ def test_a_service_is_granted_to_the_tasks_by_name(space: ChannelSpace, stocks: 
     write(space, rows("a", 1, 2.0, 3.0), rows("b", 0, 4.0), **ORDER, services="clock, load")
     assert [row["price"] for row in values(stamped)] == [2.0, 3.0, 4.0]
     assert all(row["at"] > 1_600_000_000 for row in values(stamped))
-    with pytest.raises(PbioError, match="did you mean 'clock'") as caught:
+    with pytest.raises(PbioError, match=r"(?s)PBIO_BAD_OPTION.*hint.*'clock'") as caught:
         writer(space, rows("a", 0, 1.0).schema, **ORDER, services="clok")
     assert caught.value.code == "PBIO_BAD_OPTION"
 

@@ -147,10 +147,10 @@ def test_a_stream_has_its_own_transactions(space: ChannelSpace, stocks: Channel)
 
 
 def test_the_largest_number_is_what_the_error_says(stocks: Channel) -> None:
-    with pytest.raises(PbioError, match=r"give whole numbers from 0 to \d+") as caught:
+    with pytest.raises(PbioError, match=r"(?s)PBIO_BAD_VALUE.*0 to \d+") as caught:
         write(stocks.space, rows(1, seq=[2**63 - 1]), **FEED)
     largest = int(caught.value.hint.rpartition(" ")[2])
-    with pytest.raises(PbioError, match="negative or too large"):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.*negative"):
         write(stocks.space, rows(1, seq=[largest + 1]), **FEED)
     write(stocks.space, rows(1, seq=[largest]), **FEED)
     assert stocks.last_sequence("feed") == largest

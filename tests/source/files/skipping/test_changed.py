@@ -125,7 +125,7 @@ def test_checksums_find_any_change(ordered: Path) -> None:
     content[place : place + 1] = bytes([content[place] ^ 1])
     ordered.write_bytes(content)
     os.utime(ordered, ns=(before.st_atime_ns, before.st_mtime_ns))
-    with pytest.raises(PbioError, match="do not match their checksum"):
+    with pytest.raises(PbioError, match=r"PBIO_CHECKSUM.*checksum"):
         rows(ordered)
 
 

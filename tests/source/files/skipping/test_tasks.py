@@ -78,5 +78,5 @@ def test_a_spared_file_with_checksums_is_compared_all_the_same(ordered: Path) ->
     content[known.points[len(known.points) // 2].offset - 100] ^= 1
     ordered.write_bytes(content)
     os.utime(ordered, ns=(stat.st_atime_ns, stat.st_mtime_ns))
-    with pytest.raises(PbioError, match="do not match their checksum"):
+    with pytest.raises(PbioError, match=r"PBIO_CHECKSUM.*checksum"):
         pbio.read_arrow(str(ordered), filter="{ return input.a > 500; }")

@@ -240,7 +240,8 @@ def progress_bar() -> Progress:
     from rich.console import Console
     from rich.progress import Progress
 
-    return Progress(console=Console(stderr=True), transient=True, disable=not sys.stderr.isatty())
+    is_off = not sys.stderr.isatty()  # older versions of rich end even a disabled bar with a new line
+    return Progress(console=Console(stderr=True, quiet=is_off), transient=True, disable=is_off)
 
 
 def name_record(scanner: Scanner, item: Item, error: PbioError, *, is_counted: bool = True) -> PbioError:

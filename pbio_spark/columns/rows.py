@@ -33,7 +33,7 @@ def rows_to_batch(given: Rows, form: Format | None) -> pa.RecordBatch:
             PBIO_NAME_COLLISION for columns of one name.
     """
     if isinstance(given, pa.Table):
-        given = pa.RecordBatch.from_struct_array(_distinct(given).to_struct_array().combine_chunks())
+        given = pa.concat_batches(given.to_batches() or [pa.RecordBatch.from_pylist([], given.schema)])
     if isinstance(given, pa.RecordBatch):
         return _plain(_distinct(given))
     check_rows(given)

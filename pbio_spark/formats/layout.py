@@ -47,10 +47,8 @@ def record_to_format(
         )
     target = machine_named(machine)
     names = {struct.name: _stored_names(struct) for struct in record.structs}
-    if any(names.values()):
-        record = Record(
-            tuple(Struct(s.name, tuple(renamed(f, names[s.name]) for f in s.fields)) for s in record.structs)
-        )
+    stored = (Struct(s.name, tuple(renamed(f, names[s.name]) for f in s.fields)) for s in record.structs)
+    record = Record(tuple(stored))
     structs = {struct.name: struct for struct in record.structs}
     strings = {(s.name, f.name): _type_string(s, f, structs) for s in record.structs for f in s.fields}
     lengths: dict[str, int] = {}

@@ -40,8 +40,8 @@ def test_unknown_options_and_words(spark: SparkSession, readings: str, tmp_path:
 def test_a_schema_projects(spark: SparkSession, readings: str) -> None:
     frame = spark.read.format("pbio").schema("unit STRING, absent INT, n BIGINT")
     with pytest.raises(AnalysisException, match=r"PBIO_UNFILLED.*'absent'"):
-        frame.load(readings).count()
-    frame = frame.option("onUnfilled", "ignore").load(readings)
+        spark.read.format("pbio").schema("absent INT").load(readings).count()
+    frame = frame.load(readings)
     assert [tuple(row) for row in frame.collect()] == [("kPa", None, n) for n in range(3)]
 
 

@@ -134,11 +134,11 @@ def test_nothing_but_nulls_and_no_rows(spark: SparkSession) -> None:
     assert decoded(binaries(spark, None).limit(0), SCHEMA, [formatted(NEW)]) == []
 
 
-def test_a_column_that_no_format_has_is_an_error(spark: SparkSession) -> None:
+def test_a_column_that_no_format_has_is_null_unless_it_is_refused(spark: SparkSession) -> None:
     frame, formats = binaries(spark, value(OLD, 2)), [formatted(OLD)]
     with pytest.raises(PbioError, match=r"\[PBIO_UNFILLED\].*'unit'"):
-        decoded(frame, SCHEMA, formats)
-    assert decoded(frame, SCHEMA, formats, {"onUnfilled": "ignore"}) == [(2, None)]
+        decoded(frame, SCHEMA, formats, {"onUnfilled": "fail"})
+    assert decoded(frame, SCHEMA, formats) == [(2, None)]
 
 
 def test_options_and_types_are_checked_at_once(spark: SparkSession) -> None:

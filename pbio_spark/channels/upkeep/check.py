@@ -92,10 +92,15 @@ def _problems(space: ChannelSpace) -> Iterator[PbioError]:
             yield from _file_problems(space, path, _parts(space, own, state, places))
         except PbioError as error:
             yield error.at(file=path)
+    yield from _subscriber_problems(space, Position(state.version + 1) if is_whole else None)
+
+
+def _subscriber_problems(space: ChannelSpace, end: Position | None) -> Iterator[PbioError]:
+    """What is wrong with the files of subscribers; `end` is that of the log, if it is known."""
     for path in subscribers.files(space.folder):
         try:
             found = subscribers.read_file(space.folder, path)
-            if is_whole and found is not None and found.position > Position(state.version + 1):
+            if end is not None and found is not None and found.position > end:
                 bad(f"subscriber {found.name!r} is at {found.position}, which is after the last commit")
         except PbioError as error:
             yield error.at(file=path)

@@ -185,7 +185,7 @@ class _Costs:
         if start is None or bound is None:
             return unknown
         distance = bound - start if counted.step > 0 else start - bound
-        return (distance + Polynomial.of(1 if counted.op in ("<=", ">=") else 0)).bounded()
+        return _at_most(distance + Polynomial.of(1 if counted.op in ("<=", ">=") else 0)) or unknown
 
     def expression(self, node: Typed) -> tuple[Polynomial, Polynomial]:
         """Operations of an expression or a simple statement, both arms of a choice included."""
@@ -200,7 +200,7 @@ class _Costs:
     def later(self, node: Typed) -> Polynomial:
         """Work that only the event decides."""
         if isinstance(node, Assign | CompoundAssign):
-            size = polynomial(node.value) if isinstance(node, Assign) else None
+            size = _at_most(polynomial(node.value)) if isinstance(node, Assign) else None
             assert isinstance(node.place, FieldOf)
             types = [self.program.structs[node.place.struct].find(name) for name in node.resizes]
             units = sum(self.work.value(f.type.element) for f in types if f is not None and isinstance(f.type, Array))
@@ -217,14 +217,14 @@ class _Costs:
     def length(self, node: Typed, known: Polynomial | None) -> Polynomial:
         """A size as a polynomial, else as a name: that of the field or of the line."""
         if known is not None:
-            return known.bounded()
+            return known
         if isinstance(node, Constant):
             return Polynomial.of(len(node.value) if isinstance(node.value, bytes) else 0)
         line = diagnostic(self.program.source, node.at, Category.TYPE, "").line
         return Polynomial.named(f"length({line})")
 
     def allocation(self, node: Assign | CompoundAssign) -> Polynomial:
-        size = polynomial(node.value) if isinstance(node, Assign) else None
+        size = _at_most(polynomial(node.value)) if isinstance(node, Assign) else None
         if size is None or not isinstance(node.place, FieldOf):
             self.allocates_unknown = True
             return Polynomial.of(0)
@@ -235,8 +235,15 @@ class _Costs:
             assert isinstance(field.type, Array)
             if len(field.type.dims) > 1:
                 self.allocates_unknown = True
-            total += Polynomial.of(MEMORY_LAYOUT.size(field.type.element, self.program.structs)) * size.bounded()
+            total += Polynomial.of(MEMORY_LAYOUT.size(field.type.element, self.program.structs)) * size
         return total
+
+
+def _at_most(size: Polynomial | None) -> Polynomial | None:
+    """An upper bound of a size; None if the size subtracts a field, which may be negative."""
+    if size is None or any(names and coefficient < 0 for names, coefficient in size.terms.items()):
+        return None
+    return size.bounded()
 
 
 def _sum(a: tuple[Polynomial, Polynomial], b: tuple[Polynomial, Polynomial]) -> tuple[Polynomial, Polynomial]:

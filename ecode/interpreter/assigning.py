@@ -104,8 +104,8 @@ def copied_record(code: Expressions, node: CopyRecord) -> Closure:
     type_, to = node.source.type, node.place.type
 
     def copy(frame: Frame) -> None:
-        items, index = where(frame)
         given = source(frame)
+        items, index = where(frame)
         copied = _deep(code, frame, given, (type_, to), at)
         items[index][:] = copied
         items[index].absent = copied.absent

@@ -2,9 +2,27 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
+from ecode.semantics.layout import MEMORY_LAYOUT
 from ecode.syntax_to_typed.context import Context
 from ecode.syntax_to_typed.conversions import called
-from ecode.typed import CopyRecord, Place, ValueType
+from ecode.typed import (
+    Assign,
+    CompoundAssign,
+    CopyRecord,
+    Expression,
+    Local,
+    Place,
+    Sequence,
+    Target,
+    ValueType,
+    Variable,
+    is_of_input,
+    place_text,
+    root,
+    walk,
+)
 from ecode.types import Array, Basic, Kind, Pointer, Ref
 
 # Kinds of unsigned numbers: readers see characters and enumerations as such.
@@ -16,6 +34,25 @@ def copy_record(context: Context, target: Place, source: Place, at: int) -> Copy
         types = f"{called(source.type, context)} to {called(target.type, context)}"
         raise context.wrong_type(at, f"cannot copy {types}", "records are copied between equal types only")
     return CopyRecord(at, None, target, source)
+
+
+def assign_record(context: Context, target: Place, source: Place, at: int) -> Expression:
+    """An assignment of records. If finding the target may change the source, a hidden variable keeps its value."""
+    copy = copy_record(context, target, source, at)
+    changes = (node.place for node in walk(target) if isinstance(node, Assign | CompoundAssign | CopyRecord))
+    if is_of_input(source) or not any(_may_overlap(place, source) for place in changes):
+        return copy
+    context.local_bytes += MEMORY_LAYOUT.size(source.type, context.structs)
+    if context.local_bytes > context.limits.local_bytes:
+        raise context.wrong_type(at, f"the variables take more than {context.limits.local_bytes:,} bytes")
+    context.variables.append(Variable("assigned", len(context.variables), source.type, False, False, at))
+    kept = Local(at, source.type, context.variables[-1])
+    return Sequence(at, None, (replace(copy, place=kept),), replace(copy, source=kept))
+
+
+def _may_overlap(one: Place, other: Place) -> bool:
+    first, second = root(one), root(other)
+    return isinstance(first, Target) or isinstance(second, Target) or place_text(first) == place_text(second)
 
 
 def _is_copied(context: Context, left: ValueType, right: ValueType) -> bool:

@@ -11,7 +11,7 @@ from ecode.syntax_to_typed import operators
 from ecode.syntax_to_typed.calls import call
 from ecode.syntax_to_typed.context import Context
 from ecode.syntax_to_typed.conversions import assignable, called, is_null, number_type, to_index, to_number
-from ecode.syntax_to_typed.copying import copy_record
+from ecode.syntax_to_typed.copying import assign_record
 from ecode.syntax_to_typed.specifiers import type_named
 from ecode.typed import (
     AddressOf,
@@ -261,7 +261,7 @@ def _assign(context: Context, node: syntax.Assign) -> Expression:
     if isinstance(target.type, Ref):
         if node.op:
             raise context.wrong_type(node.at, f"'{node.op}=' does not take a record")
-        return copy_record(context, target, place(context, node.value), node.at)
+        return assign_record(context, target, place(context, node.value), node.at)
     given = value(context, node.value)
     if node.op:
         return update(context, target, node.op, given, node.at, is_old=False)

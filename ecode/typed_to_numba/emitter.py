@@ -60,6 +60,7 @@ class Emitter:
     """
 
     def __init__(self) -> None:
+        self._is_settling = False
         self.program = 0
         self.entries: dict[str, None] = {}
         self.growable: dict[str, int] = {}
@@ -149,7 +150,14 @@ class Emitter:
 
     def named(self, text: str) -> str:
         """Text short enough to be repeated; unlike `temp` it may be a variable that changes later."""
-        return text if text.isidentifier() else self.temp(text)
+        return text if text.isidentifier() and not self._is_settling else self.temp(text)
+
+    @contextmanager
+    def settling(self) -> Iterator[None]:
+        """Makes `named` give temporaries, so that a place found in the block stays when its index variables change."""
+        before, self._is_settling = self._is_settling, True
+        yield
+        self._is_settling = before
 
     def is_settled(self, text: str) -> bool:
         """Whether a text has the same value everywhere in the event."""

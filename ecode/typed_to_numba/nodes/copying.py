@@ -92,6 +92,8 @@ class _Copy:
             count = stored.total(emitter, extents, self.at, is_limited=not self.is_input)
             if not self.is_input:
                 code.spend(f"{code.work.value(field.type.element)} * {count}", self.at)
+            if code.is_stored(self.reader) and (block := self.reader.elements(emitter, inner)) is not None:
+                inner = Scattered(field.type, (emitter.temp(block), count))  # a record may be assigned to itself
             self._room(field.type, target, count)
             self._elements(inner, field.type, target, count, depth)
 

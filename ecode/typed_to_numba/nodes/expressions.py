@@ -94,10 +94,11 @@ def _value(code: Code, node: Expression) -> Parts:
         case Assign() | CompoundAssign():
             return assign(code, node) if isinstance(node, Assign) else update(code, node)
         case CopyRecord():
+            with code.emitter.settling():
+                reader, source = located(code, node.source)
             _, site = located(code, node.place)
             if isinstance(site, InMemory):
                 site = InMemory(site.type, code.emitter.temp(site.address))
-            reader, source = located(code, node.source)
             copy_value(code, reader, source, node.source.type, site, node.at)
             return ()
         case Call():

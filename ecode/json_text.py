@@ -1,9 +1,17 @@
-"""JSON without duplicate keys: `json.loads` silently takes the last one."""
+"""JSON that people write: of limited depth, and without duplicate keys, of which `json.loads` takes the last."""
 
 from __future__ import annotations
 
 import json
-from typing import Any
+from collections import Counter
+from contextlib import suppress
+from decimal import Decimal
+from typing import Any, Final
+
+from ecode.text import TextError
+
+DEEPEST: Final = 100
+"""The most levels of objects and lists."""
 
 
 class DuplicateKeyError(ValueError):
@@ -21,8 +29,10 @@ class DuplicateKeyError(ValueError):
         super().__init__(f"duplicate key {key!r}{where}")
 
 
-def parse_json(text: str | bytes) -> Any:
-    """Parses JSON. Raises DuplicateKeyError, and what `json.loads` raises.
+def parse_json(text: str, *, exact: bool = False) -> Any:
+    """Parses JSON; with `exact`, numbers with a point or an exponent become decimals.
+
+    Raises DuplicateKeyError, TextError, and what `json.loads` raises: all are ValueErrors.
 
     >>> parse_json('{"a": [1, 2]}')
     {'a': [1, 2]}
@@ -30,33 +40,49 @@ def parse_json(text: str | bytes) -> Any:
     Traceback (most recent call last):
     ecode.json_text.DuplicateKeyError: duplicate key 'x' in $.Load
     """
-    twice: list[tuple[dict[str, Any], str]] = []
-
-    def an_object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-        made = dict(pairs)
-        if len(made) < len(pairs):
-            keys = [key for key, _ in pairs]
-            twice.append((made, next(key for key in keys if keys.count(key) > 1)))
-        return made
-
-    if isinstance(text, str):
-        text = text.removeprefix("\ufeff")  # editors put it there, and it says nothing; of bytes, json takes it
-    said = json.loads(text, object_pairs_hook=an_object)
-    if twice:  # the outermost comes last; an inner one may itself be a lost duplicate
-        made, key = twice[-1]
-        raise DuplicateKeyError(key, _place(said, made))
+    text = text.removeprefix("\ufeff")
+    try:
+        said = _DECODERS[exact].decode(text)
+        is_deep = text.count("[") + text.count("{") > DEEPEST and _is_deep(said)
+    except KeyError:
+        raise _duplicate(text) from None
+    except RecursionError:
+        is_deep = True
+    except ArithmeticError:
+        raise TextError("the exponent of a number is too large", "correct the number") from None
+    if is_deep:
+        raise TextError(f"objects and lists are nested more than {DEEPEST} levels deep", "flatten them")
     return said
 
 
-def _place(said: Any, wanted: dict[str, Any]) -> str:
-    """The place of an object in the parsed text."""
-    left = [("$", said)]
-    while left:
-        place, one = left.pop()
-        if one is wanted:
-            return place
-        if isinstance(one, dict):
-            left += [(f"{place}.{key}", inner) for key, inner in one.items()]
+def _an_object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    if len(made := dict(pairs)) < len(pairs):
+        raise KeyError
+    return made
+
+
+_DECODERS: Final = [json.JSONDecoder(object_pairs_hook=_an_object, parse_float=kind) for kind in (float, Decimal)]
+
+
+def _is_deep(said: Any) -> bool:
+    level = [said] if isinstance(said, dict | list) else []
+    for _ in range(DEEPEST):
+        parts = (one.values() if isinstance(one, dict) else one for one in level)
+        level = [inner for part in parts for inner in part if isinstance(inner, dict | list)]
+    return bool(level)
+
+
+def _duplicate(text: str) -> ValueError:
+    """The error of the outermost duplicate key in a text."""
+    left: list[tuple[str, Any]] = []
+    with suppress(RecursionError):
+        left.append(("$", json.loads(text, object_pairs_hook=tuple)))
+    for place, one in left:  # grows while it is walked
+        if isinstance(one, tuple):
+            for key, count in Counter(key for key, _ in one).items():
+                if count > 1:
+                    return DuplicateKeyError(key, place)
+            left += [(f"{place}.{key}", inner) for key, inner in one]
         elif isinstance(one, list):
-            left += [(f"{place}[{index}]", inner) for index, inner in enumerate(one)]
-    return "$"
+            left += [(f"{place}[{index}]", inner) for index, inner in enumerate(one) if isinstance(inner, tuple | list)]
+    return ValueError("an object has a duplicate key")

@@ -282,6 +282,16 @@ def references(type_: Type) -> Iterator[str]:
         yield type_.name
 
 
+def referring_to(type_: Type, name: str) -> Type:
+    """A type that mentions a structure, with another structure in its place."""
+    match type_:
+        case Array(element, dims):
+            return Array(referring_to(element, name), dims)
+        case Pointer(target):
+            return Pointer(referring_to(target, name))
+    return Ref(name)
+
+
 def record(name: str, fields: Iterable[Field], structs: Sequence[Struct] = ()) -> Record:
     """A record type from its own fields and the structures they refer to. Raises TypeError for a value that is not a
     field."""

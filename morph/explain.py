@@ -78,7 +78,7 @@ def _row(answer: Resolution | Rejection, candidate: Candidate) -> tuple[str, ...
         str(candidate.hops),
         f"{comparison.diff:g}",
         f"{comparison.mismatch_ratio:.2f}",
-        "perfect" if comparison.is_perfect else "" if candidate.verdict is Verdict.ACCEPTED else candidate.verdict,
+        candidate.verdict if candidate.verdict is not Verdict.ACCEPTED else "perfect" if comparison.is_perfect else "",
     )
 
 

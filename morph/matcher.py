@@ -19,6 +19,7 @@ from morph.comparison.profile import StructProfile, record_to_profile
 from morph.policy import PAPER, Criterion, Policy
 from morph.resolution import Candidate, Verdict
 from morph.transforms import Key
+from morph.units import NO_UNITS, Units
 
 
 def maxmatch(reached: Mapping[Key, Record], wanted: Mapping[Key, Record], policy: Policy = PAPER) -> Candidate | None:
@@ -35,9 +36,10 @@ def maxmatch(reached: Mapping[Key, Record], wanted: Mapping[Key, Record], policy
 class Matcher:
     """Wanted types, prepared for comparison with many others."""
 
-    def __init__(self, wanted: Mapping[Key, Record], policy: Policy) -> None:
+    def __init__(self, wanted: Mapping[Key, Record], policy: Policy, units: Units = NO_UNITS) -> None:
         self.policy = policy
         self.wanted = dict(wanted)
+        self.units = {key: units.stated_by(record) for key, record in wanted.items()}
         self._places = [list(Criterion).index(criterion) for criterion in policy.prefer]
         self._by_name: dict[str, list[tuple[Key, StructProfile, float]]] = {}
         for key, record in wanted.items():
@@ -52,20 +54,18 @@ class Matcher:
         pairs = []
         for wanted, other, weight in rivals:
             comparison = compare_profiles(profile, other, weight, self.policy.convertible)
-            pairs.append((self._order(comparison, 0), wanted, comparison))
-        return [
-            Candidate(key, 0, wanted, comparison, self._verdict(comparison))
-            for _, wanted, comparison in nsmallest(limit, pairs)
-        ], len(pairs)
+            verdict = Verdict.UNITS if self.units[wanted].conflict(record) else self._verdict(comparison)
+            pairs.append((self._order(comparison, 0, verdict), wanted, comparison, verdict))
+        return [Candidate(key, 0, *pair[1:]) for pair in nsmallest(limit, pairs)], len(pairs)
 
     def rank(self, candidate: Candidate) -> tuple[Any, ...]:
         """The sort key of candidates, the best first."""
-        return (*self._order(candidate.comparison, candidate.hops), candidate.reached, candidate.wanted)
+        order = self._order(candidate.comparison, candidate.hops, candidate.verdict)
+        return (*order, candidate.reached, candidate.wanted)
 
-    def _order(self, comparison: Comparison, hops: int) -> tuple[float, ...]:
+    def _order(self, comparison: Comparison, hops: int, verdict: Verdict) -> tuple[float, ...]:
         measures = (comparison.mismatch_ratio, comparison.diff, hops)  # in the order of `Criterion`
-        is_refused = self._verdict(comparison) is not Verdict.ACCEPTED
-        return (is_refused, *[measures[place] for place in self._places])
+        return (verdict is not Verdict.ACCEPTED, *[measures[place] for place in self._places])
 
     def _verdict(self, comparison: Comparison) -> Verdict:
         if comparison.diff > self.policy.diff_threshold:

@@ -44,6 +44,7 @@ class Policy:
             with a limit, transforms with unbounded loops are not used.
         prefer: what makes a candidate better, the most important first; keys break ties.
         rule: the paper's algorithm, or FFS's, which uses only `convertible`.
+        unwritten_is_missing: whether a field that the transforms of formats never write counts as missing.
     """
 
     diff_threshold: float = math.inf
@@ -55,6 +56,7 @@ class Policy:
     max_cost: float = math.inf
     prefer: tuple[Criterion, ...] = (Criterion.MISMATCH_RATIO, Criterion.DIFF, Criterion.HOPS)
     rule: Rule = Rule.PAPER
+    unwritten_is_missing: bool = True
 
     def __post_init__(self) -> None:
         if not self.diff_threshold >= 0:

@@ -14,11 +14,12 @@ from morph.transforms import Key, Route
 
 
 class Verdict(StrEnum):
-    """Whether a candidate is within the thresholds."""
+    """Whether a candidate is within the thresholds, and has the wanted units."""
 
     ACCEPTED = "accepted"
     DIFF = "diff over the threshold"
     MISMATCH_RATIO = "Mr over the threshold"
+    UNITS = "another unit"
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +77,7 @@ class Resolution(_Answer):
         wanted: the key of the type.
         comparison: compares the format at the end of the route with the wanted type.
         fields: how that format fills the wanted type, the top structure first.
-        unwritten: wanted fields that the last transform never writes, although its format has them: they are null.
+        unwritten: wanted fields that the transforms never write, although the last format has them.
     """
 
     route: Route

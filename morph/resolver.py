@@ -23,12 +23,14 @@ from ecode.suggest import did_you_mean
 from ecode.types import Record
 from morph.comparison.ffs_rule import ffs_match
 from morph.errors import MorphError, Problem
-from morph.explain import describe
+from morph.explain import FIELDS_SHOWN, describe
 from morph.field_map import StructMap, map_fields
 from morph.matcher import Matcher
 from morph.policy import PAPER, Policy, Rule
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
-from morph.transforms import Key, Route, Transform, TransformGraph, nominal_cost, output_name
+from morph.transforms import Key, Route, Transform, TransformGraph, nominal_cost, record_to_meaning
+from morph.units import NO_UNITS, Path, Units, has_units, record_to_paths
+from morph.written import unwritten_fields, without_fields
 
 NO_PROBLEMS: Mapping[Transform, Problem] = MappingProxyType({})
 
@@ -46,14 +48,17 @@ def resolve(
 class Resolver:
     """A reader: the types that it wants, the transforms that it knows, its policy. It makes each comparison once.
 
-    It takes into account formats and transforms that are added to the graph later.
+    It takes into account formats and transforms that are added to the graph later. `units` are wanted beside those
+    that the types state.
     """
 
-    def __init__(self, wanted: Mapping[Key, Record], graph: TransformGraph, policy: Policy = PAPER) -> None:
+    def __init__(
+        self, wanted: Mapping[Key, Record], graph: TransformGraph, policy: Policy = PAPER, units: Units = NO_UNITS
+    ) -> None:
         self.graph = graph
         self.policy = policy
-        self._matcher = Matcher(wanted, policy)
-        self._scores: dict[Key, tuple[list[Candidate], int]] = {}
+        self._matcher = Matcher(wanted, policy, units)
+        self._scores: dict[tuple[Key, tuple[Path, ...]], tuple[list[Candidate], int]] = {}
 
     def resolve(self, incoming: Key, unusable: Mapping[Transform, Problem] = NO_PROBLEMS) -> Resolution | Rejection:
         """Which wanted type records of a format reach.
@@ -77,21 +82,44 @@ class Resolver:
             )
         if self.policy.rule is Rule.FFS:
             return self._by_ffs(incoming, record)
+        return self._by_paper(incoming, record, unusable)
+
+    def _by_paper(self, incoming: Key, record: Record, unusable: Mapping[Transform, Problem]) -> Resolution | Rejection:
+        """Routes compete by their types, and the best one is then held to the thresholds by what it really writes.
+
+        A route that passes is not given up for one with more fields, which would bypass what its transforms convert.
+        """
         routes: dict[Key, Route] = {incoming: ()}
-        considered, passed_over = self._candidates(routes)
+        unwritten: dict[Route, tuple[Path, ...]] = {(): ()}
+        considered, passed_over = self._candidates(routes, unwritten)
         problems: tuple[Problem, ...] = ()
-        if not (_is_accepted(considered) and considered[0].comparison.is_perfect):
-            wrong = dict(unusable)
+        is_perfect = _is_accepted(considered) and considered[0].comparison.is_perfect
+        if not is_perfect or (has_units(record) and self.graph.transforms_from(incoming)):
+            wrong, sparse = dict(unusable), list[Problem]()
             while True:
                 routes = self.graph.routes(incoming, self.policy.max_hops, wrong)
-                considered, passed_over = self._candidates(routes)
-                found = self._unusable(routes[considered[0].reached]) if _is_accepted(considered) else {}
-                if not found:
+                exact = self._exact(routes) if is_perfect and not sparse else {}
+                considered, passed_over = self._candidates(exact or routes, unwritten)
+                if exact and not _is_accepted(considered):
+                    considered, passed_over = self._candidates(routes, unwritten)
+                if not _is_accepted(considered) or not (best := routes[considered[0].reached]):
                     break
-                wrong |= found
-            problems = (*self.graph.problems_from(routes), *wrong.values(), *self._beyond(routes, wrong))
+                if found := self._unusable(best):  # only the programs of a route that would win are compiled
+                    wrong |= found
+                    continue
+                unwritten[best], key = self._unwritten(best), considered[0].reached
+                own, _ = self._candidates({key: best}, unwritten)
+                if _is_accepted(own):
+                    considered = (*own, *(one for one in considered if one.reached != key))[: len(considered)]
+                    break
+                sparse.append(
+                    Problem("MORPH_BAD_TRANSFORM", "it leaves too many wanted fields unwritten", str(best[-1]))
+                )
+            problems = (*self.graph.problems_from(routes), *wrong.values(), *sparse, *self._beyond(routes, wrong))
         if not _is_accepted(considered):
             reason, hint = self._why(record.name, considered)
+            if considered and (names := self._wanted(unwritten.get(routes[considered[0].reached], ()), considered[0])):
+                reason += f"; no transform writes {', '.join(names[:FIELDS_SHOWN])}"
             return Rejection(incoming, record.name, considered, passed_over, problems, reason, hint)
         winner = considered[0]
         route, fields = routes[winner.reached], self._fields(winner.reached, winner.wanted)
@@ -105,15 +133,23 @@ class Resolver:
             winner.wanted,
             winner.comparison,
             fields,
-            self._unwritten(route, fields),
+            self._wanted(unwritten[route], winner),
         )
 
-    def _candidates(self, routes: Mapping[Key, Route]) -> tuple[tuple[Candidate, ...], int]:
+    def _exact(self, routes: Mapping[Key, Route]) -> dict[Key, Route]:
+        """The routes to the wanted types themselves. A field with a unit fits one without, yet may need converting."""
+        wanted = set(map(record_to_meaning, self._matcher.wanted.values()))
+        return {key: route for key, route in routes.items() if record_to_meaning(self.graph.known(key)) in wanted}
+
+    def _candidates(
+        self, routes: Mapping[Key, Route], unwritten: Mapping[Route, tuple[Path, ...]]
+    ) -> tuple[tuple[Candidate, ...], int]:
         """The best candidates among all reachable ones, the best first, and the number of others."""
         total = 0
         heads: list[tuple[Candidate, list[Candidate]]] = []
         for key, route in routes.items():
-            scores, count = self._scores_of(key)
+            counts = self.policy.unwritten_is_missing and not any(hop.is_own for hop in route)
+            scores, count = self._scores_of(key, unwritten.get(route, ()) if counts else ())
             total += count
             if scores:
                 heads.append((replace(scores[0], hops=len(route)), scores[1:]))
@@ -125,11 +161,12 @@ class Resolver:
         best = nsmallest(SHOWN, best, key=self._matcher.rank)
         return tuple(best), total - len(best)
 
-    def _scores_of(self, key: Key) -> tuple[list[Candidate], int]:
-        """The best candidates of a format without transforms, and their total number."""
-        if key not in self._scores:
-            self._scores[key] = self._matcher.best(key, self.graph.known(key), SHOWN)
-        return self._scores[key]
+    def _scores_of(self, key: Key, unwritten: tuple[Path, ...]) -> tuple[list[Candidate], int]:
+        """The best candidates of a format, of which some fields are not written, and their total number."""
+        if (key, unwritten) not in self._scores:
+            record = without_fields(self.graph.known(key), unwritten) if unwritten else self.graph.known(key)
+            self._scores[key, unwritten] = self._matcher.best(key, record, SHOWN)
+        return self._scores[key, unwritten]
 
     def _unusable(self, route: Route) -> dict[Transform, Problem]:
         """The transforms of a route whose programs are wrong or cost too much."""
@@ -164,6 +201,8 @@ class Resolver:
         """Why nothing matches, and what would help."""
         if considered:
             best = considered[0]
+            if conflict := self._matcher.units[best.wanted].conflict(self.graph.known(best.reached)):
+                return str(conflict), "give its format a transform that converts the unit, or leave the field out"
             return (
                 f"the nearest wanted type is {best.wanted} with {describe(best.comparison)}: {best.verdict}",
                 "raise the threshold, or give its format a transform to a wanted type",
@@ -178,17 +217,13 @@ class Resolver:
     def _fields(self, reached: Key, wanted: Key) -> tuple[StructMap, ...]:
         return map_fields(self.graph.known(reached), self._matcher.wanted[wanted], self.policy.convertible)
 
-    def _unwritten(self, route: Route, fields: tuple[StructMap, ...]) -> tuple[str, ...]:
-        """The top fields at the end of a route that its last transform never writes."""
-        if not route:
-            return ()
-        from ecode.passes.written_fields import written_fields
+    def _unwritten(self, route: Route) -> tuple[Path, ...]:
+        return unwritten_fields((self.graph.program(hop), self.graph.known(hop.target)) for hop in route)
 
-        program = self.graph.program(route[-1])
-        written = {path[:1] for path in written_fields(program.typed, output_name(program))}
-        if () in written:  # the record was copied as a whole
-            return ()
-        return tuple(f.name for f in fields[0].fields if f.is_present and (f.name,) not in written)
+    def _wanted(self, paths: tuple[Path, ...], candidate: Candidate) -> tuple[str, ...]:
+        """The paths that are fields of a candidate's wanted type, as text."""
+        wanted = record_to_paths(self._matcher.wanted[candidate.wanted]) if paths else ()
+        return tuple(".".join(path) for path in wanted if path in paths)
 
     def _by_ffs(self, incoming: Key, record: Record) -> Resolution | Rejection:
         """What the FFS library would do; it does not say why."""

@@ -20,6 +20,7 @@ its first use, which keeps the import light. The packages below import only thos
     spaces     whether a path is inside a channel space
     formats    the layout of a sender's records, byte for byte, and their record type
     wire       files and records in plain Python: the oracle for everything compiled
+    values     Python and JSON <-> Arrow: one table of rules
     columns    record bytes <-> Arrow record batches, by kernels generated per format and schema
     bp5        ADIOS2's BP5 folders: their metadata, arrays and rows
     channels   durable, typed streams of events in a folder, for any number of writers and readers

@@ -49,7 +49,7 @@ CODES: dict[str, str] = {
     "PBIO_CANNOT_APPEND": "An append has an index and its file has none, or the reverse.",
     "PBIO_NOT_FFS": "The file is not an FFS file, or the folder holds files of another format.",
     "PBIO_RECORD_EXPANDS": "A record decodes to more than 16 MB and 64 times its size, by shared pointers or counts.",
-    "PBIO_RECORD_TOO_LARGE": "A record has more bytes than can be read at once.",
+    "PBIO_RECORD_TOO_LARGE": "A record has more bytes than can be read or written at once.",
     "PBIO_TRUNCATED": "The file ends inside an item, or in an index block that is still being written.",
     "PBIO_UNKNOWN_FORMAT": "A record or an option refers to an unknown format, by its ID or its name.",
     # Kafka

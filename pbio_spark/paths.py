@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, BinaryIO, cast
 
+from ecode.text import TextError, read_text
 from pbio_spark.buckets import check_key, check_listed, failure_hint, is_raised_by_s3
 from pbio_spark.disk import refusals
 from pbio_spark.errors import PbioError
@@ -137,6 +138,14 @@ def opened(path: str) -> Iterator[BinaryIO]:
     fs, plain = locate(path)
     with trouble(fs, plain), _open_file(plain) if is_local(fs) else fs.open(plain, "rb") as source:
         yield cast(BinaryIO, source)
+
+
+def saved_text(source: BinaryIO, name: str) -> str:
+    """The text of a file that an option names. Raises PBIO_BAD_OPTION."""
+    try:
+        return read_text(source)
+    except TextError as error:
+        raise PbioError("PBIO_BAD_OPTION", str(error), file=name, hint=error.hint) from None
 
 
 def move_file(fs: AbstractFileSystem, source: str, target: str) -> None:

@@ -18,15 +18,15 @@ import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from itertools import pairwise
 from types import TracebackType
 from typing import Any, Self, TypeAlias
 
+import numpy as np
 import pyarrow as pa
 
 from ecode.suggest import did_you_mean
 from ecode.types import Record
-from pbio_spark.columns import Encoder, check_rows, format_to_encoder, rows_to_batch, with_row
+from pbio_spark.columns import Rows, RowWriter, check_rows, with_row
 from pbio_spark.disk import into_what_is_there
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -56,6 +56,8 @@ RecordType: TypeAlias = "Format | Record | pa.Schema | Mapping[str, Any] | str"
 
 _PENDING = 1000
 """How many rows are collected before encoding: encoding one costs as much as hundreds."""
+
+_FIXED = frozenset({bool, int, float, str, bytes, type(None)})
 
 _SUBSCRIBE = "pbio_spark.ChannelSpace.open(path).channel(name).subscribe(...) reads the events of a channel"
 
@@ -209,8 +211,7 @@ class RecordWriter:
         self.format = format
         self._path = os.fsdecode(path)
         self._file = file
-        self._null_value = options.null_value
-        self._encoders: dict[pa.Schema, Encoder] = {}
+        self._writer = RowWriter(format, options.null_value)
         self._pending = _Pending([])
         self._fields = frozenset(field.name for field in format.record.fields)
 
@@ -223,7 +224,7 @@ class RecordWriter:
         if isinstance(rows, pa.Table | pa.RecordBatch):
             self.flush()
             try:
-                self._encode(rows_to_batch(rows, None))
+                self._encode(rows)
             except PbioError as error:
                 raise with_row(error, rows) from None
             self._pending.before += rows.num_rows
@@ -232,7 +233,7 @@ class RecordWriter:
             check_rows(rows)
         given: Iterable[Any] = (rows,) if isinstance(rows, Mapping) else rows
         for row in given:
-            self._pending.rows.append(row)
+            self._pending.rows.append(_copied(row))
             is_odd = not isinstance(row, Mapping) or not self._fields.issuperset(row)  # reported at once
             if is_odd or len(self._pending.rows) >= _PENDING:
                 self._encode_pending()
@@ -275,12 +276,12 @@ class RecordWriter:
         if not pending.rows:
             return
         try:
-            self._encode(rows_to_batch(pending.rows, self.format))
+            self._encode(pending.rows)
         except PbioError:
             # Find the bad row, and write those before it.
             for number, row in enumerate(pending.rows, pending.before):
                 try:
-                    self._encode(rows_to_batch([row], self.format))
+                    self._encode([row])
                 except PbioError as refused:
                     error = with_row(refused, [row])
                     own = error.reason.removeprefix("row 0")
@@ -288,15 +289,20 @@ class RecordWriter:
                     raise error from None
             raise
 
-    def _encode(self, batch: pa.RecordBatch) -> None:
-        encoder = self._encoders.get(batch.schema)
-        if encoder is None:
-            encoder = format_to_encoder(self.format, batch.schema, null_value=self._null_value).checked()
-            self._encoders[batch.schema] = encoder
-        encoded = encoder.encode(batch)
-        data, ends = memoryview(encoded.buffer), encoded.offsets.tolist()
-        for start, end in pairwise(ends):
-            self._file.data(self.format, bytes(data[start:end]))
+    def _encode(self, rows: Rows) -> None:
+        for record in self._writer.records(rows):
+            self._file.data(self.format, record)
+
+
+def _copied(value: Any) -> Any:
+    """A row that may wait while its caller reuses the dict and its arrays."""
+    if isinstance(value, dict):
+        return (
+            dict(value) if _FIXED.issuperset(map(type, value.values())) else {k: _copied(v) for k, v in value.items()}
+        )
+    if isinstance(value, list):
+        return list(value) if _FIXED.issuperset(map(type, value)) else list(map(_copied, value))
+    return value.copy() if isinstance(value, np.ndarray | bytearray) else value
 
 
 def _kind(value: object) -> str:

@@ -32,6 +32,7 @@ LAYERS = (
     "pbio_spark.spaces",
     "pbio_spark.formats",
     "pbio_spark.wire",
+    "pbio_spark.values",
     "pbio_spark.columns",
     "pbio_spark.bp5",
     "pbio_spark.channels",

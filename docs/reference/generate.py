@@ -15,6 +15,8 @@ import pyarrow as pa
 
 from docs.reference.generate_api import api
 from ecode.errors import CODES as ECODE_CODES
+from ecode.json_text import DEEPEST
+from ecode.text import LONGEST
 from ecode.types import (
     CHAR,
     ENUMERATION,
@@ -41,13 +43,14 @@ from pbio_spark.columns.numbers import field_to_conversion
 from pbio_spark.errors import CODES as PBIO_CODES
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
-from pbio_spark.formats.arrow.schema import DEFAULT, TABLE, Presentation, record_to_arrow
+from pbio_spark.formats.arrow.schema import DEFAULT, MAX_NESTING, TABLE, Presentation, record_to_arrow
 from pbio_spark.formats.body.type_string import type_to_type_string
-from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.layout import LARGEST_STRUCT, record_to_format
 from pbio_spark.formats.spark_names import BINARY, SPARK_NAMES
 from pbio_spark.source.bp5.options import Bp5Options
 from pbio_spark.source.options.options import Options
 from pbio_spark.source.options.scopes import READS, Scope, option_name
+from pbio_spark.values.inference import MOST_FIELDS
 
 REFERENCE = Path(__file__).parent
 
@@ -224,6 +227,8 @@ def types() -> str:
         *NULLS.splitlines(),
         "",
         *_names(),
+        "",
+        *VALUES.splitlines(),
     ]
     return "\n".join(lines) + "\n"
 
@@ -253,6 +258,56 @@ the reasons.
 `char[n]`, counts and the ID stay the same, so a program that reads that file can read the new ones. Counts without a
 column are the lengths of their arrays; counts with a column are compared with them. Three things are errors: a column
 without a field, a field without a column, and a value that its field cannot hold."""
+
+
+VALUES = f"""\
+## Units and other notes
+
+In JSON, a field with notes is an object: `{{"type": "double", "units": "kPa"}}`. The notes are `units`, `accuracy`,
+`default`, `weight`, `symbols` (`{{"red": 0}}`), `logical` and `hidden`. In Arrow and Spark, the metadata of a field has
+`units` and `accuracy` as text, and `pbio.default` and `pbio.weight` as JSON text. There, symbols are the values of a
+string column. DDL has no notes, and a field that is a pointer has no default.
+
+A column has one unit: the one that the reader states, else that of the channel, else that of the oldest format that is
+read. Records in another unit pass through a transform that converts them, or the read fails and names both units.
+Columns that the transform's target lacks are then null. A column is not written to a field of another unit.
+
+A field without a unit fits any, so state units in the types of channels and of lasting jobs. Otherwise each run takes
+the first unit that it meets, and so does each task if planning sees none. Only a stream of files stores its choice.
+
+## Values of Python and JSON
+
+`open_writer`, `submit`, `PbioSerializer`, `GridProducer` and the commands that read JSON lines take the same values. A
+value that would lose a part is `PBIO_BAD_VALUE`. Scalars of numpy and Arrow count as the values that they hold.
+
+| field | takes | JSON output |
+| --- | --- | --- |
+| integer | a whole number in its range: `1`, `1.0`, `True` | number; text for `uint64` |
+| float | a fraction or its text, rounded to the nearest float; an integer that it holds exactly | number, `"NaN"`, \
+`"Infinity"` |
+| decimal | a number or its text, digit for digit | text |
+| boolean | `True`, `False` | `true`, `false` |
+| string | text, or bytes in UTF-8, without NUL | text |
+| binary | bytes; in JSON, hexadecimal text | hexadecimal text |
+| date, timestamp | a date, a datetime or ISO 8601 text, to the microsecond; UTC without a zone | ISO 8601 text |
+| array, structure, map | a sequence, a dict, a dict or pairs | array, object |
+
+Columns of Arrow and Spark must be of the field's kind: cast a `DOUBLE` column before writing it to an integer field.
+
+## Text files
+
+Programs, types, configurations and JSON lines are UTF-8 with or without a byte order mark, or UTF-16 or UTF-32 with
+one, and may have any line ends. Other encodings are refused.
+
+| limit | |
+| --- | --- |
+| a line of JSON, or any other file | {LONGEST >> 20} MB |
+| levels of objects and lists in JSON | {DEEPEST}; columns have up to {MAX_NESTING} |
+| fields of a type that is inferred from JSON lines | {MOST_FIELDS:,} |
+| a structure that is written, without its strings and dynamic arrays | {LARGEST_STRUCT >> 20} MB |
+
+`pbio convert` warns about text in CSV that a spreadsheet would take as a formula; `--guard-formulas` puts `'` before
+it. JSON output escapes control characters."""
 
 
 NAMES = """\

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
+from contextlib import nullcontext
 from enum import StrEnum
 from pathlib import Path
 from typing import Annotated, Any
@@ -17,6 +18,7 @@ from ecode.library import PRINTF
 from ecode.pipe import ends_with_its_reader
 from ecode.program import Program
 from ecode.program import compile as compile_program
+from ecode.text import TextError, read_text
 
 app = typer.Typer(
     name="ecode",
@@ -112,9 +114,11 @@ def _compiled(program: Path, params: Path | None) -> Program:
 
 
 def _read(path: Path) -> str:
-    if str(path) == "-":
-        return sys.stdin.read()
-    return path.read_text("utf-8", "surrogateescape")
+    try:
+        with nullcontext(sys.stdin.buffer) if str(path) == "-" else path.open("rb") as file:
+            return read_text(file)
+    except TextError as error:
+        raise ValueError(f"{path}: {error}; {error.hint}") from None
 
 
 def main() -> None:

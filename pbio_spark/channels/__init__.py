@@ -40,7 +40,7 @@ from ecode.suggest import no_attribute
 
 if TYPE_CHECKING:
     from pbio_spark.channels.channel import Channel
-    from pbio_spark.channels.commits.checked import PUT_BACK, check_name
+    from pbio_spark.channels.commits.checked import EARLIEST, LATEST, PUT_BACK, check_name
     from pbio_spark.channels.commits.commit import Data
     from pbio_spark.channels.concentrator.server import Concentrator, ConcentratorLimits
     from pbio_spark.channels.derive.deriver import Deriver
@@ -55,12 +55,19 @@ if TYPE_CHECKING:
     from pbio_spark.channels.publish.batch import Published
     from pbio_spark.channels.publish.delivery import NotDeliveredError, seconds_to_wait, wait_for_subscribers
     from pbio_spark.channels.publish.gather import Gatherer
-    from pbio_spark.channels.publish.packed import Packed, Store, contents_of_all, pack
+    from pbio_spark.channels.publish.packed import Packed, Store, contents_of_all, pack, remove_packed
     from pbio_spark.channels.publish.prepare import Prepared, Preparer
     from pbio_spark.channels.publish.publisher import Publisher
     from pbio_spark.channels.publish.records import RecordPreparer, Records
     from pbio_spark.channels.publish.straight import StraightWriter, is_straight
-    from pbio_spark.channels.publish.submission import Columns, Submission, channel_format, stored_format, to_datetime
+    from pbio_spark.channels.publish.submission import (
+        WHOLE,
+        Columns,
+        Submission,
+        channel_format,
+        stored_format,
+        to_datetime,
+    )
     from pbio_spark.channels.space import ChannelSpace
     from pbio_spark.channels.subscribe.data_files import DataFiles
     from pbio_spark.channels.subscribe.delivered import Delivery, Event
@@ -137,11 +144,15 @@ __all__ = [
     "problems",
     "expired",
     "check_name",
+    "remove_packed",
+    "WHOLE",
+    "EARLIEST",
+    "LATEST",
 ]
 
 _HOMES = {
     "channel": ("Channel",),
-    "commits.checked": ("PUT_BACK", "check_name"),
+    "commits.checked": ("EARLIEST", "LATEST", "PUT_BACK", "check_name"),
     "commits.commit": ("Data",),
     "footers.skipping": ("Footers",),
     "log.files": ("Folder",),
@@ -155,12 +166,12 @@ _HOMES = {
     "derive.reports": ("DerivationReport", "DerivationVersion", "derivations_to_arrow"),
     "derive.source": ("SERVICES", "Source"),
     "publish.gather": ("Gatherer",),
-    "publish.packed": ("Packed", "Store", "contents_of_all", "pack"),
+    "publish.packed": ("remove_packed", "Packed", "Store", "contents_of_all", "pack"),
     "publish.prepare": ("Prepared", "Preparer"),
     "publish.publisher": ("Publisher",),
     "publish.records": ("RecordPreparer", "Records"),
     "publish.straight": ("StraightWriter", "is_straight"),
-    "publish.submission": ("Columns", "Submission", "channel_format", "stored_format", "to_datetime"),
+    "publish.submission": ("WHOLE", "Columns", "Submission", "channel_format", "stored_format", "to_datetime"),
     "space": ("ChannelSpace",),
     "subscribe.data_files": ("DataFiles",),
     "subscribe.delivered": ("Delivery", "Event"),

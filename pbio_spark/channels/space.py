@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from datetime import timedelta
+from itertools import chain, islice
 from typing import Any, Literal, Self, Unpack
 
 from pbio_spark.channels.channel import Channel
@@ -28,9 +29,16 @@ from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.publish.batch import Published
 from pbio_spark.channels.publish.delivery import SYNC_TIMEOUT, seconds_to_wait, wait_for_subscribers
 from pbio_spark.channels.publish.grouping.types import Find
-from pbio_spark.channels.publish.prepare import Preparer
+from pbio_spark.channels.publish.prepare import Prepared, Preparer
 from pbio_spark.channels.publish.publisher import Publisher
-from pbio_spark.channels.publish.submission import AnyType, Submission, channel_format, is_format_of, type_to_format
+from pbio_spark.channels.publish.submission import (
+    AnyType,
+    Submission,
+    channel_format,
+    in_pieces,
+    is_format_of,
+    type_to_format,
+)
 from pbio_spark.channels.upkeep.retention import Removed, compact, vacuum
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -346,6 +354,7 @@ class ChannelSpace:
         """Publish events to any number of channels: all in one commit, or none.
 
         Args:
+            submissions: those of an iterator are written as they come, so their columns need not fit into memory.
             transaction: an application's name and the number of its batch, an integer from 0. A batch whose number is
                 not above the last published one is known, and is not published again.
             delivery: `async` returns when the events are durable; `sync` when every named subscriber of the affected
@@ -371,16 +380,24 @@ class ChannelSpace:
             raise PbioError("PBIO_BAD_OPTION", reason, hint="publish([Submission(channel, events)])")
         if transaction is not None:
             check_transaction(transaction)
-        submissions = list(submissions)
-        if transaction is None and seconds is None:
-            published = self._through.publish(submissions, find)
+        pieces = in_pieces(submissions)
+        first = list(islice(pieces, 2))
+        if transaction is None and seconds is None and len(first) == 1:
+            published = self._through.publish(first[0], find)
             if published is not None:
                 return published
         self.history.catch_up()
-        prepared = self._preparer.prepare_all(submissions, find)
-        published = self.publisher.publish([prepared], transaction)
+        channels: set[int] = set()
+
+        def prepared(piece: list[Submission]) -> list[Prepared]:
+            events = self._preparer.prepare_all(piece, find)
+            channels.update(channel for one in events for channel in one.groups.rows["channel"].tolist())
+            return events
+
+        events = map(prepared, chain(first, pieces))
+        parts = list(events) if len(first) == 1 else self.publisher.write(events, is_numbered=transaction is not None)
+        published = self.publisher.publish(parts, transaction)
         if seconds is not None:
-            channels = {channel for one in prepared for channel in one.groups.rows["channel"].tolist()}
             wait_for_subscribers(self.folder, self.history, channels, published.version, seconds)
         return published
 

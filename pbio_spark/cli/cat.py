@@ -42,7 +42,7 @@ def cat(
         bool, typer.Option("--skip-bad", help="Continue after bad records and damage; report them on standard error.")
     ] = False,
 ) -> None:
-    """Print the records of files, in file order; times and dates as the stored numbers.
+    """Print the records of files, in file order; times, dates, enumerations and chars as the stored numbers.
 
     \b
     Examples:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import fields
 from functools import cache, wraps
-from pathlib import Path, PurePath
+from pathlib import PurePath
 from shutil import copyfileobj
 from typing import TYPE_CHECKING, Annotated, Any, BinaryIO, TypeAlias, get_type_hints
 
@@ -18,7 +18,7 @@ import typer
 from ecode.errors import valid_text
 from pbio_spark.errors import PbioError, after_record
 from pbio_spark.globs import is_hidden
-from pbio_spark.paths import PathEntry, find_entry, folder_entries, locate, trouble_at
+from pbio_spark.paths import PathEntry, find_entry, folder_entries, locate, saved_text, trouble_at
 from pbio_spark.paths import opened as open_path
 from pbio_spark.spaces import SPACE, space_above
 from pbio_spark.wire import Item, ItemKind, Scanner, refuse_bp_folder
@@ -174,8 +174,11 @@ def said_type(text: str) -> Record:
 
 
 def said_text(text: str) -> str:
-    """The text of an option, or of the file @FILE. Raises OSError."""
-    return Path(text[1:]).read_text(encoding="utf-8-sig", errors="replace") if text.startswith("@") else text
+    """The text of an option, or of the file @FILE. Raises OSError, PBIO_BAD_OPTION."""
+    if not text.startswith("@"):
+        return text
+    with open(text[1:], "rb") as file:
+        return saved_text(file, text[1:])
 
 
 def e_code(option: str, doc: str) -> Any:

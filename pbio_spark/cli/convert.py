@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from enum import StrEnum
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
@@ -16,10 +16,10 @@ from pbio_spark.cli.matching import one_format
 from pbio_spark.cli.tables import FileKind, table_writer, target_of
 from pbio_spark.errors import PbioError
 from pbio_spark.paths import is_local, locate
+from pbio_spark.wire import MAGIC
+from pbio_spark.wire.writer import format_to_item
 
 if TYPE_CHECKING:
-    import pyarrow as pa
-
     from pbio_spark.columns import ReadPlan
     from pbio_spark.formats import Format
     from pbio_spark.formats.body.opt_info import Nulls
@@ -41,6 +41,12 @@ _POINTERS = (
     "what nulls become instead"
 )
 
+NullsOption = Annotated[
+    NullsWay | None,
+    typer.Option(
+        "--nulls", help="How to store nulls of the JSON, so that reading gives nulls; in --type, '*int' has them."
+    ),
+]
 LikeFile = Annotated[
     str | None, typer.Option("--like", metavar="FILE", help="A file of that type: FILE, FILE#NAME or FILE#ID.")
 ]
@@ -56,17 +62,15 @@ def convert(
     depth: Depth = -1,
     type_: TypeText = None,
     like: LikeFile = None,
-    nulls: Annotated[
-        NullsWay | None,
-        typer.Option(
-            "--nulls",
-            help="How to store nulls of the JSON, so that reading gives nulls; in --type, '*int' has them.",
-        ),
-    ] = None,
+    nulls: NullsOption = None,
     null_value: Annotated[
         str | None,
         typer.Option("--null-value", metavar="VALUE", help='The value of nulls: a number, or {"column": value}.'),
     ] = None,
+    guard_formulas: Annotated[
+        bool,
+        typer.Option("--guard-formulas", help="In CSV, put ' before text that a spreadsheet would take as a formula."),
+    ] = False,
 ) -> None:
     """Write the records of all files, of any version and machine, into one file of columns; whole or not at all.
 
@@ -86,21 +90,20 @@ def convert(
     """
     target = _local_file(output)
     kind = target_of(output, to)
-    folder = os.path.dirname(target)
-    if folder and not os.path.isdir(folder):
-        raise PbioError("PBIO_PATH_NOT_FOUND", "the output's folder does not exist", file=folder, hint="make it first")
+    if guard_formulas and kind is not FileKind.CSV:
+        raise typer.BadParameter("--guard-formulas is for CSV")
     paths = list(expand(files))
     _check_direction(paths, kind, output)
     partial = f"{target}.partial"
     try:
         if kind is FileKind.PBIO:
-            form, schema = _record_type(paths, target, type_, like, nulls)
+            form = _record_type(paths, target, type_, like, nulls)
             is_inferred = type_ is None and like is None
-            rows, what = _to_records(paths, partial, form, schema, null_value, is_inferred=is_inferred), form.name
+            rows, what = _to_records(paths, partial, form, null_value, is_inferred=is_inferred), form.name
         else:
             if any(said is not None for said in (type_, like, nulls, null_value)):
                 raise typer.BadParameter("--type, --like, --nulls and --null-value need JSON lines")
-            rows, what = _to_columns(paths, partial, kind, name, depth)
+            rows, what = _to_columns(paths, partial, kind, name, depth, guard_formulas)
         os.replace(partial, target)
     finally:
         with suppress(FileNotFoundError):
@@ -121,6 +124,9 @@ def _local_file(output: str) -> str:
     if output.endswith("/") or os.path.isdir(target):
         hint = "name a file in it, such as " + os.path.join(output, "records.parquet")
         raise PbioError("PBIO_BAD_PATH", "the output is a folder, but must be a file", file=output, hint=hint)
+    folder = os.path.dirname(target)
+    if folder and not os.path.isdir(folder):
+        raise PbioError("PBIO_PATH_NOT_FOUND", "the output's folder does not exist", file=folder, hint="make it first")
     return target
 
 
@@ -140,24 +146,9 @@ def _check_direction(paths: Sequence[str], kind: FileKind, output: str) -> None:
         )
 
 
-def rows_of_records(paths: list[str]) -> Iterator[dict[str, Any]]:
-    """The records of files as rows; the files must hold records of one name."""
-    from pbio_spark.columns import FilePart, read_batches
-    from pbio_spark.formats.arrow.python_rows import sound_rows
-
-    plan = _plan(paths, None, -1)
-    hint = "in Python, Channel.submit(pbio_spark.read_arrow(path)) publishes it"
-    for path in paths:
-        ordinal = 0
-        with opened(path) as file:
-            for batch in read_batches(plan, FilePart(path), file):
-                yield from sound_rows(batch, file=path, first=ordinal, hint=hint)
-                ordinal += batch.num_rows
-
-
 def _plan(paths: list[str], name: str | None, depth: int) -> ReadPlan:
     """The plan of reading the records of one name. Raises PBIO_SEVERAL_FORMATS."""
-    from pbio_spark.columns import Selection, plan_read
+    from pbio_spark.columns import BatchLimits, Selection, plan_read
     from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
 
     found = FoundFormats()
@@ -169,39 +160,48 @@ def _plan(paths: list[str], name: str | None, depth: int) -> ReadPlan:
         raise PbioError("PBIO_SEVERAL_FORMATS", reason, hint="choose one with --name")
     presentation = Presentation(recursive_depth=depth)
     selection = Selection(record_to_arrow(unions[0], presentation), presentation, names=(unions[0].name,))
-    return plan_read(selection)
+    coming = [form for form in found.formats.values() if found.records[form.id] and selection.has(form)]
+    return plan_read(selection, coming=coming, limits=BatchLimits(most_bytes=2 << 20))
 
 
-def _to_columns(paths: list[str], partial: str, kind: FileKind, name: str | None, depth: int) -> tuple[int, str]:
+def _to_columns(
+    paths: list[str], partial: str, kind: FileKind, name: str | None, depth: int, guards: bool
+) -> tuple[int, str]:
     """Write the records of one name as columns. Returns their number and name."""
     from pbio_spark.columns import FilePart, read_batches
 
     plan = _plan(paths, name, depth)
     rows = 0
-    with progress_bar() as bar, table_writer(partial, kind, plan.schema) as writer:
+    with progress_bar() as bar, table_writer(partial, kind, plan.schema, guards=guards) as writer:
+        task = bar.add_task("")
         for path in paths:
             with opened(path) as file:
                 size = file.seek(0, os.SEEK_END)
-                watched = bar.wrap_file(file, total=size, description=printable(os.path.basename(path)))
+                bar.reset(task, total=size, description=printable(os.path.basename(path)))
+                watched = bar.wrap_file(file, total=size, task_id=task)
                 for batch in read_batches(plan, FilePart(path), watched):
                     writer.write_batch(batch)
                     rows += batch.num_rows
     return rows, plan.selection.names[0]
 
 
-def _to_records(
-    paths: Sequence[str], partial: str, form: Format, schema: pa.Schema, null_value: str | None, *, is_inferred: bool
-) -> int:
+def _to_records(paths: Sequence[str], partial: str, form: Format, null_value: str | None, *, is_inferred: bool) -> int:
     """Write JSON lines as records. Returns their number."""
-    from pbio_spark.cli.from_json import write_pbio
+    from pbio_spark.cli.from_json import lines_of, lines_to_records
     from pbio_spark.columns import null_replacement
 
     try:
         value = None if null_value is None else null_replacement(null_value)
     except ValueError:
         raise typer.BadParameter(f"--null-value is {null_replacement.__doc__}") from None
+    rows = 0
     try:
-        return write_pbio(paths, partial, form, schema, value)
+        with open(partial, "wb") as file:
+            file.write(MAGIC + format_to_item(form))
+            for batch, items in lines_to_records(lines_of(paths), form, value):
+                file.write(items.buffer)
+                rows += batch.num_rows
+        return rows
     except PbioError as error:
         if error.code == "PBIO_CANNOT_BE_NULL":
             error.hint = _MAY_BE_NULL if is_inferred else _POINTERS
@@ -210,12 +210,12 @@ def _to_records(
 
 def _record_type(
     paths: Sequence[str], target: str, type_: str | None, like: str | None, nulls: NullsWay | None
-) -> tuple[Format, pa.Schema]:
-    """The format for JSON lines, and its columns."""
-    from pbio_spark.cli.from_json import infer
-    from pbio_spark.formats.arrow.schema import record_to_arrow
+) -> Format:
+    """The format for JSON lines."""
+    from pbio_spark.cli.from_json import lines_of
     from pbio_spark.formats.arrow.written import columns_to_record
     from pbio_spark.formats.layout import record_to_format
+    from pbio_spark.values.inference import infer_columns
 
     if type_ is not None and like is not None:
         raise typer.BadParameter("use only one of --type and --like")
@@ -225,12 +225,11 @@ def _record_type(
             "'*date', '*double' or '*(string[])'"
         )
     if type_ is None and like is None:
-        schema = infer(paths)
+        schema = infer_columns(lines_of(paths))
         stem = os.path.splitext(os.path.basename(target))[0]
         way: Nulls = "none" if nulls is None else "mask" if nulls is NullsWay.MASK else "pointer"
         try:
-            return record_to_format(columns_to_record(schema, stem, way)), schema
+            return record_to_format(columns_to_record(schema, stem, way))
         except PbioError as error:
             raise error.at(file=", ".join(paths)) from None
-    form = one_format(like) if like is not None else record_to_format(said_type(type_ or ""))
-    return form, record_to_arrow(form.record)
+    return one_format(like) if like is not None else record_to_format(said_type(type_ or ""))

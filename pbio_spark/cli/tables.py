@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-import json
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
-from datetime import date, datetime
-from decimal import Decimal
 from enum import StrEnum
-from math import isfinite
 from pathlib import PurePath
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, BinaryIO, Protocol
 
 from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError
@@ -43,6 +39,12 @@ SUFFIXES = {
 }
 
 
+ROW_GROUP = 8 << 20
+"""About how many bytes of columns make a row group."""
+
+_FORMULA = r"^(\s*[=+@-]|[\t\r])"
+
+
 class TableWriter(Protocol):
     """Takes batches of one schema."""
 
@@ -60,8 +62,11 @@ def target_of(path: str, said: FileKind | None) -> FileKind:
 
 
 @contextmanager
-def table_writer(path: str, target: FileKind, schema: pa.Schema) -> Iterator[TableWriter]:
-    """A writer of columns to a new file. Raises PBIO_UNSUPPORTED_TYPE for columns that such a file cannot hold."""
+def table_writer(path: str, target: FileKind, schema: pa.Schema, *, guards: bool = False) -> Iterator[TableWriter]:
+    """A writer of columns to a new file; with `guards`, formulas in CSV become text.
+
+    Raises PBIO_UNSUPPORTED_TYPE for columns that such a file cannot hold.
+    """
     import pyarrow as pa
 
     if not schema.names and target in (FileKind.PARQUET, FileKind.CSV):
@@ -71,14 +76,12 @@ def table_writer(path: str, target: FileKind, schema: pa.Schema) -> Iterator[Tab
     if target is FileKind.PARQUET:
         import pyarrow.parquet as pq
 
-        with pq.ParquetWriter(path, schema) as parquet:
-            yield parquet
+        with pq.ParquetWriter(path, schema) as parquet, _gathered(parquet) as writer:
+            yield writer
     elif target is FileKind.ARROW:
-        with pa.OSFile(path, "wb") as file, pa.ipc.new_file(file, schema) as arrow:
-            yield arrow
+        with pa.OSFile(path, "wb") as file, pa.ipc.new_file(file, schema) as arrow, _gathered(arrow) as writer:
+            yield writer
     elif target is FileKind.CSV:
-        import pyarrow.csv as pc
-
         nested = next((field for field in schema if pa.types.is_nested(field.type)), None)
         if nested is not None:
             raise PbioError(
@@ -87,39 +90,84 @@ def table_writer(path: str, target: FileKind, schema: pa.Schema) -> Iterator[Tab
                 file=path.removesuffix(".partial"),
                 hint="write Parquet, Arrow or JSON lines",
             )
-        with pc.CSVWriter(path, _for_csv(schema)) as csv:
-            yield _Csv(csv, _for_csv(schema))
+        with open(path, "wb") as file:
+            csv = _Csv(file, schema, guards)
+            yield csv
+        if csv.formulas and not guards:
+            what = f"cells that a spreadsheet would take as formulas: {csv.formulas}"
+            print(f"warning: {what}; --guard-formulas puts ' before them", file=sys.stderr)
     else:
         with open(path, "w", encoding="utf-8") as lines:
             yield _Lines(lines)
 
 
-def _for_csv(schema: pa.Schema) -> pa.Schema:
-    """The schema with strings for bytes, which pyarrow does not write."""
-    import pyarrow as pa
+@contextmanager
+def _gathered(writer: TableWriter) -> Iterator[TableWriter]:
+    groups = _RowGroups(writer)
+    yield groups
+    groups.flush()
 
-    text = [pa.field(f.name, pa.string()) if pa.types.is_binary(f.type) else f for f in schema]
-    return pa.schema(text)
 
+class _RowGroups:
+    """Joins batches, each of which would become a row group."""
 
-class _Csv:
-    def __init__(self, writer: Any, schema: pa.Schema) -> None:
-        self._writer, self._schema = writer, schema
+    def __init__(self, writer: TableWriter) -> None:
+        self._writer, self._size = writer, 0
+        self._joined: list[pa.RecordBatch] = []
+        self._new: list[pa.RecordBatch] = []
 
     def write_batch(self, batch: pa.RecordBatch) -> None:
         import pyarrow as pa
 
-        from pbio_spark.formats.arrow.python_rows import check_years
+        self._new.append(batch)
+        self._size += batch.nbytes
+        if len(self._new) >= 64:  # small batches take far more memory than their values
+            self._joined, self._new = [*self._joined, pa.concat_batches(self._new)], []
+        if self._size >= ROW_GROUP:
+            self.flush()
 
-        for name, column in zip(batch.schema.names, batch.columns, strict=True):
-            check_years(column, name)
-        columns = [
-            pa.array([None if v is None else v.hex() for v in column.to_pylist()], pa.string())
-            if pa.types.is_binary(column.type)
-            else column
-            for column in batch.columns
-        ]
-        self._writer.write_batch(pa.RecordBatch.from_arrays(columns, schema=self._schema))
+    def flush(self) -> None:
+        import pyarrow as pa
+
+        if batches := [*self._joined, *self._new]:
+            self._writer.write_batch(pa.concat_batches(batches))
+        self._joined, self._new, self._size = [], [], 0
+
+
+class _Csv:
+    """Writes CSV, with bytes in hexadecimal, and counts the cells that begin like formulas."""
+
+    def __init__(self, file: BinaryIO, schema: pa.Schema, guards: bool) -> None:
+        import pyarrow as pa
+        from pyarrow import csv
+
+        self._file, self._guards, self.formulas = file, guards, 0
+        names = self._cells(pa.array(schema.names), "").to_pylist()
+        csv.write_csv(schema.empty_table().rename_columns(names), file)
+
+    def write_batch(self, batch: pa.RecordBatch) -> None:
+        import pyarrow as pa
+        from pyarrow import csv
+
+        names = batch.schema.names
+        cells = pa.RecordBatch.from_arrays(list(map(self._cells, batch.columns, names)), names)
+        csv.write_csv(cells, self._file, csv.WriteOptions(include_header=False))
+
+    def _cells(self, column: pa.Array, name: str) -> pa.Array:
+        import pyarrow as pa
+        import pyarrow.compute as pc
+
+        from pbio_spark.values.python_rows import check_years
+        from pbio_spark.values.rules import value_to_json
+
+        check_years(column, name)
+        if pa.types.is_binary(column.type):
+            return pa.array(value_to_json(column.to_pylist()), pa.string())
+        if not pa.types.is_string(column.type):
+            return column
+        is_formula = pc.match_substring_regex(column, _FORMULA)
+        self.formulas += is_formula.true_count
+        return pc.if_else(is_formula, pc.binary_join_element_wise("'", column, ""), column) if self._guards else column
 
 
 class _Lines:
@@ -127,36 +175,10 @@ class _Lines:
         self._file = file
 
     def write_batch(self, batch: pa.RecordBatch) -> None:
-        from pbio_spark.formats.arrow.python_rows import batch_to_rows, time_to_text
+        from pbio_spark.values.json_lines import row_to_line
+        from pbio_spark.values.python_rows import batch_to_rows, time_to_text
 
         for number, row in enumerate(batch_to_rows(batch, time_to_text, maps_as_dicts=True)):
             if isinstance(row, PbioError):
                 raise row.at(record=f"row {number} of its batch")  # a key twice in a map
-            self._file.write(json.dumps(_plain(row), ensure_ascii=False, allow_nan=False) + "\n")
-
-
-def _plain(value: Any) -> Any:
-    """Values that JSON lacks: NaN and the infinities, times in ISO 8601, decimals as strings, bytes in hexadecimal.
-
-    >>> _plain({"a": float("nan"), "b": b"\\x01", "c": Decimal("1.50")})
-    {'a': 'NaN', 'b': '01', 'c': '1.50'}
-    """
-    match value:
-        case float() if not isfinite(value):
-            return "NaN" if value != value else "Infinity" if value > 0 else "-Infinity"
-        case dict():
-            return {_key(key): _plain(part) for key, part in value.items()}
-        case list():
-            return [_plain(part) for part in value]
-        case bytes():
-            return value.hex()
-        case datetime() | date():
-            return value.isoformat()
-        case Decimal():
-            return str(value)
-    return value
-
-
-def _key(key: Any) -> str:
-    plain = _plain(key)
-    return plain if isinstance(plain, str) else json.dumps(plain)
+            self._file.write(row_to_line(row) + "\n")

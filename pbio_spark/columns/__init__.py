@@ -8,7 +8,7 @@ encode    Arrow batches -> record bytes
 encoders  one encoder for all formats of equal shape
 programs  E-code between records and rows: transforms and filters
 files     files -> batches of one schema, bad records by mode
-rows      Python rows -> Arrow batches
+rows      rows -> records
 row_encoder  few rows -> records, without Arrow
 values    records as binary values, both ways
 checksums  the CRC-32 of each of many records
@@ -26,13 +26,14 @@ from ecode.suggest import no_attribute
 if TYPE_CHECKING:
     from pbio_spark.columns.checksums import checksum_kernel, record_checksums
     from pbio_spark.columns.decode.converter import Converter, Decoded
+    from pbio_spark.columns.decode.planner import format_to_plan
     from pbio_spark.columns.decode.symbols import schema_to_symbols
     from pbio_spark.columns.encode.encoder import Encoded, Encoder, RecordBuffer, format_to_encoder
     from pbio_spark.columns.encode.null_value import BLANK, NullValue, null_replacement
     from pbio_spark.columns.encoders import Encoders
     from pbio_spark.columns.files.batches import MODE_HINT, BatchMaker
     from pbio_spark.columns.files.chunks import UNKNOWN_FORMAT, Chunk, Chunker, Resumption
-    from pbio_spark.columns.files.compile import plan_read, plan_to_excluding, route_of, with_converters
+    from pbio_spark.columns.files.compile import plan_read, plan_to_excluding, route_of, with_converters, with_units
     from pbio_spark.columns.files.decoders import AnyDecoder
     from pbio_spark.columns.files.names import renamed
     from pbio_spark.columns.files.plan import (
@@ -85,8 +86,8 @@ if TYPE_CHECKING:
         struct_at,
         suggestion,
     )
-    from pbio_spark.columns.row_encoder import RowEncoder, format_to_row_encoder
-    from pbio_spark.columns.rows import Rows, check_rows, columns_to_batch, rows_to_batch, with_row
+    from pbio_spark.columns.row_encoder import FEW_ROWS, RowEncoder, format_to_row_encoder
+    from pbio_spark.columns.rows import Rows, RowWriter, check_rows, columns_to_batch, rows_to_batch, with_row
     from pbio_spark.columns.values import ValueReader, structs_to_values
 
 __all__ = [
@@ -101,6 +102,7 @@ __all__ = [
     "plan_to_excluding",
     "route_of",
     "with_converters",
+    "with_units",
     "read_batches",
     "RangeFinder",
     "RangeMaker",
@@ -157,6 +159,7 @@ __all__ = [
     "Encoded",
     "Encoder",
     "Encoders",
+    "format_to_plan",
     "RecordBuffer",
     "format_to_encoder",
     "BLANK",
@@ -165,6 +168,8 @@ __all__ = [
     "schema_to_symbols",
     "RowEncoder",
     "format_to_row_encoder",
+    "FEW_ROWS",
+    "RowWriter",
     "Rows",
     "check_rows",
     "columns_to_batch",
@@ -182,6 +187,7 @@ __all__ = [
 
 _HOMES = {
     "checksums": ("checksum_kernel", "record_checksums"),
+    "decode.planner": ("format_to_plan",),
     "decode.symbols": ("schema_to_symbols",),
     "encode.encoder": ("Encoded", "Encoder", "RecordBuffer", "format_to_encoder"),
     "encode.null_value": ("BLANK", "NullValue", "null_replacement"),
@@ -189,7 +195,7 @@ _HOMES = {
     "files.batches": ("MODE_HINT", "BatchMaker"),
     "files.decoders": ("AnyDecoder",),
     "files.chunks": ("Chunk", "Chunker", "Resumption", "UNKNOWN_FORMAT"),
-    "files.compile": ("plan_read", "plan_to_excluding", "route_of", "with_converters"),
+    "files.compile": ("plan_read", "plan_to_excluding", "route_of", "with_converters", "with_units"),
     "files.names": ("renamed",),
     "files.plan": ("BatchLimits", "CORRUPT_TYPE", "ErrorPolicy", "METADATA_TYPE", "FilePart", "ReadPlan", "Selection"),
     "files.ranges": ("RangeFinder", "RangeMaker", "limited", "ranges_kernel"),
@@ -234,8 +240,8 @@ _HOMES = {
         "struct_at",
         "suggestion",
     ),
-    "row_encoder": ("RowEncoder", "format_to_row_encoder"),
-    "rows": ("Rows", "check_rows", "columns_to_batch", "rows_to_batch", "with_row"),
+    "row_encoder": ("FEW_ROWS", "RowEncoder", "format_to_row_encoder"),
+    "rows": ("RowWriter", "Rows", "check_rows", "columns_to_batch", "rows_to_batch", "with_row"),
     "values": ("ValueReader", "structs_to_values"),
 }
 

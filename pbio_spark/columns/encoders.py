@@ -11,6 +11,7 @@ import pyarrow as pa
 from pbio_spark.columns.encode.encoder import Encoded, Encoder, format_to_encoder
 from pbio_spark.columns.encode.null_value import NullValue
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.shape import Shape, format_to_shape
 
 
@@ -20,8 +21,8 @@ class Encoders:
     def __init__(self) -> None:
         self._shapes: dict[Shape, int] = {}
         self._shape_of: dict[Format, int] = {}
-        self._known: dict[tuple[int, pa.Schema, NullValue | None], Encoder] = {}
-        self._of: dict[tuple[Format, pa.Schema, NullValue | None], Encoder] = {}
+        self._known: dict[tuple[int, bytes, NullValue | None], Encoder] = {}
+        self._of: dict[tuple[Format, bytes, NullValue | None], Encoder] = {}
 
     def __len__(self) -> int:
         """The number of encoders that were compiled."""
@@ -37,7 +38,7 @@ class Encoders:
 
     def find(self, form: Format, schema: pa.Schema, null_value: NullValue | None) -> Encoder:
         """The encoder of a format. Raises what `format_to_encoder` and `Encoder.checked` raise."""
-        key = form, schema, null_value
+        key = form, schema_key(schema), null_value
         found = self._of.get(key)
         if found is None:
             found = self._of[key] = self._compiled(form, schema, null_value).like(form)
@@ -58,7 +59,7 @@ class Encoders:
 
     def _compiled(self, form: Format, schema: pa.Schema, null_value: NullValue | None) -> Encoder:
         """An encoder of a format of equal shape."""
-        key = self.shape(form), schema, null_value
+        key = self.shape(form), schema_key(schema), null_value
         found = self._known.get(key)
         if found is None:
             found = self._known[key] = format_to_encoder(form, schema, null_value=null_value, wrap=True).checked()

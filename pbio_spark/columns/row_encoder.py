@@ -5,7 +5,6 @@ Writes what the kernel of `encode` writes for the same plan, and leaves it whate
 
 from __future__ import annotations
 
-import math
 import struct
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -21,7 +20,10 @@ from pbio_spark.formats import Format
 from pbio_spark.wire.header import header_to_bytes, length_word
 from pbio_spark.wire.images import align
 
-_ITEM_HEAD = 8
+FEW_ROWS = 100
+"""The most rows that cost less without Arrow."""
+
+ITEM_HEAD = 8
 _pack_head = struct.Struct(">Q").pack
 _DATA_ITEM = 3 << 56
 """The kind of a data item, before the six bytes of its length (ffs-wire-format 2.2)."""
@@ -30,7 +32,6 @@ _CODES |= {f"u{name}": code.upper() for name, code in _CODES.items() if name.sta
 """The codes of the module `struct`, by the names of memory types."""
 _LENGTHS = {0: "", 4: "I", 8: "Q"}
 """The code of a record's length, by its size."""
-_MOST_FLOAT = float(np.finfo(np.float32).max)
 
 
 class RowEncoder:
@@ -42,9 +43,9 @@ class RowEncoder:
             nodes: those of the plan, in the order of their places.
         """
         self._plan = plan
-        self._names = [plan.schema.names[plan.columns[node.column].child or 0] for node in nodes]
+        names = plan.schema.names
+        self._names = [names[plan.columns[node.column].child or 0] for node in nodes]
         self._types = tuple(_python_type(plan, node) for node in nodes)
-        self._floats = [i for i, node in enumerate(nodes) if isinstance(node, Number) and node.place.type == "float32"]
         of_node = {id(node): i for i, node in enumerate(nodes)}
         self._strings = [of_node[id(node)] for node in plan.nodes if isinstance(node, Text)]
         """The indexes of strings, in the order in which they are written."""
@@ -88,11 +89,8 @@ class RowEncoder:
                     pieces += _pack_head(kind + size), head, pack(size, *values), texts
                 else:
                     pieces += _pack_head(kind + size), head, pack(*values)
-                end += _ITEM_HEAD + self._header + size
+                end += ITEM_HEAD + self._header + size
                 ends.append(end)
-                for i in self._floats:
-                    if _MOST_FLOAT < abs(values[i]) < math.inf:
-                        return None
         except (KeyError, struct.error, OverflowError, UnicodeEncodeError):
             return None
         return Encoded(pa.py_buffer(b"".join(pieces)), np.array(ends, np.int64))

@@ -23,6 +23,18 @@ from pbio_spark.formats.body.type_string import shorten, type_string_to_type, ty
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.machine import Machine, machine_named
 
+LARGEST_STRUCT = 256 << 20
+"""The most bytes of a structure that is written, without its strings and dynamic arrays."""
+
+
+def check_writable(form: Format) -> None:
+    """Raise PBIO_RECORD_TOO_LARGE for a format of which even an empty record would take much of the memory."""
+    for layout in form.structs:
+        if layout.record_length > LARGEST_STRUCT:
+            reason = f"structure {layout.name} takes {layout.record_length:,} bytes, and {LARGEST_STRUCT:,} are allowed"
+            hint = "a string, or an array of any length such as float64[], takes only the room of its value"
+            raise PbioError("PBIO_RECORD_TOO_LARGE", reason, format=form.name, hint=hint)
+
 
 def record_to_format(
     record: Record, machine: str | Machine = "native", *, body_version: int = 2, opt_info: Iterable[OptInfo] = ()

@@ -29,6 +29,11 @@ The length of an array is in a field of the structure, `n` and `float64[n]`, or 
       values_count: int32
       values: float64[values_count]
     }
+
+A field with notes is an object:
+
+    >>> json_to_record('{"Load": {"p": {"type": "double", "units": "kPa"}}}').fields[0].notes.units
+    'kPa'
 """
 
 from __future__ import annotations
@@ -40,10 +45,26 @@ from typing import Any, NoReturn
 
 from ecode.json_text import DuplicateKeyError, parse_json
 from ecode.suggest import did_you_mean
-from ecode.types import CHAR, INT32, STRING, Array, Basic, Field, Kind, Notes, Pointer, Record, Ref, Struct, Type
+from ecode.types import (
+    CHAR,
+    INT32,
+    NO_NOTES,
+    STRING,
+    Array,
+    Basic,
+    Field,
+    Kind,
+    Notes,
+    Pointer,
+    Record,
+    Ref,
+    Struct,
+    Type,
+)
 from pbio_spark.errors import PbioError
+from pbio_spark.formats.body.opt_info import json_to_notes
 from pbio_spark.formats.body.type_string import SIZES
-from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.layout import check_writable, record_to_format
 from pbio_spark.formats.spark_names import BINARY, SPARK_NAMES, spark_type
 
 BASICS: dict[str, Basic] = {
@@ -56,10 +77,11 @@ ANY_LENGTH = "[]"
 _EMPTY = re.compile(r"\[\s*\]")
 _DIMS = re.compile(r"(.*?)((?:\[[^\[\]]+\])+)", re.DOTALL)
 _DEEPEST = 20
+_NOTES = ("logical", "symbols", "units", "accuracy", "default", "weight", "hidden")
 
 
 def record_to_json(record: Record) -> str:
-    """The JSON of a record type. It keeps defaults, as `[type, default]`, and the logical types that Spark knows.
+    """The JSON of a record type. It keeps the notes on fields: units, defaults, symbols and the others.
 
     How a format marks its nulls is left out. Raises PBIO_BAD_TYPE for anything but a record type.
 
@@ -69,18 +91,26 @@ def record_to_json(record: Record) -> str:
     if not isinstance(record, Record):
         hint = "a format's is format.record" if hasattr(record, "record") else "parse_record makes one of JSON"
         raise PbioError("PBIO_BAD_TYPE", f"expected a record type, not {type(record).__name__}", hint=hint)
-    described: dict[str, dict[str, str | list[Any]]] = {}
+    described: dict[str, dict[str, Any]] = {}
     for struct in record.structs:
         marks = struct.null_marks
         shown = [field for field in struct.fields if field.name not in marks]
         fields = {field.name: _type_to_text(field, struct) for field in shown}
         counts = {_count_of(name) for name, text in fields.items() if text == BINARY or ANY_LENGTH in text}
-        described[struct.name] = {
-            f.name: fields[f.name] if f.notes.default is None else [fields[f.name], f.notes.default]
-            for f in shown
-            if f.name not in counts
-        }
+        described[struct.name] = {f.name: _with_notes(fields[f.name], f) for f in shown if f.name not in counts}
     return json.dumps(described)
+
+
+def _with_notes(text: str, field: Field) -> Any:
+    """The JSON of a field, in its shortest form."""
+    said = {key: value for key in _NOTES if (value := getattr(field.notes, key)) != getattr(NO_NOTES, key)}
+    if "logical" in said and (text == BINARY or _with_spark_name(field.type, said["logical"]) is not None):
+        del said["logical"]
+    if "symbols" in said:
+        said["symbols"] = dict(said["symbols"])
+    if said.keys() == {"default"}:
+        return [text, said["default"]]
+    return {"type": text, **said} if said else text
 
 
 def json_to_record(text: str | Mapping[str, Any]) -> Record:
@@ -100,7 +130,7 @@ def json_to_record(text: str | Mapping[str, Any]) -> Record:
     _check_fields(parsed)
     structs = [_struct(name, fields, parsed) for name, fields in parsed.items()]
     record = Record(tuple(structs))
-    record_to_format(record)  # refuses record types that no format can have: unknown counts, structures without end
+    check_writable(record_to_format(record))  # also refuses unknown counts, and structures without end
     return record.subrecord(record.name)
 
 
@@ -161,19 +191,36 @@ def _struct(name: str, fields: Any, structs: Mapping[str, Any]) -> Struct:
     made = []
     for field, what in fields.items():
         path = f"$.{name}.{field}"
-        type_, default = what if isinstance(what, list) and len(what) == 2 else (what, None)
-        if not isinstance(type_, str) or not isinstance(default, bool | int | float | str | None):
-            _bad('a field must be a type, or ["type", default]', path, _hint_beside(name, field, what))
+        type_, said = _type_and_notes(name, field, what)
         text = _EMPTY.sub(ANY_LENGTH, type_.strip())
         is_binary = text.lower() == BINARY and text not in structs
         if (is_binary or ANY_LENGTH in text) and _count_of(field) not in fields:
             made.append(_hidden_count(field))
-        if is_binary:
-            made.append(Field(field, Array(CHAR, (_count_of(field),)), Notes(logical=BINARY, default=default)))
-        else:
-            made_of, logical = _type(_with_count(text, field, path), structs, path, 0)
-            made.append(Field(field, made_of, Notes(logical=logical, default=default)))
+        binary = Array(CHAR, (_count_of(field),)), BINARY
+        made_of, logical = binary if is_binary else _type(_with_count(text, field, path), structs, path, 0)
+        if logical is not None and said.setdefault("logical", logical) != logical:
+            _bad(f"the type {text!r} has the logical type {logical!r}", path, "leave `logical` out")
+        made.append(Field(field, made_of, json_to_notes(field, made_of, said)))
     return Struct(name, tuple(made))
+
+
+def _type_and_notes(struct: str, field: str, what: Any) -> tuple[str, dict[str, Any]]:
+    """The parts of a field, in any of its three forms."""
+    path = f"$.{struct}.{field}"
+    match what:
+        case str():
+            return what, {}
+        case [str(type_), bool() | int() | float() | str() | None as default]:
+            return type_, {"default": default}
+        case {"type": str(type_), **said}:
+            notes: dict[str, Any] = {str(key): value for key, value in said.items()}
+            for key in sorted(notes.keys() - set(_NOTES)):
+                _bad(f"unknown note {key!r}", path, did_you_mean(key, _NOTES) or _hint_beside(struct, field, what))
+            if isinstance(notes.get("symbols"), dict):
+                notes["symbols"] = [list(pair) for pair in notes["symbols"].items()]
+            return type_, notes
+    reason = 'a field must be a type, ["type", default], or {"type": ..., "units": ...}'
+    return _bad(reason, path, _hint_beside(struct, field, what))
 
 
 def _hint_beside(name: str, field: str, what: Any) -> str:
@@ -207,7 +254,7 @@ def _type(text: str, structs: Mapping[str, Any], path: str, depth: int) -> tuple
         return Pointer(target), logical
     match = _DIMS.fullmatch(text)
     if match is not None:
-        dims = tuple(int(dim) if dim.isdecimal() else dim for dim in match[2][1:-1].split("]["))
+        dims = tuple(int(dim) if dim.isdecimal() and len(dim) < 100 else dim for dim in match[2][1:-1].split("]["))
         element, logical = _type(match[1].strip(), structs, path, depth + 1)
         if logical is not None and isinstance(element, Array):  # the 16 chars of a decimal
             return Array(element.element, (*dims, *element.dims)), logical

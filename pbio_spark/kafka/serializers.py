@@ -20,17 +20,18 @@ from typing import Any, TypeAlias
 import pyarrow as pa
 
 from ecode.types import Record
-from pbio_spark.columns import MODE_HINT, ErrorPolicy, Request, Selection, ValueReader, plan_read
+from morph.units import NO_UNITS
+from pbio_spark.columns import MODE_HINT, ErrorPolicy, Request, RowWriter, Selection, ValueReader, plan_read, with_row
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.python_rows import sound_rows
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.arrow.values import Shown
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.kafka.settings import NO_SETTINGS
 from pbio_spark.kafka.stores import format_missing, to_store
 from pbio_spark.keywords import suggesting_class
+from pbio_spark.values.python_rows import sound_rows
+from pbio_spark.values.shown import Shown
 from pbio_spark.wire import decode, encode
 from pbio_spark.wire.container import legible_id
 
@@ -72,16 +73,23 @@ class PbioSerializer:
         formats = to_store(store, settings)
         for form in (*beside, self.format):
             formats.put(form)
-        self._shown = _shown(self.format)
+        self._writer = None if _shown(self.format) is None else RowWriter(self.format)
 
     def __call__(self, value: Mapping[str, Any] | None, context: object = None) -> bytes | None:
         """The record of a dict, whose values are as tables show them; None for None.
 
-        Raises PBIO_BAD_VALUE and what else `encode` raises.
+        Raises what `RecordWriter.write` raises.
         """
         if value is None:
             return None
-        return encode(self.format, dict(value) if self._shown is None else self._shown.stored(value))
+        if self._writer is None:
+            return encode(self.format, dict(value))
+        try:
+            return self._writer.records([value])[0]
+        except PbioError as error:
+            refused = with_row(error, [value])
+            refused.reason = refused.reason.removeprefix("row 0: ").replace("row 0 has", "the value has")
+            raise refused from None
 
 
 @suggesting_class
@@ -114,6 +122,7 @@ class PbioDeserializer:
         self._type = type.record if isinstance(type, Format) else type
         self._known: dict[bytes, tuple[Format, Shown | None]] = {}
         self._readers: dict[bytes, ValueReader] = {}
+        self._units = NO_UNITS
 
     def __call__(self, value: bytes | None, context: Any = None) -> dict[str, Any] | None:
         """The dict of a record; None for None.
@@ -133,7 +142,7 @@ class PbioDeserializer:
         try:
             form, shown = self._format(value)
             if self._type is None:
-                values = decode(form, value)
+                values = decode(form, value, empty=shown is not None)
                 return values if shown is None else shown.shown(values)
             found = self._reader(form, self._type).read(pa.array([value], pa.binary()))
             return next(sound_rows(pa.RecordBatch.from_struct_array(found)))
@@ -167,8 +176,9 @@ class PbioDeserializer:
         reader = self._readers.get(form.id)
         if reader is None:
             request = Request(((type_.name, type_),))
-            selection = Selection(record_to_arrow(type_), request=request)
+            selection = Selection(record_to_arrow(type_), request=request, units=self._units)
             plan = plan_read(selection, (form,), coming=(form,), store=self._formats, errors=ErrorPolicy())
+            self._units = plan.selection.units
             reader = self._readers[form.id] = ValueReader(plan)
         return reader
 

@@ -14,12 +14,15 @@ structure is {"$node": k}. Nodes are numbered in order of appearance, depth firs
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from decimal import Decimal
 from functools import lru_cache
 from math import isfinite, isnan
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
-from ecode.types import Array, Basic, Kind, Pointer, Ref, Type
+from ecode.types import CHAR, INT64, Array, Basic, Field, Kind, Pointer, Ref, Type
+from morph.comparison.convertible import shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, StructLayout
 from pbio_spark.wire.attributes import Attribute, attributes_from_bytes
@@ -29,7 +32,6 @@ from pbio_spark.wire.hints.index import IndexBlock, read_block
 from pbio_spark.wire.images import Value
 
 _UNICODE = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False)
-_ASCII = json.JSONEncoder(separators=(",", ":"), allow_nan=False)
 
 Json: TypeAlias = "bool | int | float | str | Mapping[str, Json] | Sequence[Json] | None"
 
@@ -216,8 +218,9 @@ class _ValueText:
             case Ref(name), dict():
                 shares = self.format.is_recursive(name)
                 self.todo.append((text, "}" if self.keys[name] else "{}"))
-                for (key, inner), part in zip(reversed(self.keys[name]), reversed(value.values()), strict=True):
-                    self.todo += ((text, inner, part, shares), (text, key))
+                for (key, inner, scale), part in zip(reversed(self.keys[name]), reversed(value.values()), strict=True):
+                    own = (text, inner, part, shares) if scale is None else (text, _decimals(inner, part, scale))
+                    self.todo += (own, (text, key))
             case Basic(Kind.STRING), bytes(characters):
                 text.append(to_text(bytes_to_json(characters)))
             case _, bytes(image):
@@ -243,16 +246,36 @@ class _ValueText:
 
 
 @lru_cache(maxsize=128)
-def _keys(format: Format) -> dict[str, tuple[tuple[str, Type], ...]]:  # noqa: A002
-    """For each structure, the text before the value of each field, and the type of the field."""
+def _keys(format: Format) -> dict[str, tuple[tuple[str, Type, int | None], ...]]:  # noqa: A002
+    """For each structure, the text before the value of each field, its type, and the scale of a decimal."""
     return {
         struct.name: tuple(
-            (f"{',' if position else '{'}{to_text(field.name)}:", field.type)
+            (f"{',' if position else '{'}{to_text(field.name)}:", field.type, _scale(field))
             for position, field in enumerate(f for f in struct.fields if f.name not in unseen)
         )
         for struct in format.record.structs
         for unseen in (struct.null_marks,)
     }
+
+
+def _scale(field: Field) -> int | None:
+    found, look = re.fullmatch(r"decimal\(\d\d?,(\d\d?)\)", field.notes.logical or ""), shape(field.type)
+    return int(found[1]) if found and (look.core == INT64 or (look.core == CHAR and look.dims[-1:] == (16,))) else None
+
+
+def _decimals(type_: Type, value: Any, scale: int) -> str:
+    """The text of a field of decimals, each an integer or 16 chars."""
+    look = shape(type_)
+
+    def text(part: Any, levels: int) -> str:
+        if part is None:
+            return "null"
+        if levels:
+            return f"[{','.join(text(one, levels - 1) for one in part)}]"
+        number = part if isinstance(part, int) else int.from_bytes(bytes(part), "little", signed=True)
+        return f"{Decimal(f'{number}e-{scale}'):f}"
+
+    return text(value, len(look.dims) - (look.core == CHAR))
 
 
 def float_to_json(number: float) -> float | str:
@@ -277,14 +300,14 @@ def bytes_to_json(characters: bytes) -> Json:
 
 
 def to_text(value: Json) -> str:
-    """Compact JSON. Text stays as it is, except names with bytes that are not UTF-8."""
-    text = _UNICODE.encode(value)
-    return text if text.isascii() or _is_unicode(text) else _ASCII.encode(value)
+    """Compact JSON, which is safe to show on a terminal."""
+    return without_controls(_UNICODE.encode(value))
 
 
-def _is_unicode(text: str) -> bool:
-    try:
-        text.encode()
-    except UnicodeEncodeError:
-        return False
-    return True
+def without_controls(text: str) -> str:
+    r"""A line of JSON with escapes for all characters that do not print, such as those that control a terminal.
+
+    >>> print(without_controls('"ü\x9b"'))
+    "ü\u009b"
+    """
+    return text if text.isprintable() else "".join(c if c.isprintable() else json.dumps(c)[1:-1] for c in text)

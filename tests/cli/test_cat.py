@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from pbio_spark.tables import open_writer, read
-from tests.cli.conftest import Ran
+from tests.command import Ran
 
 
 def test_cat_shows_what_is_empty_as_reading_does(pbio: Callable[..., Ran], tmp_path: Path) -> None:

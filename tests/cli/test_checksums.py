@@ -21,7 +21,7 @@ from pbio_spark.source.files.splits import read_splits
 from pbio_spark.source.options.options import Options
 from pbio_spark.wire import Scanner
 from pbio_spark.wire.hints.sidecar import STEP
-from tests.cli.conftest import Ran
+from tests.command import Ran
 from tests.plans import plan_of
 from tests.source.by_hand import save
 

@@ -20,7 +20,7 @@ from pbio_spark.tables import read
 from pbio_spark.wire import FileWriter, ItemKind, Scanner
 from pbio_spark.wire.hints.sidecar import read_sidecar
 from pbio_spark.wire.writer import format_to_item
-from tests.cli.conftest import Ran
+from tests.command import Ran
 from tests.corpus import CORPUS, expected_items, ffs_json
 
 Pbio: TypeAlias = Callable[..., Ran]

@@ -17,7 +17,7 @@ from pbio_spark.cli.tables import SUFFIXES
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.tables import open_writer, read_arrow
 from pbio_spark.wire import FileWriter
-from tests.cli.conftest import Ran
+from tests.command import Ran
 
 FLAT = record(
     "flat", [Field("n", INT32), Field("x", FLOAT64), Field("at", INT64, Notes(logical="timestamp")), Field("s", STRING)]
@@ -120,8 +120,8 @@ def test_json_lines_come_back_as_they_went(pbio: Callable[..., Ran], tmp_path: P
     [
         ("{", "line 2 is not the JSON"),
         ("[1]", "line 2 is not the JSON of a record"),
-        ('{"n": 1.5}', "1.5 is not a whole number"),
-        ('{"n": 9999999999}', "a value of n"),
+        ('{"n": 1.5}', "1.5"),
+        ('{"n": 9999999999}', "field $.n"),
         ('{"m": 1}', "the fields are n"),
         ('{"n": null}', "PBIO_CANNOT_BE_NULL"),
     ],

@@ -11,7 +11,7 @@ import pytest
 
 from ecode.types import INT32, STRING, Field, record
 from pbio_spark.channels import ChannelSpace, Source
-from tests.cli.conftest import Ran
+from tests.command import Ran
 
 Pbio: TypeAlias = Callable[..., Ran]
 

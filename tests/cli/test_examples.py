@@ -22,7 +22,8 @@ from pbio_spark.gateways.grid import GridGateway, GridSettings
 from pbio_spark.gateways.server import Listener, Server
 from pbio_spark.wire import FileWriter
 from tests.bp5.made import make
-from tests.cli.conftest import NEW, OLD, Ran
+from tests.cli.conftest import NEW, OLD
+from tests.command import Ran
 
 
 def verbs(command: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, Any]]:

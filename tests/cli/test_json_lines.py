@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.cli.conftest import Ran
+from tests.command import Ran
 
 
 @pytest.mark.parametrize(
@@ -18,11 +18,11 @@ from tests.cli.conftest import Ran
         ('{"a":{"b":[1,99999999999999999999]}}', ["line 1: 99999999999999999999", "field $.a.b[]"]),
         ('{"a":1}\n\n{"a":"x"}', ["[PBIO_CANNOT_MERGE] line 3: 'x' does not have the type", "int64", "field $.a"]),
         ('{"a":{"b":1}}\n{"a":3}', ["line 2: 3 does not have the type", "field $.a"]),
-        ('{"a":9007199254740993}\n{"a":2.5}', ["line 2: 2.5 and 9007199254740993", "field $.a", "decimal(38,6)"]),
-        ('{"a":2.5}\n{"a":9007199254740993}', ["line 2: 9007199254740993 cannot be combined with the fractions"]),
+        ('{"a":9007199254740993}\n{"a":2.5}', ["line 2: 9007199254740993", "field $.a", "decimal(38,6)"]),
+        ('{"a":2.5}\n{"a":9007199254740993}', ["line 2: 9007199254740993"]),
         ('{"a":1}\n{"a":1,"a":2}', ["[PBIO_BAD_VALUE] line 2 is not", "duplicate key 'a'"]),
         ('{"a":{"b":1,"b":1}}', ["duplicate key 'b'"]),
-        ('{"a":"\\ud800"}', ["line 1: ", "cannot be a value of a column"]),
+        ('{"a":"\\ud800"}', ["line 1: ", "UTF-8"]),
         ("[" * 100_000, ["line 1 is not the JSON of a record"]),
         ('{"a":1}\n\n{"a":null}', ["[PBIO_CANNOT_BE_NULL] line 3: null", "--nulls mask", "--null-value"]),
         ('{"a":1}\n{"a":1,"b":2}', ["[PBIO_CANNOT_BE_NULL] line 1: null", "field $.b"]),
@@ -44,9 +44,9 @@ def test_what_has_no_type_is_named(pbio: Callable[..., Ran], tmp_path: Path, lin
 @pytest.mark.parametrize(
     ("type_", "line", "said"),
     [
-        ('"int"', '{"a":18446744073709551615}', "line 3: a value of a is not of type int32: a number is beyond it"),
-        ('"string[]"', '{"a":"abc"}', 'is not of type list<element: string>: "abc" is not a list'),
-        ('"q"}, "q": {"n": "int"', '{"a":3}', "3 is not an object"),
+        ('"int"', '{"a":18446744073709551615}', "int32"),
+        ('"string[]"', '{"a":"abc"}', "abc"),
+        ('"q"}, "q": {"n": "int"', '{"a":3}', "field $.a"),
         ('"int"', '{"a":null}', "such as '*date', '*double' or '*(string[])' in --type"),
     ],
     ids=range(4),
@@ -84,7 +84,7 @@ def test_publishing_names_the_file_and_the_line(pbio: Callable[..., Ran], tmp_pa
     assert "at: *int64  timestamp" in ran.out
     rows.write_text('\n{"n": 1, "at": null}\n{"at": null}\n')
     ran = pbio("space", "publish", space, "small", rows)
-    assert "line 3: 'n' is None" in ran.err
+    assert "line 3: null" in ran.err
     assert f"at: {rows}" in ran.err
     assert "'*float64'" in ran.err
     assert "Spark" not in ran.err

@@ -14,7 +14,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.wire import FileWriter
-from tests.cli.conftest import Ran
+from tests.command import Ran
 from tests.corpus import CORPUS, ffs_json
 from tests.morph.samples import NEW, OLD, TO_OLD
 

@@ -17,7 +17,8 @@ from pbio_spark.channels import ChannelSpace, Submission
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.tables import open_writer
 from tests.channels.clock import Clock
-from tests.cli.conftest import OLD, Ran
+from tests.cli.conftest import OLD
+from tests.command import Ran
 
 Pbio: TypeAlias = Callable[..., Ran]
 
@@ -226,6 +227,5 @@ def test_events_with_dates_that_python_lacks_are_shown(pbio: Pbio, root: Path, t
     with open_writer(tmp_path / "days.ffs", channel.format) as writer:
         writer.write(table)
     ran = pbio("space", "publish", root, "days", tmp_path / "days.ffs")
-    assert (ran.code, ran.err.partition("]")[0]) == (1, "[PBIO_BAD_VALUE")
-    assert "days.ffs, record 1, field $.day" in ran.err
-    assert channel.info.events == 3
+    assert ran.code == 0
+    assert [one.batch["day"] for one in channel.subscribe(start="earliest").deliveries()] == table["day"].chunks * 2

@@ -69,7 +69,7 @@ def test_the_format_is_there_before_the_first_record(tmp_path: Path) -> None:
     serialize = PbioSerializer(NEW, str(tmp_path), beside=[OLD])
     assert set(FolderStore(tmp_path)) == {OLD, NEW}
     assert serialize(None) is None
-    with pytest.raises(PbioError, match=r"\[PBIO_BAD_VALUE\](.|\n)*user"):
+    with pytest.raises(PbioError, match=r"\[PBIO_CANNOT_BE_NULL\](.|\n)*user"):
         serialize({"host": "a"})
 
 
@@ -193,7 +193,7 @@ def test_a_folder_is_a_store_by_its_path(tmp_path: Path) -> None:
 
 
 def test_none_is_told_what_has_nulls() -> None:
-    with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.*None.*\*float64"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_CANNOT_BE_NULL.*None.*\*float64"):
         PbioSerializer(OLD, MemoryStore())({"host": "a", "load": None})
 
 

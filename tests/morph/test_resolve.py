@@ -284,7 +284,7 @@ def test_what_a_transform_never_writes_is_told() -> None:
         {"in": flat("r", "x"), "out": flat("r", "yz")}, [Transform("in", "out", "{ old.y = new.x; }")]
     )
     answer = resolved("in", {"w": flat("r", "yz")}, graph)
-    assert (answer.comparison.is_perfect, answer.unwritten) == (True, ("z",))
+    assert (answer.comparison.mismatch_ratio, answer.unwritten) == (0.5, ("z",))
     assert answer.explain().splitlines()[-1] == "  null, because no transform writes it: z"
     assert resolved("new", {"old": OLD}, monitors()).unwritten == ()
 

@@ -6,6 +6,7 @@ import re
 from pathlib import Path
 
 import pytest
+from pyspark.sql.pandas.types import from_arrow_schema
 
 from tests.bp5.values import read
 from tests.test_layers import ROOT
@@ -18,7 +19,7 @@ def test_the_ten_lines_make_the_dataset_that_the_page_reads(tmp_path: Path, monk
     (tmp_path / "build").mkdir()
     exec(first, {})
     steps = read("build/run.bp")
-    assert steps.schema.field("x").metadata == {b"unitSI": b"0.001", b"units": b'"mm"'}
+    assert from_arrow_schema(steps.schema)["x"].metadata == {"unitSI": 0.001, "units": "mm"}
     assert "{'unitSI': 0.001, 'units': 'mm'}" in others[0]
     assert steps.num_rows == 3
     where = re.search(r'"where", "(.*?)"', others[1])

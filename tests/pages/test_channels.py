@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from pyspark.sql import SparkSession
 
-from tests.cli.conftest import Ran
+from tests.command import Ran
 from tests.conftest import ROOT
 
 

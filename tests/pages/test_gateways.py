@@ -14,7 +14,7 @@ from pbio_spark.gateways.config import Tls
 from pbio_spark.gateways.evpath import Stone, ThinSettings
 from pbio_spark.gateways.grid import GridSettings
 from pbio_spark.gateways.limits import GatewayLimits
-from tests.cli.conftest import Ran
+from tests.command import Ran
 from tests.conftest import ROOT
 
 PAGE = (ROOT / "docs" / "events" / "gateways.md").read_text(encoding="utf-8")

@@ -22,6 +22,7 @@ from pbio_spark.bp5.meta.variables import STRING, STRUCTURE, Shape, Variable
 from pbio_spark.bp5.rows.arrow.leaves import kind_of_scaled, natural_type, wider
 from pbio_spark.bp5.trouble import bad
 from pbio_spark.errors import PbioError
+from pbio_spark.formats.arrow.metadata import SPARK_KEY
 
 CHUNK = 16 << 20
 """About how many bytes of metadata are held at once."""
@@ -223,7 +224,7 @@ def _column_type(
     return type_
 
 
-def _metadata(name: str, surveys: Sequence[Survey]) -> dict[str, str] | None:
+def _metadata(name: str, surveys: Sequence[Survey]) -> dict[bytes, str] | None:
     """The attributes of a variable, as a column's metadata, where all datasets that have them agree."""
     found: dict[str, str] = {}
     differing: set[str] = set()
@@ -235,7 +236,8 @@ def _metadata(name: str, surveys: Sequence[Survey]) -> dict[str, str] | None:
                 shown = json.dumps(plain(value.value))
                 if found.setdefault(key, shown) != shown:
                     differing.add(key)
-    return {key: value for key, value in found.items() if key not in differing} or None
+    agreed = {key: json.loads(value) for key, value in found.items() if key not in differing}
+    return {SPARK_KEY: json.dumps(agreed)} if agreed else None
 
 
 def plain(value: Any) -> Any:

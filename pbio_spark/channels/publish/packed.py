@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 from collections.abc import Collection, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -22,6 +23,7 @@ from pbio_spark.channels.log.state import State
 from pbio_spark.channels.publish.prepare import Prepared
 from pbio_spark.channels.publish.submission import stored_format
 from pbio_spark.columns import BatchLimits, Chunker, Encoded
+from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.wire import MAGIC
 from pbio_spark.wire.writer import format_to_item
@@ -171,3 +173,10 @@ def unpack(folder: Folder, formats: FormatStore, packed: Packed, groups: Groups)
         own = replace(groups.take(run).moved(0, -start, -ordinal), formats=groups.formats)
         made.append(Prepared(form, encoded, own))
     return made
+
+
+def remove_packed(folder: Folder, packed: Iterable[Packed]) -> None:
+    """Remove data files that will not be published; `vacuum` removes those that stay."""
+    for one in packed:
+        with suppress(PbioError):
+            folder.remove(one.file.path)

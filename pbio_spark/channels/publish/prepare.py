@@ -20,6 +20,7 @@ from pbio_spark.channels.publish.submission import WHOLE, Columns, Submission, c
 from pbio_spark.channels.publish.unreached import unreached_to_error
 from pbio_spark.channels.subscribe.plan import format_to_plan
 from pbio_spark.columns import (
+    FEW_ROWS,
     Encoded,
     Encoders,
     FilePart,
@@ -35,15 +36,13 @@ from pbio_spark.columns import (
 )
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls, nulls_in
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FormatStore
-
-_FEW = 100
-"""The most rows that cost less without Arrow."""
 
 _FEW_TYPES = 8
 """The most types for which the rows are filtered once per type; for more, they are sorted once."""
@@ -111,10 +110,10 @@ class Preparer:
         self._transforms = tuple(transforms)
         self._nulls = nulls
         self.encoders = Encoders()
-        self._warm: set[tuple[int, pa.Schema | None, Columns, NullValue | None]] = set()
+        self._warm: set[tuple[int, bytes | None, Columns, NullValue | None]] = set()
         self._row_encoders: dict[tuple[str, Format | None], tuple[Format, RowEncoder] | None] = {}
         self._fields: dict[tuple[Format, pa.Schema, tuple[str, ...]], list[str]] = {}
-        self._made: dict[tuple[Format, pa.Schema, tuple[str, ...]], Format] = {}
+        self._made: dict[tuple[Format, bytes, tuple[str, ...]], Format] = {}
         self._stored: set[Format] = set()
         self._plans: dict[tuple[str, Format], ReadPlan] = {}
 
@@ -145,7 +144,7 @@ class Preparer:
         """The events of a submission of few rows, encoded without Arrow; None if they need it. Raises what `prepare`
         raises."""
         rows = submission.events
-        if type(rows) is not list or not 0 < len(rows) <= _FEW or submission.columns != Columns():
+        if type(rows) is not list or not 0 < len(rows) <= FEW_ROWS or submission.columns != Columns():
             return None
         info = find(submission.channel or "")
         key = info.format, submission.format
@@ -193,7 +192,7 @@ class Preparer:
         """
         own, events = channel_format(info, self._formats), submission.events
         schema = events.schema if isinstance(events, pa.RecordBatch | pa.Table) and submission.format is None else None
-        key = self.encoders.shape(own), schema, submission.columns, null_value
+        key = self.encoders.shape(own), None if schema is None else schema_key(schema), submission.columns, null_value
         if key in self._warm:
             return own
         rows = rows_to_batch(events, submission.format or own).slice(0, 0)
@@ -282,7 +281,7 @@ class Preparer:
     def format_of(self, schema: pa.Schema, own: Format, columns: Columns) -> Format:
         """The format for events of a channel: its own; or another if the columns differ from its fields, or for another
         machine, or with transforms."""
-        key = own, schema, columns.names
+        key = own, schema_key(schema), columns.names
         if key not in self._made:
             names = record_to_arrow(own.record).names
             fields = [field for field in schema if field.name in names or field.name not in columns.names]

@@ -15,8 +15,8 @@ from __future__ import annotations
 
 import time
 import uuid
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
 
 from pbio_spark.channels.commits.commit import LONGEST_TURN, Turn
 from pbio_spark.channels.derive.deriver import Deriver
@@ -24,7 +24,7 @@ from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History, pause
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.publish.batch import Batch, Published, Terms, Unless
-from pbio_spark.channels.publish.packed import Packed
+from pbio_spark.channels.publish.packed import Packed, contents_of_all, pack, remove_packed
 from pbio_spark.channels.publish.prepare import Prepared
 from pbio_spark.formats.store import FormatStore
 
@@ -64,7 +64,8 @@ class Publisher:
                 the batch counts as published.
             is_gapless: whether it is an error if the batch was not published but batches of higher numbers were;
                 otherwise the number was skipped, and counts as known.
-            after: the number that the previous batch must have; -1 if there must be none.
+            after: the number that the previous batch must have; -1 if there must be none. Such a batch is committed
+                even without events, so that the next one can follow it.
             unless: asked before each attempt whether the events are already published, and with which result.
 
         Raises:
@@ -74,6 +75,19 @@ class Publisher:
                 have been published: publishing them again with the same numbers or transaction is safe.
         """
         return self.commit(Batch(self, events, Terms(transaction, fail_on_loss, is_gapless, after, unless)))
+
+    def write(self, pieces: Iterable[Sequence[Prepared]], *, is_numbered: bool) -> list[Packed]:
+        """Write the events of one publication to data files, one by one; nothing is left if that fails."""
+        files: list[Packed] = []
+        try:
+            for events in filter(None, pieces):
+                with self.history.lock:
+                    packed = pack(self.folder, self.deriver, events, self.history.state)
+                files.append(replace(packed, events=(), contents=contents_of_all(events if is_numbered else ())))
+        except BaseException:
+            remove_packed(self.folder, files)
+            raise
+        return files
 
     def commit(self, batch: Batch) -> Published:
         """Retry until a batch is committed. Raises what `publish` raises."""

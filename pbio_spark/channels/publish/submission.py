@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any, Protocol, TypeAlias
 
@@ -19,6 +19,7 @@ from pbio_spark.channels.named import AnyChannel
 from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
+from pbio_spark.formats.arrow.metadata import NOTE_KEYS, notes_to_metadata
 from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls, nulls_in
@@ -38,11 +39,15 @@ class SparkSchema(Protocol):
 AnyType: TypeAlias = "Format | Record | pa.Schema | SparkSchema | str | Mapping[str, Any]"
 """What a channel's type may be given as; the last two are a record type as JSON."""
 
-WHOLE = Policy(mismatch_threshold=0.0, same_name=False)
-"""What a channel requires of an event: all fields of its type, directly or by the transforms of the event's format."""
+WHOLE = Policy(mismatch_threshold=0.0, same_name=False, unwritten_is_missing=False)
+"""What a channel requires of an event: all fields of its type, directly or by the transforms of the event's format.
+A transform may leave a field null, which is how a sender gives up a field."""
 
 SEQUENCES = range(2**62)
 """The numbers that a producer may give its events."""
+
+PIECE = 8 << 20
+"""About how many bytes of an iterator's events, with their headers, make one data file."""
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
@@ -95,6 +100,21 @@ class Submission:
     sequence: int | None = None
     event_time: datetime | None = None
     columns: Columns = Columns()
+
+
+def in_pieces(submissions: Iterable[Submission]) -> Iterator[list[Submission]]:
+    """The submissions for one data file each, at least one list; only those of an iterator are divided."""
+    piece: list[Submission] = []
+    size = 0
+    for submission in submissions:
+        if size >= PIECE:
+            yield piece
+            piece, size = [], 0
+        piece.append(submission)
+        events = getattr(submission, "events", None)
+        if isinstance(submissions, Iterator) and isinstance(events, pa.RecordBatch | pa.Table):
+            size += events.nbytes + 32 * events.num_rows
+    yield piece
 
 
 def check_submission(submission: Submission) -> None:
@@ -190,17 +210,25 @@ def type_to_format(type_: AnyType, nulls: Nulls = "mask") -> Format:
 def is_format_of(type_: AnyType, stored: Format, *, is_of_first_release: bool) -> bool:
     """Whether a channel's format is the one that its release makes for a type.
 
-    Releases differ in the hidden fields that they give a schema (0.1.0 has none for nulls) and in stored names.
+    Releases differ in the hidden fields that they give a schema (0.1.0 has none for nulls) and in stored names; up to
+    0.9.0 they take no notes from its metadata.
     """
     made = type_to_format(type_, nulls_in(stored.record) if is_of_first_release else "mask")
     if isinstance(type_, Format | Record | Mapping | str):
         return (made.record, made.machine, made.transforms) == (stored.record, stored.machine, stored.transforms)
-    return made.name == stored.name and _shown(made.record) == _shown(stored.record)
+    is_noted = all(
+        any(notes_to_metadata(f.notes) for s in of.record.structs for f in s.fields) for of in (made, stored)
+    )
+    return made.name == stored.name and _shown(made.record, is_noted) == _shown(stored.record, is_noted)
 
 
-def _shown(record: Record) -> list[list[tuple[str, TypeShape, Notes]]]:
+def _shown(record: Record, is_noted: bool) -> list[list[tuple[str, TypeShape, Notes]]]:
     """The fields of each structure, without those that only serve others."""
-    return [[(f.name, shape(f.type), f.notes) for f in s.fields if not f.notes.hidden] for s in record.structs]
+    unsaid: dict[str, Any] = {} if is_noted else dict.fromkeys(NOTE_KEYS)
+    return [
+        [(f.name, shape(f.type), replace(f.notes, **unsaid)) for f in s.fields if not f.notes.hidden]
+        for s in record.structs
+    ]
 
 
 def to_microseconds(when: datetime) -> int:

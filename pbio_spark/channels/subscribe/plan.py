@@ -7,6 +7,7 @@ from typing import Literal
 
 import pyarrow as pa
 
+from morph.units import NO_UNITS
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.columns import ErrorPolicy, ReadPlan, Request, Selection, plan_read
 from pbio_spark.formats import Format
@@ -36,7 +37,7 @@ def format_to_plan(
     Raises what `compile_converter` raises.
     """
     place = PLACE.name if PLACE.name in schema.names else None
-    selection = Selection(schema, metadata_column=place, request=request)
+    selection = Selection(schema, metadata_column=place, request=request, units=request.units if request else NO_UNITS)
     return plan_read(selection, (form, *others), coming=[form], store=store, errors=ErrorPolicy(mode))
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from datetime import timedelta
 from itertools import pairwise
 from typing import Any, Self, TypeAlias
@@ -14,6 +15,7 @@ import numpy as np
 from ecode.errors import valid_text
 from ecode.types import Record
 from morph import Policy, Rejection
+from morph.units import NO_UNITS, Units, has_units, record_to_paths
 from pbio_spark.channels.commits.commit import Create
 from pbio_spark.channels.footers.skipping import Footers
 from pbio_spark.channels.log.files import Folder
@@ -98,6 +100,8 @@ class Subscription:
         self._handlers: dict[str | None, Handler]
         self._set_handlers(handlers)
         self._plans: dict[str, tuple[ReadPlan, str | None] | None] = {}
+        self._units: dict[str | None, Units] = {}
+        """For each type, the units of its events so far; at first those of the channel's own events."""
         self._known = None if name is None or options.is_new else subscribers.read(folder, info.id, name)
         self._is_dropped, now = self._look_up()
         if name is not None and self._known is None:
@@ -376,19 +380,30 @@ class Subscription:
         return self._plans[format_id]
 
     def _find_plan(self, form: Format) -> tuple[ReadPlan, str | None] | None:
-        route = find_route(form, Request(tuple(self._types.items()), policy=NEAREST), (), self._formats)
+        own = channel_format(self.channel, self._formats)
+        # What a channel took reaches its own type.
+        policy = replace(NEAREST, unwritten_is_missing=list(self._types.values()) != [own.record])
+        any_type = Request(tuple(self._types.items()), policy=policy)
+        if has_units(own.record) and not self._units:
+            first = find_route(own, any_type, (), self._formats)
+            if not isinstance(first, Rejection) and first.target is not None:
+                paths = record_to_paths(self._types[first.target])
+                self._units[first.target] = NO_UNITS.adopting(first.reached or own.record, paths)
+        route = find_route(form, any_type, (), self._formats)
         type_, record, request = None, form.record, None
         if not isinstance(route, Rejection):
             assert route.target is not None
             type_, record = route.target, self._types[route.target]
-            request = Request(((type_, record),), policy=NEAREST, keep=self._filter)
+            request = Request(
+                ((type_, record),), policy=policy, keep=self._filter, units=self._units.get(type_, NO_UNITS)
+            )
         elif not self._takes_rest:
             if self._on_reject == "drop":
                 return None
             raise rejection_to_error(route)
         schema = record_to_arrow(record).append(PLACES)
         plan = format_to_plan(form, schema, self._formats, request, mode=self._mode)
-        converter = plan.converters[form.id]
+        converter, self._units[type_] = plan.converters[form.id], plan.selection.units
         lacking = sorted(() if isinstance(converter, Rejection) else converter_to_unfilled(converter))
         if lacking and type_ is not None and self._on_unfilled != "ignore":
             log.warning(

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import json as json_
 from collections.abc import Iterable, Iterator
 from decimal import Decimal
-from math import isfinite
 from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 
 import typer
@@ -53,7 +51,7 @@ def ls(folders: Folders, attributes: Annotated[bool, typer.Option("--attributes"
     Example:
       pbio bp5 ls -a run.bp
     """
-    from pbio_spark.formats.arrow.python_rows import sound_rows
+    from pbio_spark.values.python_rows import sound_rows
 
     for name in ("variables", "attributes") if attributes else ("variables",):
         batches = list(_batches(_scan(folders, rows=name)))
@@ -102,14 +100,16 @@ def cat(
       pbio bp5 cat --rows elements -v x,y run.bp
       pbio bp5 cat -o "where={ return input.time > 2.5; }" -o mode=PERMISSIVE run.bp
     """
+    from pbio_spark.values.json_lines import row_to_line
+
     options = {"rows": rows} if variables is None else {"rows": rows, "variables": variables}
     options |= assignments(option or [], "mode=PERMISSIVE")
     for row in _first(_batches(_scan(folders, **options)), number):
-        print(printable(json_.dumps(_plain(row), ensure_ascii=False)))
+        print(row_to_line(_plain(row)))
 
 
 def _first(batches: Iterable[pa.RecordBatch], number: int | None) -> Iterator[dict[str, Any]]:
-    from pbio_spark.formats.arrow.python_rows import sound_rows
+    from pbio_spark.values.python_rows import sound_rows
 
     left = number
     for batch in batches:
@@ -121,14 +121,11 @@ def _first(batches: Iterable[pa.RecordBatch], number: int | None) -> Iterator[di
 
 
 def _plain(value: Any) -> Any:
+    """Unsigned longs, the only decimals of BP5, as numbers."""
     if isinstance(value, dict):
         return {key: _plain(one) for key, one in value.items()}
     if isinstance(value, list):
         return [_plain(one) for one in value]
-    if isinstance(value, bytes):
-        return value.hex()
-    if isinstance(value, float) and not isfinite(value):
-        return "NaN" if value != value else "Infinity" if value > 0 else "-Infinity"
     return int(value) if isinstance(value, Decimal) else value
 
 

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import re
 import sys
-from collections.abc import Awaitable, Sequence
+from collections.abc import Awaitable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -174,20 +173,21 @@ def publish(
     from pbio_spark.gateways.grid import GridProducer
 
     first, tls = published.first(), published.context()
-    rows, record = _rows(files, type_, published.now)
+    record = _type_of(files, type_)
+    count = sum(1 for _ in _rows(files, record, published.now))  # a bad line is found before anything is sent
     wanted = _event_name(name, namespace)
 
     async def run() -> str | None:
         producer = GridProducer({wanted: record})
         async with await producer.connect(address, tls=tls) as connection:
             subscription = await connection.subscribe(wanted, subscription_id=published.producer)
-            for number, row in enumerate(rows):
+            for number, row in enumerate(_rows(files, record, published.now)):
                 await producer.publish(wanted, row, sequence=None if first is None else first + number)
             return await subscription.unsubscribe()
 
     said = _run(run())
-    print(f"{printable(name)}: events sent: {len(rows)}" + (f"; the consumer says: {printable(said)}" if said else ""))
-    _report(said, len(rows))
+    print(f"{printable(name)}: events sent: {count}" + (f"; the consumer says: {printable(said)}" if said else ""))
+    _report(said, count)
 
 
 def _report(said: str | None, sent: int) -> None:
@@ -235,35 +235,35 @@ def _parameters(said: Sequence[str] | None) -> dict[str, Any]:
     return found
 
 
-def _rows(files: Sequence[str], type_: str | None, now: bool) -> tuple[list[dict[str, Any]], Record]:
-    """The rows of files of JSON lines, and their type. Rows of the present have null as their time.
+def _type_of(files: Sequence[str], type_: str | None) -> Record:
+    """The type of the rows of files of JSON lines."""
+    from pbio_spark.cli.from_json import lines_of
+    from pbio_spark.formats.arrow.written import columns_to_record
+    from pbio_spark.values.inference import infer_columns
+
+    return columns_to_record(infer_columns(lines_of(files)), "event", "mask") if type_ is None else said_type(type_)
+
+
+def _rows(files: Sequence[str], record: Record, now: bool) -> Iterator[dict[str, Any]]:
+    """The rows of files of JSON lines. Rows of the present have null as their time.
 
     Raises PBIO_CANNOT_BE_NULL for a row without a time, unless such rows are of `now`.
     """
-    from pbio_spark.cli.from_json import infer, json_to_batch, rows_of
-    from pbio_spark.formats.arrow.python_rows import sound_rows
-    from pbio_spark.formats.arrow.schema import record_to_arrow
-    from pbio_spark.formats.arrow.written import columns_to_record
+    from pbio_spark.cli.from_json import at_lines, in_batches, lines_of
+    from pbio_spark.formats import Format
+    from pbio_spark.values.python_rows import sound_rows
+    from pbio_spark.values.rows import rows_to_batch
 
-    if type_ is None:
-        if "-" in files:
-            raise typer.BadParameter("say with --type which type the rows of standard input have")
-        schema = infer(files)
-        record = columns_to_record(schema, "event", "mask")
-    else:
-        record = said_type(type_)
-        schema = record_to_arrow(record)
-    rows: list[dict[str, Any]] = []
-    for path in files:
-        own = list(rows_of(path))
-        for number, row in own:
-            match row.get(_TIME):
+    form = Format.of(record)
+    for lines in in_batches(lines_of(files), form):
+        for line in lines:
+            match line.row.get(_TIME):
                 case None if not now:
-                    raise _untimed(number, path)
+                    raise _untimed(line.number, line.file)
                 case "now":
-                    del row[_TIME]
-        rows += sound_rows(json_to_batch(own, schema, path), file=path)
-    return rows, record
+                    del line.row[_TIME]
+        with at_lines(lines):
+            yield from sound_rows(rows_to_batch([line.row for line in lines], form, is_json=True))
 
 
 def _untimed(line: int, path: str) -> Exception:
@@ -278,16 +278,12 @@ def _untimed(line: int, path: str) -> Exception:
 
 
 def _event_to_json(event: GridEvent) -> str:
+    from pbio_spark.values.json_lines import row_to_line
+
     said = {"sequence": event.sequence, "position": event.position}
     shown = {
         "time": event.time.isoformat(),
         **{name: value for name, value in said.items() if value is not None},
         "event": event.values,
     }
-    return json.dumps(shown, default=_plain)
-
-
-def _plain(value: Any) -> str:
-    if isinstance(value, bytes):
-        return value.hex()
-    return value.isoformat() if hasattr(value, "isoformat") else str(value)
+    return row_to_line(shown)

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import json
 import time
 from collections import Counter, deque
 from collections.abc import Iterator
 from datetime import timedelta
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from pbio_spark.cli.console import Files, TypeText, e_code, expand, printable, printable_lines, report, said_type, table
+from pbio_spark.cli.console import Files, TypeText, e_code, printable, printable_lines, report, said_type, table
 from pbio_spark.cli.formats import struct_to_text
 from pbio_spark.cli.matching import one_format
 from pbio_spark.cli.space import derive, relay
@@ -105,23 +104,21 @@ def publish(
     Example:
       pbio space publish space readings readings.jsonl --producer me --sequence 0
     """
-    from pbio_spark.cli.from_json import at_line
+    from pbio_spark.channels import Submission
+    from pbio_spark.cli.space.submissions import files_to_submissions
 
     channel = _channel_to_publish(root, name, files)
-    events, lines = _events_of(files, channel)
+    said = Submission(name, [], None, producer, sequence, None if event_time is None else relay.moment(event_time))
     try:
-        published = channel.submit(
-            events,
-            producer=producer,
-            sequence=sequence,
-            event_time=None if event_time is None else relay.moment(event_time),
+        published = channel.space.publish(
+            files_to_submissions(files, channel, said),
             delivery="async" if wait is None else "sync",
             sync_timeout=wait or 0,
         )
     except PbioError as error:
         if error.code == "PBIO_CANNOT_BE_NULL":
             error.hint = "give it a value; a field of a channel has nulls if its type is a pointer, such as '*float64'"
-        raise at_line(error, lines).at(file=", ".join(files)) from None
+        raise error.at(file=", ".join(files)) from None
     known = f"; published before: {published.known}" if published.known else ""
     if published.version is None or not published.events:
         print(f"{printable(name)}: no events to publish{known}")
@@ -138,26 +135,6 @@ def _channel_to_publish(root: str, name: str, files: list[str]) -> Channel:
         if error.code == "PBIO_UNKNOWN_CHANNEL" and files[0] in {info.name for info in space.channels()}:
             error.hint = f"the channel comes before the files: pbio space publish {root} {files[0]} {name}"
         raise
-
-
-def _events_of(files: list[str], channel: Channel) -> tuple[list[dict[str, Any]], list[int]]:
-    """The rows of files, and their lines if there is only one file of JSON lines."""
-    from pbio_spark.cli.convert import rows_of_records
-    from pbio_spark.cli.from_json import is_lines, json_to_batch, rows_of
-    from pbio_spark.formats.arrow.python_rows import sound_rows
-    from pbio_spark.formats.arrow.schema import record_to_arrow
-
-    schema = record_to_arrow(channel.format.record)
-    events: list[dict[str, Any]] = []
-    lines: list[int] = []
-    for path in files:
-        if path == "-" or is_lines(path):
-            own = list(rows_of(path))
-            events += sound_rows(json_to_batch(own, schema, path), file=path)
-            lines = [number for number, _ in own] if len(files) == 1 else []
-        else:
-            events += rows_of_records(list(expand([path])))
-    return events, lines
 
 
 @app.command()
@@ -271,7 +248,7 @@ def tail(
     Example:
       pbio space tail space readings -n 2 --filter '{ return input.n > 1; }'
     """
-    from pbio_spark.formats.arrow.python_rows import time_to_text
+    from pbio_spark.values.python_rows import time_to_text
 
     subscription = open_space(root).channel(name).subscribe(start=relay.start_of(start), filter=filter_)
 
@@ -348,6 +325,8 @@ def verify(root: Root) -> None:
 
 
 def _event_to_line(event: Event) -> str:
+    from pbio_spark.values.json_lines import row_to_line
+
     said = {"producer": event.producer, "sequence": event.sequence, "event_time": event.event_time}
     line = {
         "position": str(event.position),
@@ -355,11 +334,4 @@ def _event_to_line(event: Event) -> str:
         **{name: value for name, value in said.items() if value is not None},
         "event": event.values,
     }
-    return json.dumps(line, default=_plain)
-
-
-def _plain(value: Any) -> str:
-    """Values that JSON lacks: bytes in hexadecimal, times in ISO 8601, decimals."""
-    if isinstance(value, bytes):
-        return value.hex()
-    return value.isoformat() if hasattr(value, "isoformat") else str(value)
+    return row_to_line(line)

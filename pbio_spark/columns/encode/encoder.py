@@ -20,8 +20,8 @@ from pbio_spark.columns.encode.plan import EncodePlan
 from pbio_spark.columns.encode.planner import format_to_encode_plan
 from pbio_spark.columns.encode.text import HEADER, Reason
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.arrow.python_rows import time_to_text
 from pbio_spark.formats.format import Format
+from pbio_spark.values.python_rows import time_to_text
 from pbio_spark.wire.images import align
 
 KEEP_NULLS = (

@@ -44,6 +44,7 @@ from pbio_spark.formats.arrow.mapping import FieldRule, Mapped, map_written, ref
 from pbio_spark.formats.arrow.schema import BINARY, shown
 from pbio_spark.formats.body.slots import slot_content
 from pbio_spark.formats.format import Format
+from pbio_spark.formats.layout import check_writable
 from pbio_spark.wire.images import images_of
 
 
@@ -65,6 +66,7 @@ def format_to_encode_plan(
             such field), PBIO_CANNOT_BE_NULL (a field has no column), PBIO_NAME_COLLISION (two columns have one name),
             PBIO_BAD_OPTION (a null value for what is not a column).
     """
+    check_writable(format)
     planner = _Planner(format, null_value, is_complete)
     try:
         nodes, blank = planner.struct(format.record.structs[0], map_written(format.record, schema), None, _Where())

@@ -5,16 +5,21 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
+from itertools import chain
 from typing import TYPE_CHECKING, Any
+
+import pyarrow as pa
 
 import ecode
 from morph import Problem, Rejection, Transform
+from morph.units import Units, has_units, record_to_paths
 from pbio_spark.columns.decode.converter import Converter, SharedPlans, format_to_converter
 from pbio_spark.columns.files.plan import BatchLimits, ErrorPolicy, ReadPlan, Selection
 from pbio_spark.columns.files.walk import walk_kernel
 from pbio_spark.columns.programs.routes import RecordRoute, find_route, rejection_to_error
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.metadata import nested_fields, schema_to_units
 from pbio_spark.formats.store import FormatStore
 
 if TYPE_CHECKING:
@@ -54,6 +59,8 @@ def with_converters(plan: ReadPlan, coming: Iterable[Format], *, fused: bool, is
 
     Raises what `compile_converter` raises.
     """
+    coming = list(coming)
+    plan = with_units(plan, coming)
     converters, shared = dict(plan.converters), plan_to_shared(plan)
     for form in coming:
         if form.id not in converters:
@@ -61,6 +68,49 @@ def with_converters(plan: ReadPlan, coming: Iterable[Format], *, fused: bool, is
             if is_strict and isinstance(found, Rejection):
                 raise rejection_to_error(found)
     return replace(plan, converters=converters)
+
+
+def with_units(plan: ReadPlan, coming: Iterable[Format]) -> ReadPlan:
+    """A plan in which each column has one unit, which all formats must then reach.
+
+    It is the unit that the reader states, else the one that the column had before, else that of the oldest format that
+    fills it: transforms lead from newer formats to older ones. Raises what `find_route` raises.
+    """
+    selection, request = plan.selection, plan.selection.request
+    columns = pa.schema([]) if request is not None and request.make is not None else selection.data_schema
+    targets = [record for _, record in request.targets] if request is not None else []
+    noted, stated = [form for form in coming if has_units(form.record)], schema_to_units(columns)
+    if not (noted or stated.wanted or selection.units.wanted or any(map(has_units, targets))):
+        return plan
+    paths = [path for path, _ in nested_fields(columns)]
+    if request is not None and (request.keep or request.make):
+        paths += chain.from_iterable(map(record_to_paths, targets))
+    units = Units(stated.wanted, tuple(selection.aliases.items()), is_complete=True)
+    for target in targets:
+        units = units.adopting(target, paths)
+    plan = _in_units(plan, units.adding(one for one in selection.units.wanted if one[0] in paths))
+    priors = {form.id.hex(): [one.prior.hex() for one in form.transforms] for form in (*plan.formats, *noted)}
+    for own in request.transforms if request is not None else ():
+        priors.setdefault(own.source, []).append(own.target)
+    for form in sorted(noted, key=lambda form: _ancestors(form.id.hex(), priors)):
+        route = _route(plan, form, {})
+        if not isinstance(route, Rejection):
+            plan = _in_units(plan, plan.selection.units.adopting(route.reached or form.record, paths))
+    return plan
+
+
+def _in_units(plan: ReadPlan, units: Units) -> ReadPlan:
+    selection = plan.selection
+    request = selection.request and replace(selection.request, units=units)
+    return replace(plan, selection=replace(selection, units=units, request=request))
+
+
+def _ancestors(key: str, priors: Mapping[str, list[str]]) -> int:
+    """How many formats the transforms of a format lead to, directly or not."""
+    met = [key]
+    for id_ in met:  # grows while it is walked
+        met += [prior for prior in priors.get(id_, ()) if prior not in met]
+    return len(met) - 1
 
 
 def plan_to_shared(plan: ReadPlan) -> SharedPlans:
@@ -84,6 +134,15 @@ def compile_converter(
         route = _route(plan, form, unusable)
         if isinstance(route, Rejection):
             return route
+        if conflict := plan.selection.units.conflict(route.reached or form.record):
+            raise PbioError(
+                "PBIO_INCOMPATIBLE_TYPE",
+                f"a column cannot hold two units: {conflict}",
+                format=f"{form.name} ({form.id.hex()})",
+                field=path_to_text(conflict.path),
+                hint="name the wanted type with readerFormat and give a transform that converts the unit, read one "
+                "version with formatId, or leave the column out",
+            )
         try:
             return _route_to_converter(plan, form, route, shared, fused=fused)
         except ecode.NotCompilable as error:

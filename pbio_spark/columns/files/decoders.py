@@ -10,7 +10,7 @@ from ecode.outcome import Statics
 from morph import Rejection
 from pbio_spark.columns.decode.converter import Converter, Decoder, SharedPlans
 from pbio_spark.columns.decode.plan import Plan
-from pbio_spark.columns.files.compile import compile_converter, plan_to_shared
+from pbio_spark.columns.files.compile import compile_converter, plan_to_shared, with_units
 from pbio_spark.columns.files.names import warn_of_new_columns
 from pbio_spark.columns.files.plan import ReadPlan
 from pbio_spark.formats import Format
@@ -85,6 +85,7 @@ class Decoders:
                     selection.query, self._name, form, self._data_schema, selection.presentation, selection.aliases
                 )
             self._shared = self._shared or plan_to_shared(plan)
+            self._plan = plan = with_units(plan, [form])
             converter = compile_converter(plan, form, self._shared, fused=False)
         if isinstance(converter, Rejection | Converter):
             return converter

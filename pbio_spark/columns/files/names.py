@@ -25,7 +25,7 @@ def renamed(schema: pa.Schema, aliases: Mapping[str, str]) -> pa.Schema:
             name = new.get((*path, field.name), field.name)
             # An existing column of that name takes the values of the other one.
             if not any(other.name.lower() == name.lower() for other in fields if other is not field):
-                yield pa.field(name, inside(field.type, (*path, name)), field.nullable)
+                yield field.with_name(name).with_type(inside(field.type, (*path, name)))
             elif name == field.name:
                 yield field
 

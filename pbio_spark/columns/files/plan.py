@@ -15,6 +15,7 @@ import pyarrow as pa
 from ecode.native import Kernel
 from ecode.types import Default
 from morph import Rejection
+from morph.units import NO_UNITS, Units
 from pbio_spark.columns.programs.routes import Request
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
@@ -68,6 +69,7 @@ class Selection:
         request: the request beyond the fields of records.
         query: a name for the query, if its columns should be all those of the formats seen in planning: other fields
             then cause a warning.
+        units: of the columns, as far as they are settled; see `with_units`.
     """
 
     schema: pa.Schema
@@ -83,6 +85,7 @@ class Selection:
     partition_columns: tuple[str, ...] = ()
     request: Request | None = None
     query: str = ""
+    units: Units = NO_UNITS
 
     @property
     def columns(self) -> ColumnSpec:

@@ -21,6 +21,7 @@ from morph import PAPER, Criterion, Policy, Problem, Rejection, Resolution, Reso
 from morph.in_place import in_place
 from morph.resolver import NO_PROBLEMS
 from morph.transforms import Route
+from morph.units import NO_UNITS, Units
 from pbio_spark.columns.programs.seen import record_to_seen
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -67,6 +68,7 @@ class Request:
         ordered: whether records come in order, so that programs may keep state (see `converter.with_state`).
         functions: services that they may call.
         work: units of work that all programs together may take for a record; None for the limit that E-code has itself.
+        units: those of the reader's columns, which a route must reach.
         on_reject: what records do that reach no target: fail the query, be left out, or be bad records.
     """
 
@@ -85,6 +87,7 @@ class Request:
     state: Record | None = None
     ordered: bool = False
     functions: tuple[ecode.Function, ...] = ()
+    units: Units = NO_UNITS
 
 
 def records_to_targets(records: Iterable[Record]) -> tuple[tuple[str, Record], ...]:
@@ -111,6 +114,7 @@ class RecordRoute:
         seen: the record type that `keep` and `make` see.
         defaults: of the fields that may be missing at the end, by path.
         counts: fields of the wanted type that say how long an array is (see `record_to_counts`).
+        reached: the record type after the transforms; None without any.
     """
 
     text: str = "direct"
@@ -123,6 +127,7 @@ class RecordRoute:
     defaults: Mapping[str, Default] = field(default_factory=dict)
     hops: Route = ()
     counts: Mapping[str, tuple[tuple[str, int], ...]] = field(default_factory=dict)
+    reached: Record | None = None
 
     @property
     def is_direct(self) -> bool:
@@ -153,7 +158,7 @@ def find_route(
     Raises:
         PbioError: PBIO_BAD_PROGRAM if `keep` or `make` is wrong, or a program keeps state between records.
     """
-    text, target, wanted = "direct", None, request.columns
+    text, target, wanted, reached = "direct", None, request.columns, None
     hops: Route = ()
     programs: tuple[tuple[str, ecode.Program], ...] = ()
     is_projection = request.columns is not None and request.make is None
@@ -163,17 +168,17 @@ def find_route(
         formats = tuple(dict.fromkeys((*known, *_mentioned(request.transforms, store))))
         wishes = tuple((key, record) for key, record in targets.items() if record)
         policy = request.policy if request.targets else PROJECTION
-        graph, resolver, missing = _resolver(formats, request.transforms, wishes, policy, store)
+        graph, resolver, missing = _resolver(formats, request.transforms, wishes, policy, request.units, store)
         if store is not None and any(store.get(format_id) is not None for format_id in missing):
             _resolver.cache_clear()  # a body has come that was not there
-            graph, resolver, _ = _resolver(formats, request.transforms, wishes, policy, store)
+            graph, resolver, _ = _resolver(formats, request.transforms, wishes, policy, request.units, store)
         answer, unusable = _resolved(resolver, graph, form, unusable)
         if isinstance(answer, Rejection) and request.targets:
             return answer
         for problem in answer.problems:
             log.warning("%s %s: %s", form.name, form.id.hex(), problem)
         if not isinstance(answer, Rejection):
-            hops = answer.route
+            hops, reached = answer.route, graph.known(answer.reached)
             programs = tuple((f"transform {hop}", graph.program(hop)) for hop in hops)
             text = f"via {', '.join(hop.target for hop in answer.route)}" if programs else "direct"
             if request.targets:
@@ -182,7 +187,9 @@ def find_route(
     own.check_state(form, request)
     counts = record_to_counts(wanted) if target is not None and wanted is not None and own.make is None else {}
     keeps_first = _is_as_it_came(request)
-    return RecordRoute(text, target, programs, own.keep, own.make, keeps_first, own.seen, own.defaults, hops, counts)
+    return RecordRoute(
+        text, target, programs, own.keep, own.make, keeps_first, own.seen, own.defaults, hops, counts, reached
+    )
 
 
 def check_says_something(what: str, source: str) -> None:
@@ -288,6 +295,7 @@ def _resolver(
     transforms: tuple[Transform, ...],
     targets: tuple[tuple[str, Record], ...],
     policy: Policy,
+    units: Units,
     store: FormatStore | None,
 ) -> tuple[TransformGraph, Resolver, list[bytes]]:
     """One for all formats that are known at once: what it finds out of one of them, it need not find again. And the IDs
@@ -296,7 +304,7 @@ def _resolver(
     graph = formats_to_graph(formats, store, missing)
     for transform in transforms:
         graph.add_transform(transform)
-    return graph, Resolver(dict(targets), graph, policy), missing
+    return graph, Resolver(dict(targets), graph, policy, units), missing
 
 
 def _mentioned(transforms: Iterable[Transform], store: FormatStore | None) -> Iterator[Format]:

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Mapping
 from dataclasses import replace
 
-from ecode.types import Array, Basic, Default, Field, Kind, Pointer, Record, Ref, Struct, Type, references
+from ecode.types import Array, Basic, Default, Field, Kind, Pointer, Record, Struct, Type, references, referring_to
 
 
 def record_to_seen(record: Record, aliases: Mapping[str, str], defaults: Mapping[str, Default]) -> Record:
@@ -77,7 +77,7 @@ class _Seen:
                 while copy in self.structs:
                     copy += "'"
                 self.structs[copy] = dict(self.structs[inner])
-                self.structs[struct][near[0].name] = replace(near[0], type=_renamed(near[0].type, copy))
+                self.structs[struct][near[0].name] = replace(near[0], type=referring_to(near[0].type, copy))
                 inner = copy
             struct = inner
         return struct
@@ -99,12 +99,3 @@ def _number(type_: Type, *, is_element: bool = False) -> Type:
         case Pointer(target):
             return Pointer(_number(target, is_element=is_element))
     return type_
-
-
-def _renamed(type_: Type, name: str) -> Type:
-    match type_:
-        case Array(element, dims):
-            return Array(_renamed(element, name), dims)
-        case Pointer(target):
-            return Pointer(_renamed(target, name))
-    return Ref(name)

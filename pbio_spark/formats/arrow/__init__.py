@@ -6,9 +6,7 @@
     arrow_to_record      Arrow schema -> record type, by the same table
     written              the same for writing, with names that FFS programs can read
     arrow_to_ddl         Arrow schema -> Spark's DDL and JSON
-    values               one record as it is stored <-> as tables show it, in plain Python
-    given                Python values that Arrow would silently change
-    python_rows          batches -> rows of Python values, and errors for values that Python cannot represent
+    metadata             notes on fields <-> the metadata of columns
     spark_json_to_arrow  the JSON of a Spark schema -> Arrow schema
 
 Nothing else in `formats` imports pyarrow.

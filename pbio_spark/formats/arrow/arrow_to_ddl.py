@@ -16,6 +16,7 @@ from typing import Any, Never
 import pyarrow as pa
 
 from pbio_spark.errors import PbioError
+from pbio_spark.formats.arrow.metadata import SPARK_KEY
 
 SPARK_NAMES: dict[pa.DataType, tuple[str, str]] = {
     pa.bool_(): ("BOOLEAN", "boolean"),
@@ -74,8 +75,8 @@ def _json_struct(fields: Any) -> dict[str, Any]:
 
 
 def _json_metadata(field: pa.Field) -> dict[str, Any]:
-    """The notes of a column, whose values are JSON in Arrow's metadata."""
-    return {key.decode(): json.loads(value) for key, value in (field.metadata or {}).items()}
+    said = dict(field.metadata or {})
+    return {**json.loads(said.pop(SPARK_KEY, b"{}")), **{key.decode(): value.decode() for key, value in said.items()}}
 
 
 def _json(arrow: pa.DataType) -> Any:

@@ -39,8 +39,9 @@ from ecode.types import (
     Type,
 )
 from pbio_spark.errors import PbioError
+from pbio_spark.formats.arrow.metadata import metadata_to_notes
 from pbio_spark.formats.arrow.schema import BINARY, ITEM, MAP, MAX_NESTING, TABLE
-from pbio_spark.formats.body.opt_info import Nulls
+from pbio_spark.formats.body.opt_info import Nulls, default_fits
 from pbio_spark.formats.body.type_string import BASE_TYPES
 from pbio_spark.formats.layout import unused_name
 
@@ -104,7 +105,7 @@ class _Builder:
             if isinstance(type_, Array) and count in type_.dims:
                 names.add(count)
                 fields.append(Field(count, INT32, Notes(hidden=True)))
-            notes, marks = Notes(logical=logical), None
+            notes, marks = replace(metadata_to_notes(column), logical=logical), None
             if self.nulls == "mask" and _has_null_elements(column, type_):
                 marks = unused_name(f"{_plain(name)}_nulls", names)
                 names.add(marks)
@@ -114,6 +115,8 @@ class _Builder:
                     type_ = Pointer(type_)
                 elif self.nulls == "mask":
                     notes, bits = replace(notes, null_bit=bits), bits + 1
+            if not default_fits(type_, (), notes.default):  # the column was cast, or has become a pointer
+                notes = replace(notes, default=None)
             fields.append(Field(name, type_, notes))
             if marks is not None:
                 fields.append(Field(marks, Array(UINT8, (count,)), Notes(hidden=True)))

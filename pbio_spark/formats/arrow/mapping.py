@@ -41,6 +41,7 @@ from ecode.types import (
     Type,
 )
 from pbio_spark.errors import PbioError, step_to_text
+from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.arrow.names import Names, Path, ambiguous_name, dims_of
 from pbio_spark.formats.arrow.schema import DEFAULT, ITEM, Presentation, is_decimal_in_place, shown
 
@@ -158,6 +159,7 @@ def map_written(record: Record, schema: pa.Schema) -> tuple[Mapped, ...]:
         PbioError: PBIO_INCOMPATIBLE_TYPE, PBIO_AMBIGUOUS_NAME; PBIO_UNKNOWN_COLUMN for a column without a field;
             PBIO_NAME_COLLISION if two columns have one name.
     """
+    check_written_units(schema, record)
     return _Writing(record).columns(record.structs[0], schema, (), "$")
 
 

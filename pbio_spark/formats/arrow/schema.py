@@ -25,6 +25,7 @@ import pyarrow as pa
 
 from ecode.types import CHAR, INT32, INT64, STRING, UINT64, Array, Basic, Field, Kind, Notes, Pointer, Record, Ref, Type
 from pbio_spark.errors import PbioError
+from pbio_spark.formats.arrow.metadata import notes_to_metadata
 from pbio_spark.formats.body.type_string import shorten
 
 MAX_COLUMNS: Final = 100_000
@@ -102,7 +103,7 @@ class SchemaColumn:
     children: tuple[SchemaColumn, ...] = ()
 
     def to_arrow(self) -> pa.Field:
-        return pa.field(self.name, self.arrow, self.nullable)
+        return pa.field(self.name, self.arrow, self.nullable, notes_to_metadata(self.field.notes))
 
 
 @dataclass(frozen=True, slots=True)
@@ -283,7 +284,7 @@ class _Presenter:
             return None
         # Null only where the bytes can say so (DESIGN decision 11).
         item = replace(item, nullable=field.notes.null_items is not None or _has_null(item))
-        arrow = pa.list_(item.to_arrow())
+        arrow = pa.list_(item.to_arrow().remove_metadata())
         for _ in dims[1:]:
             arrow = pa.list_(pa.field("element", arrow, nullable=False))
         return arrow, How.LIST, (item,)

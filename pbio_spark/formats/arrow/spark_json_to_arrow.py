@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from typing import Any
 
@@ -9,6 +10,7 @@ import pyarrow as pa
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.arrow_to_ddl import SPARK_NAMES
+from pbio_spark.formats.arrow.metadata import SPARK_KEY
 
 _TYPES = {name: arrow for arrow, (_, name) in SPARK_NAMES.items()}
 _DECIMAL = re.compile(r"decimal\((\d+),(\d+)\)")
@@ -25,7 +27,8 @@ def spark_json_to_arrow(said: Any) -> pa.Schema:
 
 def _field(said: Any) -> pa.Field:
     try:
-        return pa.field(said["name"], _type(said["type"]), said["nullable"])
+        metadata = {SPARK_KEY: json.dumps(said["metadata"])} if said.get("metadata") else None
+        return pa.field(said["name"], _type(said["type"]), said["nullable"], metadata)
     except PbioError as error:
         raise error.at(field=f"$.{said['name']}") from None
 

@@ -125,7 +125,7 @@ def opt_info_to_fields(blocks: Iterable[OptInfo], types: Mapping[str, Type]) -> 
             _bad("the notes name a field that the structure lacks", name)
         if not isinstance(values, dict):
             _bad("the notes on a field must be an object", name)
-        notes[name] = _from_json(name, types[name], values)
+        notes[name] = json_to_notes(name, types[name], values)
     _check_nulls(types, notes)
     real = {name: values["name"] for name, values in items if "name" in values}
     taken = set(types)
@@ -204,7 +204,8 @@ def _no_constant(text: str) -> Never:
     raise ValueError(text)
 
 
-def _from_json(name: str, type_: Type, values: dict[str, Any]) -> Notes:
+def json_to_notes(name: str, type_: Type, values: Mapping[str, Any]) -> Notes:
+    """The notes on a field. Raises PBIO_BAD_OPT_INFO."""
     for key in ("logical", "units", "accuracy"):
         if not isinstance(values.get(key), str | None):
             _bad(f"`{key}` must be a string", name)
@@ -255,23 +256,26 @@ def _symbols(name: str, type_: Type, pairs: object) -> tuple[tuple[str, int], ..
 def _default(name: str, type_: Type, symbols: tuple[tuple[str, int], ...], value: Any) -> Default:
     if isinstance(value, str) and isinstance(type_, Basic) and type_.kind is Kind.FLOAT:
         value = _NOT_FINITE.get(value, value)
-    match type_:
-        case _ if value is None:
-            fits = True
-        case Basic(Kind.FLOAT):
-            fits = _is_number(value)
-        case Basic(Kind.BOOLEAN):
-            fits = isinstance(value, bool)
-        case Basic(Kind.STRING) | Array(Basic(Kind.CHAR), _):
-            fits = isinstance(value, str)
-        case Basic():
-            fits = _fits(value, type_) or (isinstance(value, str) and value in dict(symbols))
-        case _:
-            fits = False
-    if not fits:
+    if not default_fits(type_, symbols, value):
         _bad("`default` must be a value that the field can hold", name)
     checked: Default = value
     return checked
+
+
+def default_fits(type_: Type, symbols: tuple[tuple[str, int], ...], value: object) -> bool:
+    """Whether a field can have a default."""
+    match type_:
+        case _ if value is None:
+            return True
+        case Basic(Kind.FLOAT):
+            return _is_number(value)
+        case Basic(Kind.BOOLEAN):
+            return isinstance(value, bool)
+        case Basic(Kind.STRING) | Array(Basic(Kind.CHAR), _):
+            return isinstance(value, str)
+        case Basic():
+            return _fits(value, type_) or (isinstance(value, str) and value in dict(symbols))
+    return False
 
 
 def _fits(value: object, type_: Basic) -> bool:

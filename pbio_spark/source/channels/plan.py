@@ -11,7 +11,15 @@ import pyarrow as pa
 
 from morph import Rejection
 from pbio_spark.channels import EVENT_TYPE, ChannelInfo, Footers, Piece, Stretch, channel_format, stored_format
-from pbio_spark.columns import Excluding, ReadPlan, Request, find_route, plan_to_excluding, rejection_to_error
+from pbio_spark.columns import (
+    Excluding,
+    ReadPlan,
+    Request,
+    find_route,
+    plan_to_excluding,
+    rejection_to_error,
+    with_units,
+)
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.source.channels.log import ChannelLog, channels_hint, read_formats
@@ -167,11 +175,13 @@ class ChannelPlanner:
             columns = self._base.selection.data_schema if self._is_projection else None
             request = options_to_request(self._options, columns, (own,), channel=own.record)
             # One plan may serve all channels.
-            if self.plans and self.plans[0].selection.request == request:
+            plan = with_units(_with_request(self._base, request), [own])
+            self._base = replace(self._base, selection=replace(self._base.selection, units=plan.selection.units))
+            if self.plans and self.plans[0].selection.request == plan.selection.request:
                 self._numbers[info.format] = 0
             else:
                 self._numbers[info.format] = len(self.plans)
-                self.plans.append(_with_request(self._base, request))
+                self.plans.append(plan)
         return self._numbers[info.format]
 
     def _stretches(self, pieces: Sequence[Piece]) -> Iterator[tuple[int, Stretch]]:

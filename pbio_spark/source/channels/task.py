@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
@@ -20,6 +19,7 @@ from pbio_spark.channels import (
     contents_of_all,
     is_straight,
     pack,
+    remove_packed,
 )
 from pbio_spark.errors import PbioError
 from pbio_spark.source.arrow import with_schema
@@ -74,12 +74,12 @@ class EventTask:
                     packed.append(replace(one, task=self.number, events=()))
                 files.wait()
         except PbioError as error:
-            remove(self.folder, packed)
+            remove_packed(self.folder, packed)
             if error.code == "PBIO_UNKNOWN_CHANNEL" and self.submission.columns.channel is not None:
                 error.hint = "writing does not create channels: create it first (ChannelSpace.create_channel)"
             raise error.at(file=rows.place or self.root) from None
         except BaseException:
-            remove(self.folder, packed)
+            remove_packed(self.folder, packed)
             raise
         return packed
 
@@ -200,10 +200,3 @@ class _Rows:
     def all(self, count: int) -> None:
         """Note that the last `count` rows are the current ones."""
         self.place = self.text.format(self.end - count, self.end - 1)
-
-
-def remove(folder: Folder, packed: Iterable[Packed]) -> None:
-    """Remove data files that will not be published."""
-    for one in packed:
-        with suppress(PbioError):
-            folder.remove(one.file.path)

@@ -32,6 +32,7 @@ from pbio_spark.channels import (
     Publisher,
     Source,
     Submission,
+    remove_packed,
     seconds_to_wait,
     stored_format,
     wait_for_subscribers,
@@ -39,7 +40,7 @@ from pbio_spark.channels import (
 from pbio_spark.columns import checksum_kernel, ranges_kernel
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.source.channels.task import EventTask, remove
+from pbio_spark.source.channels.task import EventTask
 from pbio_spark.source.options.derived import machine_of, nulls_of, options_to_key
 from pbio_spark.source.options.options import Options
 from pbio_spark.source.query.naming import find_format
@@ -230,7 +231,7 @@ class _Writer:
     def _discard(self, messages: Sequence[WriterCommitMessage | None]) -> None:
         """Remove the files of a job that failed before its commit; later they may already be published."""
         if None in messages:
-            remove(self._folder, _packed(messages))
+            remove_packed(self._folder, _packed(messages))
 
 
 @says_reason_first

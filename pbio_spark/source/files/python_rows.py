@@ -11,7 +11,7 @@ import pyarrow as pa
 
 from pbio_spark.columns import METADATA_TYPE
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.arrow.python_rows import batch_to_rows
+from pbio_spark.values.python_rows import batch_to_rows
 from pbio_spark.wire.resync import numbered
 
 log = logging.getLogger("pbio_spark.source")

@@ -23,6 +23,7 @@ from pbio_spark.source.follow.matching import SAME_TIME, Comparer, Matched, matc
 from pbio_spark.source.follow.progress import NOWHERE, SHOWN, FileProgress, Progress
 from pbio_spark.source.follow.sight import Sight, look_at, open_sight
 from pbio_spark.source.options.options import Options
+from pbio_spark.source.query.plan import Coming
 from pbio_spark.source.query.schema import announce, is_wanted, new_format, several_formats
 from pbio_spark.wire import TruncatedError
 
@@ -53,6 +54,8 @@ class FileFollower:
         self._told: set[tuple[str, int]] = set()
         self._fixed: dict[str, int] | None = None
         """The final sizes of files, by ID or else path, once files are considered complete."""
+        self.coming = Coming((), ())
+        """The formats of the most recently planned batch."""
         self._new: tuple[Format, ...] = ()
         """The new formats in the most recently planned batch."""
         self._sights: dict[str, Sight] = {}
@@ -254,7 +257,6 @@ class FileFollower:
                 files.append(self._unread(sight, origin))
         watermark = max([start.watermark, *(sight.file.modified for sight in sights if sight.path in taken)])
         oldest = watermark - self._options.max_file_age
-        files = [file for file in files if file.modified >= oldest]
         objects = {sight.id for sight in sights if sight.is_unique}
         gone = [
             replace(file, is_gone=True, has_more=False, start=None, id="" if file.id in objects else file.id)
@@ -328,6 +330,8 @@ class FileFollower:
     ) -> tuple[tuple[str, ...], tuple[bytes, ...], tuple[Format, ...]]:
         """The names of the formats that the stream reads, if not given: those seen so far, and new ones."""
         used = dict.fromkeys(f for found in taken.values() for f in found.used if is_wanted(f, self._options))
+        described = dict.fromkeys(form for found in taken.values() for form in found.formats.values())
+        self.coming = Coming(tuple(used), described, units=start.units)
         met = dict.fromkeys(start.formats)
         new = tuple(form for form in used if form.id not in met) if met else ()
         for form in new:

@@ -8,8 +8,8 @@
 reads from a file, `from` says where it starts. `docs/spark/streams.md` explains the consequences.
 
 `files` has the files that the batch reads, those that wait for something, and the last `SHOWN` others; the rest,
-including vanished files, is packed into about 55 bytes each. Files unchanged for `maxFileAge` are forgotten, and older
-files are ignored, which keeps offsets small.
+including vanished files, is packed into about 55 bytes each. A file that was read is remembered while it exists; one
+that has vanished is forgotten after `maxFileAge`.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from typing import Any
 
+from morph.units import NO_UNITS, Units
 from pbio_spark.errors import PbioError
 from pbio_spark.source.follow.digest import Base, Mark
 from pbio_spark.source.follow.remembered import NO_ID, Row, pack, unpack
@@ -75,12 +76,14 @@ class Progress:
         formats: IDs of all formats that the stream has met.
         watermark: the latest modification of all files read from, in seconds since 1970.
         files: files that have been read from; existing ones have distinct paths.
+        units: of the columns, which later batches keep.
     """
 
     names: tuple[str, ...] = ()
     formats: tuple[bytes, ...] = ()
     watermark: float = 0.0
     files: tuple[FileProgress, ...] = ()
+    units: Units = NO_UNITS
 
 
 def progress_to_json(progress: Progress) -> dict[str, Any]:
@@ -107,6 +110,8 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
     packed = [file for file in progress.files if file.is_gone or file.path not in paths]
     if packed:
         said["remembered"] = pack([_to_row(file) for file in packed])
+    if progress.units.wanted:
+        said["units"] = [[*path, unit] for path, unit in progress.units.wanted]
     return FILE_OFFSET.marked(said)
 
 
@@ -156,7 +161,8 @@ def progress_from_json(said: Mapping[str, Any]) -> Progress:
         watermark = float(said["watermark"])
         if not math.isfinite(watermark):
             raise ValueError(f"the watermark is {watermark}")
-        return Progress(tuple(said["names"]), formats, watermark, tuple(files))
+        units = Units(tuple((tuple(path), unit) for *path, unit in said.get("units", ())))
+        return Progress(tuple(said["names"]), formats, watermark, tuple(files), units)
 
 
 @contextmanager

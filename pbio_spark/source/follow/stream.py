@@ -91,7 +91,7 @@ class PbioStreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         latest = self._follower.latest(before, *self._limits.under(limit))
         if latest is before:
             return start
-        self._latest = progress_to_json(latest)
+        self._latest = progress_to_json(replace(latest, units=self._planner.units(self._follower.coming)))
         return self._latest
 
     def partitions(self, start: dict[str, Any], end: dict[str, Any]) -> list[InputPartition]:
@@ -134,7 +134,8 @@ class PbioStreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         folders = [name for name, _ in splits[0].file.partition]
         known = dict.fromkeys(f for split in splits for f in split.formats)
         formats = [f for f in known if is_wanted(f, self._options)]
-        plan = self._planner.plan(Coming(formats, known, sum(split.end - split.start for split in splits)), folders)
+        size = sum(split.end - split.start for split in splits)
+        plan = self._planner.plan(Coming(formats, known, size, units=progress.units), folders)
         if progress.names and plan.selection.request is None:
             return replace(plan, selection=replace(plan.selection, only_name=progress.names[0]))
         return plan

@@ -22,6 +22,7 @@ from typing import Any
 
 from ecode.json_text import DuplicateKeyError
 from ecode.suggest import did_you_mean
+from ecode.text import TextError
 from pbio_spark.errors import PbioError
 from pbio_spark.kafka.address import is_kafka, parse_address
 from pbio_spark.source.options.of_formats import KAFKA_PREFIX
@@ -154,7 +155,7 @@ def _bad_value(name: str, value: str, what: str, error: Exception) -> PbioError:
         reason += f": {error.args[0]!r} is missing"
     elif isinstance(error, NotAValue) and str(error).startswith("did you mean"):
         hint = f"{error} {what} are possible"
-    elif isinstance(error, NotAValue) and str(error):
+    elif isinstance(error, NotAValue | TextError) and str(error):
         reason += f": {error}"
     return PbioError("PBIO_BAD_OPTION", reason, hint=hint)
 

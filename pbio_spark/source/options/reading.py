@@ -238,8 +238,8 @@ class ReadOptions(FormatOptions):
         values.seconds,
         604800.0,
         Scope.STREAM,
-        doc="How long after its last change a file is remembered and may grow. The stream no longer looks at a "
-        "file that is older than the newest one by more than this time.",
+        doc="A file that the stream has not read from is ignored while it is older than the newest one by more than "
+        "this time, and a file of that age that has disappeared is forgotten.",
     )
     on_new_format: Literal["ignore", "log", "fail"] = option(
         values.one_of("ignore", "log", "fail"),

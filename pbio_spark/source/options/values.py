@@ -22,7 +22,7 @@ from ecode.types import Default, Record
 from pbio_spark.formats.body.lookup3 import id_length
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.globs import compile_glob
-from pbio_spark.paths import find_entry, folder_entries, full_path, locate, opened
+from pbio_spark.paths import find_entry, folder_entries, full_path, locate, opened, saved_text
 
 if TYPE_CHECKING:
     from ecode import Function
@@ -336,7 +336,7 @@ files `<to>.ecode`"""
     for name, entry in sorted(folder_entries(fs, folder).items()):
         if entry.kind == "file" and name.endswith(".ecode"):
             with opened(full_path(fs, entry.path)) as source:
-                programs.append(("", name.removesuffix(".ecode"), source.read().decode()))
+                programs.append(("", name.removesuffix(".ecode"), saved_text(source, entry.path)))
     return tuple(programs)
 
 

@@ -16,6 +16,7 @@ from ecode.types import NO_NOTES, Record, Struct
 from morph.evolution.lineages import Relative
 from morph.in_place import in_place
 from morph.transforms import record_to_meaning
+from morph.units import Units
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import versions
@@ -137,7 +138,9 @@ def record_to_known(record: Record, known: Sequence[Format]) -> Format:
     for form in known:
         if record_to_meaning(form.record) == meaning:
             return form
-    alike = {record_to_meaning(form.record): form for form in reversed(known) if _bare(form.record) == bare}
+    units = Units().stated_by(record)
+    fitting = (form for form in reversed(known) if _bare(form.record) == bare and not units.conflict(form.record))
+    alike = {record_to_meaning(form.record): form for form in fitting}
     return next(iter(alike.values())) if len(alike) == 1 else record_to_format(record, "x86-64")
 
 

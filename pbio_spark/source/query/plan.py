@@ -8,6 +8,7 @@ from uuid import uuid4
 
 import pyarrow as pa
 
+from morph.units import NO_UNITS, Units, has_units
 from pbio_spark.columns import (
     CORRUPT_TYPE,
     METADATA_TYPE,
@@ -18,6 +19,7 @@ from pbio_spark.columns import (
     plan_read,
     schema_to_symbols,
     with_converters,
+    with_units,
 )
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -43,12 +45,14 @@ class Coming:
         described: all formats that options may name, including those without records or not selected.
         size: of all records together, in bytes, against which compiling is weighed.
         counts: how many records each format has, by its ID; None if unknown.
+        units: those that the columns had in earlier batches of a stream.
     """
 
     formats: Sequence[Format]
     described: Iterable[Format]
     size: int = 0
     counts: Mapping[bytes, int] | None = None
+    units: Units = NO_UNITS
 
 
 @dataclass(slots=True)
@@ -81,6 +85,17 @@ class QueryPlanner:
         Raises PBIO_INCOMPATIBLE_TYPE, PBIO_AMBIGUOUS_NAME and PBIO_NAME_COLLISION for impossible columns,
         PBIO_UNFILLED, and what `options_to_request` and `with_formats` raise.
         """
+        plan = with_formats(self._uncompiled(coming, folders), coming.formats, coming.size)
+        self.unfilled.check([(plan, form) for form in coming.formats], [plan], coming.counts)
+        return plan
+
+    def units(self, coming: Coming) -> Units:
+        """The units of the columns once some records have come."""
+        if not any(has_units(form.record) for form in coming.formats):
+            return coming.units
+        return with_units(self._uncompiled(coming, ()), coming.formats).selection.units
+
+    def _uncompiled(self, coming: Coming, folders: Sequence[str]) -> ReadPlan:
         selection = options_to_selection(self.options, self.schema, folders)
         described = tuple(coming.described)
         request = options_to_request(
@@ -91,10 +106,8 @@ class QueryPlanner:
             described=described,
         )
         is_union = not (self.is_projection or self.options.reader_format) and self.options.merge_schema
-        selection = replace(selection, request=request, query=uuid4().hex if is_union else "")
-        plan = with_formats(selection_to_plan(selection, self.options, described), coming.formats, coming.size)
-        self.unfilled.check([(plan, form) for form in coming.formats], [plan], coming.counts)
-        return plan
+        selection = replace(selection, request=request, query=uuid4().hex if is_union else "", units=coming.units)
+        return selection_to_plan(selection, self.options, described)
 
 
 def options_to_selection(

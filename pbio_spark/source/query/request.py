@@ -15,6 +15,7 @@ from pbio_spark.columns import Request, records_to_targets
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
+from pbio_spark.formats.arrow.metadata import has_notes
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.merge import merge
 from pbio_spark.source.options.options import Options
@@ -65,7 +66,7 @@ def options_to_request(
         _check_types_of_transform(columns, targets, channel, is_stream=is_stream)
     if channel is not None and not targets and (columns is None or options.filter or options.transform):
         targets = ((channel.name, channel),)
-    if not (is_request(options) or targets or (columns is not None and carries)):
+    if not (is_request(options) or targets or (columns is not None and (carries or has_notes(columns)))):
         return None
     if not is_stream:
         _check_weights(options, [*(record for _, record in targets), *(form.record for form in formats)])
@@ -83,17 +84,23 @@ def options_to_request(
         targets,
         wanted,
         typed,
-        Policy(
-            options.diff_threshold,
-            options.mismatch_threshold,
-            tuple(options.field_weights.items()),
-            same_name=channel is None,  # on a channel, names do not matter
-        ),
+        _policy(options, is_channel=channel is not None),
         transforms,
         options.filter or None,
         options.transform or None,
         on_reject=options.on_reject,
         described=named,
+    )
+
+
+def _policy(options: Options, *, is_channel: bool) -> Policy:
+    """On a channel names do not matter, and all that it took reaches its own type."""
+    return Policy(
+        options.diff_threshold,
+        options.mismatch_threshold,
+        tuple(options.field_weights.items()),
+        same_name=not is_channel,
+        unwritten_is_missing=not is_channel or bool(options.reader_format),
     )
 
 
@@ -131,7 +138,7 @@ def _in_place(schema: pa.Schema) -> pa.Schema:
     """The columns, with all structures not null."""
 
     def field(of: pa.Field) -> pa.Field:
-        return pa.field(of.name, type_(of.type), of.nullable and not pa.types.is_struct(of.type))
+        return of.with_type(type_(of.type)).with_nullable(of.nullable and not pa.types.is_struct(of.type))
 
     def type_(of: pa.DataType) -> pa.DataType:
         if pa.types.is_struct(of):

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
 import pyarrow as pa
 
 from ecode.suggest import did_you_mean
+from ecode.types import Record, Struct
 from pbio_spark.columns import renamed
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -103,7 +105,15 @@ def infer_schema(formats: Sequence[Format], options: Options, described: Sequenc
     union = union_of_targets(options, formats, described)
     if union is None:
         union = merge([f.record for f in formats]) if options.merge_schema else formats[-1].record
+        if any(form.record != formats[0].record for form in formats):
+            union = _without_defaults(union)
     return renamed(record_to_arrow(union, presentation_of(options)), options.field_aliases)
+
+
+def _without_defaults(record: Record) -> Record:
+    """In a union, a field that a version lacks is null, also if the inferred columns are given as a schema."""
+    plain = ([replace(f, notes=replace(f.notes, default=None)) for f in struct.fields] for struct in record.structs)
+    return Record(tuple(Struct(s.name, tuple(fields)) for s, fields in zip(record.structs, plain, strict=True)))
 
 
 def presentation_of(options: Options) -> Presentation:

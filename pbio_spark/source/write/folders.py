@@ -12,9 +12,9 @@ import pyarrow.compute as pc
 
 from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.arrow.python_rows import check_years
 from pbio_spark.source.files.listing import NULL_PARTITION, ListedFile
 from pbio_spark.source.files.partitions import partition_schema
+from pbio_spark.values.python_rows import check_years
 
 _ESCAPED = {*map(chr, range(32)), *"\"#%'*/:=?\\\x7f{[]^"}
 """The characters that Spark escapes in the names of folders, and NUL, which no name can have."""

@@ -8,6 +8,7 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 import pytest
+from pyspark.sql.pandas.types import from_arrow_schema
 
 from pbio_spark.errors import PbioError
 from tests.bp5.made import Maker, make
@@ -102,7 +103,7 @@ def catalogue(run: Path, rows: str) -> list[dict[str, Any]]:
 
 
 def test_attributes_of_a_variable_are_its_column_s_metadata_and_unit_si_multiplies(run: Path) -> None:
-    assert read(run).schema.field("x").metadata == {b"unitSI": b"2.0", b"units": b'"m"'}
+    assert from_arrow_schema(read(run).schema)["x"].metadata == {"unitSI": 2.0, "units": "m"}
     assert read(run, applyUnitSI="true")["x"].to_pylist()[0] == [2 * x for x in X[0]]
     assert read(run, rows="elements", variables="x", applyUnitSI="true")["x"].to_pylist()[1] == 2.0
 

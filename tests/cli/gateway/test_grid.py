@@ -18,7 +18,7 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.gateways.evpath import ThinSettings
 from pbio_spark.gateways.grid import Handed, text_to_handed
 from pbio_spark.gateways.text import to_address
-from tests.cli.conftest import Ran
+from tests.command import Ran
 from tests.gateways.evpath.streams import running, thin_stream
 from tests.gateways.grid.samples import LOAD, NAME
 from tests.gateways.grid.spaces import loads_in, new_space, serving, submit

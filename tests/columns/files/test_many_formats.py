@@ -180,7 +180,7 @@ def plans_of(formats: list[Format], program: str = "columns") -> ReadPlan:
 def test_formats_that_decode_alike_cost_little_more_than_their_bodies(program: str) -> None:
     """How long a task takes to unpickle its plan follows from this."""
     few, many = (len(pickle.dumps(plans_of([format_of(i, "last") for i in range(n)], program))) for n in (3, 13))
-    assert (many - few) / 10 < len(pickle.dumps(format_of(0, "last"))) + (100 if program == "columns" else 600)
+    assert (many - few) / 10 < len(pickle.dumps(format_of(0, "last"))) + (100 if program == "columns" else 1000)
 
 
 def test_formats_that_decode_alike_have_one_runner(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -174,12 +174,13 @@ def test_a_truncated_file_is_another_file(tmp_path: Path) -> None:
     assert stream.batch() == [50]
 
 
-def test_old_files_are_forgotten_and_offsets_stay_small(tmp_path: Path) -> None:
+def test_old_files_that_are_gone_are_forgotten_and_offsets_stay_small(tmp_path: Path) -> None:
     stream = Stream(tmp_path, max_file_age=100.0)
     for i in range(30):
         write(tmp_path / f"{i}", range(i, i + 1), at=NOW + 50 * i)
         assert stream.batch() == [i]
         assert len(stream.offset.files) <= 3
+        (tmp_path / f"{i}").unlink()
     write(tmp_path / "late", range(99, 100), at=NOW)
     assert stream.batch() == []
     assert stream.offset.watermark == NOW + 50 * 29
@@ -287,3 +288,10 @@ def test_formats_without_records_are_known_too(tmp_path: Path) -> None:
         assert known.keys() == {formatted(OLD).id, formatted(MIDDLE).id}
         stream.restart()
         write_readings(tmp_path / "a", MIDDLE, range(n + 1, n + 2), append=True)
+
+
+def test_a_file_that_grows_after_a_long_rest_is_continued(tmp_path):
+    stream = Stream(tmp_path, max_file_age=100.0)
+    for name, values, at, new in (("a", range(2), 0, [0, 1]), ("b", range(7, 8), 500, [7]), ("a", range(3), 600, [2])):
+        write(tmp_path / name, values, at=NOW + at)
+        assert stream.batch() == new

@@ -23,10 +23,10 @@ from pbio_spark.columns.decode.assemble import bitmap, nested_lists
 from pbio_spark.columns.defaults import default_of
 from pbio_spark.columns.numbers import INT128, Conversion, field_to_conversion
 from pbio_spark.columns.programs.output.cut import Cut, Cutter
-from pbio_spark.columns.rows import columns_to_batch
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.mapping import ColumnSpec, FieldRule, Mapped, map_columns, refuse_type
 from pbio_spark.formats.arrow.schema import BINARY
+from pbio_spark.values.rows import columns_to_batch
 
 Mask: TypeAlias = npt.NDArray[np.bool_] | None
 Rows: TypeAlias = Callable[[], npt.NDArray[np.int64]]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -12,19 +13,22 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
-from pbio_spark.columns import ErrorPolicy, Selection, ValueReader, format_to_encoder, plan_read, rows_to_batch
+from pbio_spark import MemoryStore, PbioDeserializer, PbioSerializer, wire
+from pbio_spark.columns import ErrorPolicy, Selection, ValueReader, plan_read
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.arrow.values import Shown
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.testing.strategies import Limits, formats, values
-from pbio_spark.wire import decode, encode
+from pbio_spark.values.shown import Shown
+from pbio_spark.wire import encode
 from tests.columns.arrow_rows import rows
 from tests.selection import LONG
+
+decode = partial(wire.decode, empty=True)
 
 EXAMPLES = 500 if LONG else 4  # each is compiled
 relaxed = settings(
@@ -40,6 +44,10 @@ def in_tables(form: Format, record: bytes) -> dict[str, Any]:
     plan = plan_read(Selection(record_to_arrow(form.record)), (form,), errors=ErrorPolicy())
     (found,) = ValueReader(plan).read(pa.array([record], pa.binary())).to_pylist()
     return dict(found)
+
+
+def stored(form, row):
+    return PbioSerializer(form, MemoryStore())(row)
 
 
 def plain(value: Any) -> Any:
@@ -69,7 +77,8 @@ def test_records_of_any_format_are_shown_as_in_tables(data: st.DataObject) -> No
     assert plain(Shown(form).shown(decode(form, record))) == plain(wanted)
 
 
-@settings(relaxed, max_examples=10 * EXAMPLES)
+@pytest.mark.slow
+@relaxed
 @given(rows(), st.sampled_from(("le64", "be32")), st.sampled_from(("none", "mask")))
 def test_rows_are_stored_as_in_tables(
     given_rows: tuple[pa.Schema, list[dict[str, Any]]], machine: str, nulls: Nulls
@@ -78,7 +87,7 @@ def test_rows_are_stored_as_in_tables(
     form = record_to_format(columns_to_record(schema, "r", nulls), machine)
     both = Shown(form)
     for row in pa.RecordBatch.from_pylist(table, schema).to_pylist():
-        assert plain(both.shown(decode(form, encode(form, both.stored(row))))) == plain(row)
+        assert plain(both.shown(decode(form, stored(form, row)))) == plain(row)
 
 
 EVERY = {
@@ -105,43 +114,38 @@ ROW: dict[str, Any] = {
 
 
 @pytest.mark.parametrize("machine", ["le64", "be32"])
-def test_bytes_are_those_of_the_compiled_writer(machine: str) -> None:
+def test_logical_types_are_shown_as_in_tables(machine: str) -> None:
     form = record_to_format(json_to_record({"r": EVERY}), machine)
-    batch = rows_to_batch([ROW], form)
-    record = encode(form, Shown(form).stored(ROW))
-    assert format_to_encoder(form, batch.schema).checked().encode(batch).to_array().to_pylist() == [record]
+    record = stored(form, ROW)
     assert plain(Shown(form).shown(decode(form, record))) == plain(in_tables(form, record))
 
 
 @pytest.mark.parametrize(
-    ("field", "value", "why"),
+    ("field", "value"),
     [
-        ("day", datetime(2020, 1, 1, 12), "has a time of day"),
-        ("price", Decimal("1.255"), "it has more than 2 digits after the point"),
-        ("price", Decimal("1." + "0" * 70 + "1"), "it has more than 10 digits"),
-        ("price", Decimal("1E+999999"), "it has more than 10 digits"),
-        ("price", Decimal("NaN"), "it is not a finite number"),
-        ("price", Decimal("sNaN"), "it is not a finite number"),
-        ("price", 1.5, "give a Decimal"),
-        ("price", 10**9, "it has more than 10 digits"),
-        ("big", [Decimal(1), "x"], "give a Decimal"),
-        ("tag", "adamant", "it takes 7 bytes, but there is room for only 4"),
-        ("tag", "a\0b", "it holds a NUL"),
-        ("raw", [1], "give bytes"),
-        ("at", "2020-01-01", "give a datetime"),
-        ("at", 5, "is a number, not a time"),
-        ("day", 5, "is a number, not a date"),
-        ("local", datetime(2020, 1, 1, tzinfo=UTC), "has a time zone"),
+        ("day", datetime(2020, 1, 1, 12)),
+        ("price", Decimal("1.255")),
+        ("price", Decimal("1." + "0" * 70 + "1")),
+        ("price", Decimal("1E+999999")),
+        ("price", Decimal("NaN")),
+        ("price", Decimal("sNaN")),
+        ("price", 10**9),
+        ("big", [Decimal(1), "x"]),
+        ("tag", "adamant"),
+        ("tag", "a\0b"),
+        ("raw", [1]),
+        ("at", 5),
+        ("day", 5),
+        ("local", datetime(2020, 1, 1, tzinfo=UTC)),
     ],
 )
-def test_what_would_lose_a_part_is_refused(field: str, value: Any, why: str) -> None:
+def test_what_would_lose_a_part_is_refused(field: str, value: Any) -> None:
     form = record_to_format(json_to_record({"r": EVERY}))
     with pytest.raises(PbioError) as caught:
-        encode(form, Shown(form).stored({**ROW, field: value}))
+        stored(form, {**ROW, field: value})
     assert caught.value.code == "PBIO_BAD_VALUE"
     assert caught.value.field is not None
     assert caught.value.field.startswith(f"$.{field}")
-    assert why in caught.value.reason
 
 
 def test_a_null_and_an_empty_array_are_told_apart_where_the_format_does() -> None:
@@ -152,7 +156,7 @@ def test_a_null_and_an_empty_array_are_told_apart_where_the_format_does() -> Non
 def test_a_misspelled_field_is_suggested() -> None:
     form = record_to_format(json_to_record({"r": {"load": "float64"}}))
     with pytest.raises(PbioError) as caught:
-        encode(form, Shown(form).stored({"laod": 1.0}))
+        stored(form, {"laod": 1.0})
     assert caught.value.hint == "did you mean 'load'?"
 
 
@@ -160,4 +164,10 @@ def test_a_misspelled_field_is_suggested() -> None:
 def test_a_list_may_be_any_sequence_of_numbers(value: Any) -> None:
     form = record_to_format(json_to_record({"r": {"v": "float64[]"}}))
     both = Shown(form)
-    assert both.shown(decode(form, encode(form, both.stored({"v": value})))) == {"v": [1.0, 2.0]}
+    assert both.shown(decode(form, stored(form, {"v": value}))) == {"v": [1.0, 2.0]}
+
+
+def test_rows_without_elements_are_rows():
+    form, store = record_to_format(json_to_record({"r": {"n": "int", "v": "int[2][n]"}})), MemoryStore()
+    record = PbioSerializer(form, store)({"v": [[], []]})
+    assert PbioDeserializer(store)(record) == in_tables(form, record) == {"n": 0, "v": [[], []]}

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 
 import pbio_spark
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.arrow.python_rows import batch_to_rows, check_years, sound_rows, text_to_time, time_to_text
+from pbio_spark.values.python_rows import batch_to_rows, check_years, sound_rows, text_to_time, time_to_text
 
 UTC_TIME = pa.timestamp("us", "UTC")
 FIRST, LAST = -62135596800000000, 253402300799999999
@@ -148,4 +148,4 @@ def test_no_other_module_makes_rows_of_batches() -> None:
     package = Path(pbio_spark.__file__).parent
     whole = re.compile(r"\b(batch|table|reader)(\([^()]*(\([^()]*\))?[^()]*\))?\.to_pylist\(")
     found = {str(path.relative_to(package)) for path in package.rglob("*.py") if whole.search(path.read_text())}
-    assert found == {"formats/arrow/python_rows.py"}
+    assert found == {"values/python_rows.py"}

@@ -1,0 +1,114 @@
+"""The units of a record type's fields, and whether they are those that a reader wants.
+
+>>> from ecode.types import FLOAT64, Field, Notes, record
+>>> kilo, plain = (record("r", [Field("p", FLOAT64, Notes(units=unit))]) for unit in ("kPa", "Pa"))
+>>> print(Units().stated_by(kilo).conflict(plain))
+the unit of p is Pa, and kPa is wanted
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
+from typing import TypeAlias
+
+from ecode.types import Field, Record, Struct, references
+from morph.errors import check_pairs
+
+Path: TypeAlias = tuple[str, ...]
+"""The names that lead to a column; the elements of arrays add none."""
+
+
+@dataclass(frozen=True, slots=True)
+class UnitConflict:
+    """A field has another unit than is wanted of it."""
+
+    path: Path
+    found: str
+    wanted: str
+
+    def __str__(self) -> str:
+        return f"the unit of {'.'.join(self.path)} is {self.found}, and {self.wanted} is wanted"
+
+
+@dataclass(frozen=True, slots=True)
+class Units:
+    """The unit of each of a reader's columns that has one. A field without a unit fits any.
+
+    Attributes:
+        wanted: (path, unit).
+        aliases: (path with dots, name): the field that fills a column where none has the column's own name.
+        is_complete: whether no other field is read, so that the units of the others do not matter.
+    """
+
+    wanted: tuple[tuple[Path, str], ...] = ()
+    aliases: tuple[tuple[str, str], ...] = ()
+    is_complete: bool = False
+
+    def conflict(self, record: Record) -> UnitConflict | None:
+        """The first field of a record type that would fill a column of another unit."""
+        for path, wanted in self.wanted:
+            if (found := self._unit_at(record, path)) and found != wanted:
+                return UnitConflict(path, found, wanted)
+        return None
+
+    def stated_by(self, record: Record) -> Units:
+        """These units, and those of a wanted record type for columns that have none."""
+        return self if self.is_complete else self.adopting(record, record_to_paths(record))
+
+    def adopting(self, record: Record, paths: Iterable[Path]) -> Units:
+        """These units, and for some columns that have none, those of the fields that fill them."""
+        if not has_units(record):
+            return self
+        return self.adding((path, unit) for path in paths if (unit := self._unit_at(record, path)))
+
+    def adding(self, others: Iterable[tuple[Path, str]]) -> Units:
+        """These units, and others for columns that have none."""
+        return replace(self, wanted=tuple(sorted({**dict(others), **dict(self.wanted)}.items())))
+
+    def _unit_at(self, record: Record, path: Path) -> str | None:
+        struct: Struct | None = record.structs[0]
+        unit = None
+        for depth, name in enumerate(path, 1):
+            if struct is None:
+                return None
+            near = struct.like(name)
+            if len(near) != 1 and (alias := dict(self.aliases).get(".".join(path[:depth]))):
+                near = struct.like(alias)
+            if len(near) != 1:
+                return None
+            unit, struct = _inside(record, near[0])
+        return unit
+
+
+NO_UNITS = Units()
+
+
+def has_units(record: Record) -> bool:
+    """Whether any field of a record type states a unit."""
+    return any(field.notes.units for struct in record.structs for field in struct.fields)
+
+
+def record_to_paths(record: Record) -> Iterator[Path]:
+    """The paths of all fields; a structure that contains itself is entered once. Raises MORPH_TOO_COMPLEX."""
+    waiting: list[tuple[Struct, Path, tuple[str, ...]]] = [(record.structs[0], (), (record.name,))]
+    for struct, path, around in waiting:  # grows while it is walked
+        check_pairs(len(waiting))
+        for field in struct.fields:
+            yield (*path, field.name)
+            _, inner = _inside(record, field)
+            if inner is not None and inner.name not in around:
+                waiting.append((inner, (*path, field.name), (*around, inner.name)))
+
+
+def _inside(record: Record, field: Field) -> tuple[str | None, Struct | None]:
+    """The unit and the structure of a field's values; a structure that only wraps a ragged array is passed through."""
+    unit = None
+    for _ in record.structs:
+        unit = unit or field.notes.units
+        inner = next(map(record.struct, references(field.type)), None)
+        visible = [one for one in inner.fields if not one.notes.hidden] if inner else []
+        if field.notes.logical != "item" or len(visible) != 1:
+            return unit, inner
+        field = visible[0]
+    return unit, None

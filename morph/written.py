@@ -1,0 +1,91 @@
+"""The part of a record type that transforms in a row really fill."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+
+import ecode
+from ecode.passes.written_fields import field_path
+from ecode.typed import AddressOf, Assign, CompoundAssign, Convert, CopyRecord, Parameter, Place, Read, root, walk
+from ecode.types import Record, Struct, references, referring_to
+from morph.units import Path
+
+
+def unwritten_fields(steps: Iterable[tuple[ecode.Program, Record]]) -> tuple[Path, ...]:
+    """The fields that the last of some transforms never writes, or only copies from fields that were not written.
+
+    Args:
+        steps: each transform, and the record type that it fills.
+    """
+    lacking: list[Path] = []
+    for program, record in steps:
+        whole, sized, holes = _written(program, lacking)
+        entered = {path[:n] for path in whole | sized for n in range(len(path))}
+        lacking = sorted(holes - whole)
+        waiting: list[tuple[str, Path]] = [] if () in whole else [(record.name, ())]
+        for name, above in waiting:  # grows while it is walked
+            for field in record.struct(name).fields:
+                path = (*above, field.name)
+                if path in whole or field.notes.hidden:
+                    continue
+                if path in entered:
+                    waiting += [(inner, path) for inner in references(field.type)]
+                elif path not in sized:
+                    lacking.append(path)
+    return tuple(lacking)
+
+
+def _written(program: ecode.Program, lacking: Collection[Path]) -> tuple[set[Path], set[Path], set[Path]]:
+    """The fields that get values, the arrays that get lengths, and the unwritten fields inside copied records."""
+    whole: set[Path] = set()
+    sized: set[Path] = set()
+    holes: set[Path] = set()
+    for node in walk(program.typed.body):
+        if not isinstance(node, Assign | CompoundAssign | CopyRecord | AddressOf):
+            continue
+        path = _path(node.place, ecode.Mode.OUT)
+        if path is None:
+            continue
+        if (source := _copied(node)) is not None:
+            if any(source[: len(one)] == one for one in lacking):
+                continue
+            holes |= {path + one[len(source) :] for one in lacking if one[: len(source)] == source}
+        whole.add(path)
+        if isinstance(node, Assign | CompoundAssign):
+            sized |= {(*path[:-1], name) for name in node.resizes}
+    return whole, sized, holes
+
+
+def _copied(node: Assign | CompoundAssign | CopyRecord | AddressOf) -> Path | None:
+    """The field of the input that an assignment only copies."""
+    if isinstance(node, CopyRecord):
+        return _path(node.source, ecode.Mode.IN)
+    value = node.value if isinstance(node, Assign) else None
+    while isinstance(value, Convert):
+        value = value.value
+    return _path(value.place, ecode.Mode.IN) if isinstance(value, Read) else None
+
+
+def _path(place: Place, mode: ecode.Mode) -> Path | None:
+    base = root(place)
+    return field_path(place) if isinstance(base, Parameter) and base.param.mode is mode else None
+
+
+def without_fields(record: Record, paths: Collection[Path]) -> Record:
+    """A record type without some fields, for comparison. Other uses of their structures keep them."""
+    made: list[Struct] = []
+
+    def copy(struct: Struct, name: str, above: Path) -> Struct:
+        fields = []
+        for field in struct.fields:
+            path = (*above, field.name)
+            if path in paths:
+                continue
+            if any(one[: len(path)] == path for one in paths):
+                made.append(copy(record.struct(next(references(field.type))), f"{name}\0{field.name}", path))
+                field = replace(field, type=referring_to(field.type, made[-1].name))
+            fields.append(field)
+        return Struct(name, tuple(fields))
+
+    return Record((copy(record.structs[0], record.name, ()), *made, *record.structs[1:]))

@@ -1,0 +1,104 @@
+"""Notes on fields <-> the metadata of Arrow's and Spark's fields.
+
+>>> notes_to_metadata(Notes(units="kPa", default=1.5))
+{'units': 'kPa', 'pbio.default': '1.5'}
+>>> metadata_to_notes(pa.field("p", pa.float64(), metadata={"units": "kPa", "comment": "of the boiler"})).units
+'kPa'
+
+A logical type is the type of its column, and the symbols of an enumeration are its values.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Iterator
+from typing import Any, Final
+
+import pyarrow as pa
+
+from ecode.errors import valid_text
+from ecode.types import NO_NOTES, Notes, Record
+from morph.units import Path, UnitConflict, Units
+from pbio_spark.errors import PbioError, path_to_text
+
+NOTE_KEYS: Final = {"units": "units", "accuracy": "accuracy", "default": "pbio.default", "weight": "pbio.weight"}
+"""The key of each note. Those with a prefix hold JSON text; without it they have other meanings in Spark."""
+
+SPARK_KEY: Final = b"SPARK::metadata::json"
+"""Where Spark keeps all metadata of a field in Arrow's."""
+
+
+def notes_to_metadata(notes: Notes) -> dict[str, str] | None:
+    """The metadata of the column of a field; None if there is nothing to say."""
+    stated = ((note, key, value) for note, key in NOTE_KEYS.items() if (value := getattr(notes, note)) is not None)
+    return {key: valid_text(value) if key == note else json.dumps(value) for note, key, value in stated} or None
+
+
+def metadata_to_notes(field: pa.Field) -> Notes:
+    """The notes that a column's metadata states. Raises PBIO_BAD_TYPE."""
+    if not (metadata := field.metadata):
+        return NO_NOTES
+    said: dict[str, Any] = {}
+    try:
+        of_spark = dict(json.loads(metadata.get(SPARK_KEY, b"{}")))
+        for note, key in NOTE_KEYS.items():
+            value = metadata[key.encode()].decode() if key.encode() in metadata else of_spark.get(key)
+            if isinstance(value, str):
+                said[note] = value if key == note else json.loads(value)
+            elif isinstance(value, int | float):
+                said[note] = str(value) if key == note else value
+        if isinstance(said.get("default"), list | dict) or not isinstance(said.get("weight", 1), int | float):
+            raise ValueError("a default is a single value, and a weight is a number")
+    except (TypeError, ValueError) as error:
+        hint = "`units` and `accuracy` are text; `pbio.default` and `pbio.weight` are JSON"
+        reason = f"the metadata of the column is not understood: {error}"
+        raise PbioError("PBIO_BAD_TYPE", reason, field=path_to_text((field.name,)), hint=hint) from None
+    return Notes(**said)
+
+
+def nested_fields(fields: Iterable[pa.Field], above: Path = ()) -> Iterator[tuple[Path, pa.Field]]:
+    """All columns and their parts, with their paths."""
+    for field in fields:
+        path, type_ = (*above, field.name), field.type
+        yield path, field
+        while pa.types.is_list(type_) or pa.types.is_large_list(type_):
+            type_ = type_.value_type
+        if pa.types.is_map(type_):
+            yield from nested_fields((type_.key_field, type_.item_field), path)
+        elif pa.types.is_struct(type_):
+            yield from nested_fields(type_, path)
+
+
+def has_notes(schema: pa.Schema) -> bool:
+    """Whether any column states a note."""
+    return any(metadata_to_notes(field) != NO_NOTES for _, field in nested_fields(schema))
+
+
+def schema_to_units(schema: pa.Schema) -> Units:
+    """The units that columns state."""
+    return Units().adding((path, unit) for path, of in nested_fields(schema) if (unit := metadata_to_notes(of).units))
+
+
+def check_written_units(schema: pa.Schema, record: Record, before: dict[Path, str] | None = None) -> None:
+    """Raise PBIO_INCOMPATIBLE_TYPE if a column would be stored in a field of another unit.
+
+    Args:
+        before: the units of what the same writer has stored, for fields that state none; it is updated.
+    """
+    units, known = schema_to_units(schema), {} if before is None else before
+    changed = (
+        UnitConflict(path, known[path], unit) for path, unit in units.wanted if known.setdefault(path, unit) != unit
+    )
+    if conflict := units.conflict(record) or next(changed, None):
+        raise PbioError(
+            "PBIO_INCOMPATIBLE_TYPE",
+            f"values in the unit {conflict.wanted} cannot be written to a field in {conflict.found}",
+            field=path_to_text(conflict.path),
+            hint="convert the values, or write them in a format whose transform converts them",
+        )
+
+
+def schema_key(schema: pa.Schema) -> bytes:
+    """A key for caches: Arrow takes schemas as equal whose fields differ in metadata, and so in units."""
+    key: bytes = schema.remove_metadata().serialize().to_pybytes()
+    return key

@@ -1,0 +1,9 @@
+"""Python and JSON <-> Arrow: what a value means, whichever way it comes in or goes out.
+
+rules        the table: which values a column takes, and how JSON shows them
+rows         dicts and tables -> a batch
+python_rows  a batch -> dicts
+shown        one decoded record -> the same dict, without Arrow
+json_lines   lines of JSON <-> dicts
+inference    the columns of lines of JSON
+"""

@@ -113,6 +113,10 @@ class Client:
                 raise self.failed(what, trouble)
             time.sleep(0.05)
 
+    def stops_reading(self, error: Any) -> bool:
+        """Whether an error that a consumer reports is final. It needs no right to its group, which it never joins."""
+        return not error.retriable() and error.code() != self.kafka.KafkaError.GROUP_AUTHORIZATION_FAILED
+
     def missing(self, topic: str, hint: str = "") -> PbioError:
         """The error for a topic that does not exist. Raises PBIO_KAFKA."""
         with self.trouble("list their topics"):

@@ -1,7 +1,7 @@
 """`RelayIn`: archives the records of a topic in a channel, each once.
 
-Each commit of messages of a partition is a batch of an application named after the partition, numbered by the offset of
-its last message: the log of the space itself says where a relay resumes. Two relays at once duplicate nothing: the
+Each commit of messages of a partition is a batch of an application named after the partition, numbered by the last
+offset that was read: the log of the space says where a relay resumes. Two relays at once duplicate nothing: the
 space refuses the batch of one if the other has published since.
 """
 
@@ -9,14 +9,27 @@ from __future__ import annotations
 
 import hashlib
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, Literal
+from itertools import groupby
+from typing import Any, Literal, NamedTuple
 
 import numpy as np
+import pyarrow as pa
 
-from pbio_spark.channels import Channel, ChannelInfo, Deriver, Prepared, Publisher, RecordPreparer, Records
+from pbio_spark.channels import (
+    EARLIEST,
+    LATEST,
+    Channel,
+    ChannelInfo,
+    Columns,
+    Deriver,
+    Prepared,
+    Publisher,
+    RecordPreparer,
+    Records,
+)
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.kafka.address import Address
@@ -64,20 +77,28 @@ class InwardOptions:
 
 @dataclass(slots=True)
 class _Partition:
-    """A partition: its name in the space, the last offset published, and whether its end was reached."""
+    """A partition: its name in the space, the last offsets published and read, and whether its end was reached."""
 
     application: str
     last: int
+    read: int = -1
     waiting: list[Any] = field(default_factory=list)
     is_at_end: bool = False
 
 
-class RelayIn:
-    """Relays a topic to a channel: each message becomes an event whose producer is the message's key.
+class _Event(NamedTuple):
+    record: bytes
+    producer: str | None
+    time: int | None
 
-    Messages without a value are left out, and so are messages that the topic removed before the first run. The space
-    knows the last message that became an event, not those left out after it: a relay reads these again, and takes them
-    for lost if the topic has removed them.
+
+_BESIDE = pa.schema([("producer", pa.string()), ("time", pa.timestamp("us", "UTC"))])
+
+
+class RelayIn:
+    """Relays a topic to a channel: each message becomes an event with its time, whose producer is its key.
+
+    Messages without a value are left out, and so are messages that the topic removed before the first run.
     """
 
     def __init__(self, channel: Channel, source: Address, options: InwardOptions = InwardOptions()) -> None:
@@ -114,7 +135,7 @@ class RelayIn:
                 # The client searches for lost brokers forever, and does not report it here.
                 raise self._client.failed(f"read topic {self._source.topic!r}", "no answer in time")
             for number, one in self._parts.items():
-                if one.waiting:
+                if one.read > one.last:
                     count += self._publish(number, one)
             if follow and time.monotonic() - looked > LOOK_AGAIN:
                 self._look_for_partitions()
@@ -186,10 +207,12 @@ class RelayIn:
             if error is None:
                 one = self._parts[message.partition()]
                 one.waiting.append(message)
-                one.is_at_end = False
+                one.read, one.is_at_end = message.offset(), False
             elif error.code() == kafka.KafkaError._PARTITION_EOF:
-                self._parts[message.partition()].is_at_end = True
-            elif not error.retriable():
+                # The markers of transactions, and aborted messages, have offsets but are not delivered.
+                one = self._parts[message.partition()]
+                one.read, one.is_at_end = max(one.read, message.offset() - 1), True
+            elif self._client.stops_reading(error):
                 raise self._client.failed(f"read topic {self._source.topic!r}", error)
         return bool(messages)
 
@@ -198,10 +221,7 @@ class RelayIn:
         messages, one.waiting = one.waiting, []
         self._channel.space.history.catch_up()
         prepared = self._prepare([message for message in messages if message.value() is not None])
-        last = messages[-1].offset()
-        if not prepared:
-            return 0  # the next run skips them again, since the space does not know of them
-        place = f"{self._source}, partition {number}"
+        last, place = one.read, f"{self._source}, partition {number}"
         try:
             published = self._publisher.publish([prepared], (one.application, last), after=one.last)
         except PbioError as error:
@@ -217,24 +237,26 @@ class RelayIn:
         except PbioError as error:
             if error.code not in OF_A_MESSAGE:
                 raise
-        made: list[Prepared] = []
-        for message in messages:  # find the bad ones
-            try:
-                made += self._prepared([message])
-            except PbioError as error:
-                if error.code not in OF_A_MESSAGE:
-                    raise
+            if len(messages) == 1:
                 if self._options.on_bad == "fail":
-                    raise _placed(error, message) from None
-                log.warning("a message is left out: %s", _placed(error, message))
-        return made
+                    raise _placed(error, messages[0]) from None
+                log.warning("a message is left out: %s", _placed(error, messages[0]))
+                return []
+        middle = len(messages) // 2  # find the bad ones
+        return self._prepare(messages[:middle]) + self._prepare(messages[middle:])
 
     def _prepared(self, messages: Sequence[Any]) -> list[Prepared]:
-        return [
-            prepared
-            for producer, run in _runs(messages)
-            for prepared in self._preparer.prepare(self._records(producer, run), self._find)
+        """The events of messages, key by key: the log describes each run of a producer's events."""
+        by_key: dict[bytes | None, list[Any]] = {}
+        for message in messages:
+            by_key.setdefault(message.key() or None, []).append(message)
+        events = [
+            _Event(message.value(), producer, _event_time(message))
+            for producer, own in zip(map(_producer, by_key), by_key.values(), strict=True)
+            for message in own
         ]
+        runs = (self._records(list(run)) for _, run in groupby(events, lambda event: event.time is None))
+        return [prepared for records in runs for prepared in self._preparer.prepare(records, self._find)]
 
     def _find(self, name: str) -> ChannelInfo:
         info = self._channel.space.find(name)
@@ -246,8 +268,8 @@ class RelayIn:
             )
         return info
 
-    def _records(self, producer: str | None, messages: Sequence[Any]) -> Records:
-        values = [message.value() for message in messages]
+    def _records(self, events: Sequence[_Event]) -> Records:
+        values, producers, times = zip(*events, strict=True)
         heads = [(ItemKind.DATA << 24 | len(v) >> 32).to_bytes(4) + (len(v) & 0xFFFFFFFF).to_bytes(4) for v in values]
         forms = [self._format(value) for value in values]
         numbers = {form: number for number, form in enumerate(dict.fromkeys(forms))}
@@ -257,7 +279,8 @@ class RelayIn:
             np.cumsum([0, *(8 + len(value) for value in values)], dtype=np.int64),
             tuple(numbers),
             np.array([numbers[form] for form in forms], np.int32),
-            producer,
+            columns=Columns(producer="producer", event_time=None if times[0] is None else "time"),
+            beside=pa.record_batch([producers, times], _BESIDE),
         )
 
     def _format(self, value: bytes) -> Format:
@@ -274,16 +297,14 @@ class RelayIn:
         return known
 
 
-def _runs(messages: Sequence[Any]) -> Iterator[tuple[str | None, list[Any]]]:
-    """Messages that follow each other and have one key, which names the producer if it is text."""
-    run: list[Any] = []
-    for message in messages:
-        if run and run[-1].key() != message.key():
-            yield _producer(run[0].key()), run
-            run = []
-        run.append(message)
-    if run:
-        yield _producer(run[0].key()), run
+def _event_time(message: Any) -> int | None:
+    """The time of a message in microseconds since 1970; of a relayed one, the time that its event had."""
+    headers, milliseconds = dict(message.headers() or ()), message.timestamp()[1]
+    when = None if "pbio.position" in headers or milliseconds < 0 else 1000 * milliseconds
+    if said := headers.get("pbio.event_time"):
+        with suppress(ValueError):
+            when = int(said)
+    return when if when is not None and EARLIEST <= when <= LATEST else None
 
 
 def _producer(key: bytes | None) -> str | None:

@@ -142,7 +142,7 @@ class TopicReader:
                 deadline = time.monotonic() + self._client.timeout
             elif error.code() in self._gone:
                 return
-            elif not error.retriable():
+            elif self._client.stops_reading(error):
                 raise self._client.failed(f"read topic {self._topic!r}", error)
 
     def _place(self, partition: int, offset: int) -> Any:

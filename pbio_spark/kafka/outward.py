@@ -22,7 +22,7 @@ from pbio_spark.kafka.client import Client, log
 from pbio_spark.kafka.events import EventReader, RecordEvent
 from pbio_spark.kafka.log_reader import TopicReader
 from pbio_spark.kafka.stores import open_store, put_with_priors, refuse_own
-from pbio_spark.kafka.topics import is_compacted, loses, make_compacted, refuse_loss
+from pbio_spark.kafka.topics import is_compacted, loses, make_compacted, oldest_message, refuse_loss
 from pbio_spark.versions import RELAY_PROGRESS
 
 PROGRESS = "pbio-relays"
@@ -63,7 +63,8 @@ class RelayOut:
     """Relays a channel to a topic. Messages have the producer as key, and headers that say what the log knows:
 
     `pbio.position`, and where they are known `pbio.sequence` and `pbio.event_time` (microseconds since 1970 UTC), as
-    text; their time is the event's, else that of its publication.
+    text; their time is the event's, else that of its publication; but the time of sending if that is earlier, or if the
+    topic refuses the other.
     """
 
     def __init__(self, channel: Channel, to: Address, options: OutwardOptions = OutwardOptions()) -> None:
@@ -84,6 +85,7 @@ class RelayOut:
             raise self._client.missing(to.topic, hint)
         self._topic_id = found.id
         self._is_compacted = is_compacted(self._client, to.topic)
+        self._oldest = oldest_message(self._client, to.topic)
         if self._is_compacted:
             log.warning("topic %s is compacted: in time it keeps only the last event of each producer", to)
         self._subscription: Subscription = channel.subscribe(start=options.start, name=name)
@@ -171,7 +173,8 @@ class RelayOut:
         bad: list[Any] = []
 
         def delivered(error: Any, _: Any) -> None:
-            if error is not None:
+            # The client gives up the other messages of a transaction, too, and may report these first.
+            if error is not None and not error.name().startswith("_PURGE"):
                 bad.append(error)
 
         with self._client.trouble(f"take events into {self._to.topic!r}"):
@@ -192,7 +195,9 @@ class RelayOut:
     def _produce(self, event: RecordEvent, delivered: Any) -> None:
         said = {"position": event.position, "sequence": event.sequence, "event_time": event.event_time}
         headers = [(f"pbio.{name}", str(value).encode()) for name, value in said.items() if value is not None]
-        when = event.published if event.event_time is None else event.event_time
+        when, now = event.published if event.event_time is None else event.event_time, time.time_ns() // 1000
+        if not 0 <= (now - when) / 1e6 <= self._oldest - self._client.timeout:
+            when = now
         key = None if event.producer is None else event.producer.encode("utf-8", "surrogateescape")
         values = {"key": key, "value": event.record, "headers": headers, "timestamp": max(0, when // 1000)}
         self._put(self._to.topic, delivered, **values)

@@ -11,8 +11,10 @@ from collections.abc import Mapping
 
 from pbio_spark.errors import PbioError
 
-_JAAS = re.compile(r"\s*[\w.]*\.(?:Plain|Scram)LoginModule\s+required\b(.*?);?\s*", re.DOTALL)
-_JAAS_PART = re.compile(r'(\w+)\s*=\s*"((?:[^"\\]|\\.)*)"')
+_JAAS = re.compile(r"[\w.]*\.(?:Plain|Scram)LoginModule (?i:required|requisite|sufficient|optional)")
+_JAAS_TOKEN = re.compile(r"""//[^\n]*|/\*.*?\*/|("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[^\s=;"']+|\S)""", re.DOTALL)
+"""A comment, or a token as Java's clients find it: a word, or text in either kind of quotes."""
+_JAAS_ESCAPES = dict(zip("abfnrtv", "\a\b\f\n\r\t\v", strict=True))
 
 _RENAMED = {
     "ssl.truststore.certificates": "ssl.ca.pem",
@@ -83,16 +85,20 @@ def timeout_of(settings: Mapping[str, str], default: float) -> float:
 
 
 def _login(text: str) -> dict[str, str]:
-    login = _JAAS.fullmatch(text)
-    parts = dict(_JAAS_PART.findall(login[1])) if login else {}
+    tokens = [token for token in _JAAS_TOKEN.findall(text) if token not in ("", ";")]
+    is_login = _JAAS.fullmatch(" ".join(tokens[:2])) and len(tokens) % 3 == 2 and set(tokens[3::3]) == {"="}
+    parts = dict(zip(map(_unquoted, tokens[2::3]), map(_unquoted, tokens[4::3]), strict=True)) if is_login else {}
     if not {"username", "password"} <= parts.keys():
         raise _refused(
             "sasl.jaas.config",
             'supported: ...PlainLoginModule required username="..." password="...", and '
             "ScramLoginModule; for others use the client's own kafka.sasl.username, kafka.sasl.oauthbearer.config ...",
         )
-    plain = {name: re.sub(r"\\(.)", r"\1", parts[name]) for name in ("username", "password")}
-    return {f"sasl.{name}": value for name, value in plain.items()}
+    return {f"sasl.{name}": parts[name] for name in ("username", "password")}
+
+
+def _unquoted(token: str) -> str:
+    return re.sub(r"\\(.)", lambda m: _JAAS_ESCAPES.get(m[1], m[1]), token[1:-1]) if token[0] in "\"'" else token
 
 
 def _store(name: str, value: str, given: Mapping[str, str]) -> dict[str, str]:

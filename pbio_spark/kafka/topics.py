@@ -1,4 +1,4 @@
-"""Compacted topics: made if they are missing, and checked for being compacted."""
+"""The settings of topics, and compacted topics that are made if they are missing."""
 
 from __future__ import annotations
 
@@ -47,6 +47,13 @@ def is_compacted(client: Client, topic: str) -> bool:
     return config is not None and "compact" in config["cleanup.policy"].value
 
 
+def oldest_message(client: Client, topic: str) -> float:
+    """How many seconds the time of a new message may lie in the past, as far as the brokers say."""
+    config = _config(client, topic) or {}
+    names = ("message.timestamp.before.max.ms", "message.timestamp.difference.max.ms")
+    return min((int(config[name].value) / 1000 for name in names if name in config), default=float("inf"))
+
+
 def _config(client: Client, topic: str) -> Mapping[str, Any] | None:
     """The settings of a topic; None if the brokers do not say."""
     kinds = require("confluent_kafka.admin", "kafka")
@@ -55,7 +62,7 @@ def _config(client: Client, topic: str) -> Mapping[str, Any] | None:
     try:
         return asked[resource].result()  # type: ignore[no-any-return]
     except client.kafka.KafkaException as exception:
-        log.warning("topic %s: cannot see whether it is compacted: %s", topic, exception.args[0].str())
+        log.warning("topic %s: cannot see its settings: %s", topic, exception.args[0].str())
         return None
 
 

@@ -9,6 +9,8 @@ import sys
 import threading
 import time
 from collections.abc import Callable
+from contextlib import closing
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +18,7 @@ import pytest
 
 import pbio_spark as pbio
 from pbio_spark import ChannelSpace, Format, PbioDeserializer, PbioError, PbioSerializer, evolve
+from pbio_spark.channels import problems
 from pbio_spark.kafka.address import Address
 from pbio_spark.kafka.inward import InwardOptions, RelayIn
 from pbio_spark.kafka.outward import OutwardOptions, RelayOut
@@ -394,3 +397,68 @@ def test_the_command_line_says_what_is_wrong(space: ChannelSpace) -> None:
     assert "--to" in said("relay")
     assert "the topic is missing" in said("archive", "--from", "kafka://a:1")
     assert "security.protocol=SSL" in said("relay", "--to", "kafka://a:1/b", "--kafka", "security.protocol")
+
+
+def archive(channel, broker, topic, **options):
+    with closing(RelayIn(channel, Address(broker, topic), InwardOptions(**options))) as relay:
+        relay.run()
+    return list(channel.subscribe(start="earliest").events())
+
+
+@pytest.mark.parametrize("config", [{}, {"message_timestamp_before_max_ms": "600000"}])
+def test_event_times_pass_a_topic_that_refuses_them_as_times_of_messages(space, broker, topic, config):
+    make(broker, topic, **config)
+    times = [datetime.now(UTC) + timedelta(hours=2), None, datetime.now(UTC) - timedelta(hours=2)]
+    for when in times:
+        space.channel("loads").submit(old(1), producer="p", event_time=when)
+    assert RelayOut(space.channel("loads"), Address(broker, topic)).run() == 3
+    assert [one.event_time for one in archive(space.create_channel("back", OLD), broker, topic)] == times
+
+
+def test_keys_that_take_turns_keep_their_order_and_times_in_few_groups(space, broker, topic):
+    from confluent_kafka import Producer
+
+    make(broker, topic)
+    encode, producer = PbioSerializer(OLD, f"kafka://{broker}/pbio-formats"), Producer({"bootstrap.servers": broker})
+    start = int(time.time()) - 1000
+    for n in range(300):
+        producer.produce(topic, encode(old(n)), f"k{n % 3}", timestamp=1000 * (start + n))
+    producer.flush()
+    events = sorted(archive(space.channel("loads"), broker, topic), key=lambda one: one.producer)
+    found = [(one.producer, one.values["n"], one.event_time.timestamp()) for one in events]
+    assert found == sorted((f"k{n % 3}", n, start + n) for n in range(300))
+    assert len(list(space.channel("loads").subscribe(start="earliest").deliveries())) < 30
+
+
+def test_markers_and_aborted_messages_that_a_topic_removes_are_no_lost_events(space, broker, topic):
+    from confluent_kafka import Producer, TopicPartition
+
+    make(broker, topic)
+    encode, client = PbioSerializer(OLD, f"kafka://{broker}/pbio-formats"), admin(broker)
+    producer = Producer({"bootstrap.servers": broker, "transactional.id": topic})
+    producer.init_transactions(60)
+    for n, finish in enumerate([producer.commit_transaction, producer.abort_transaction, producer.commit_transaction]):
+        producer.begin_transaction()
+        producer.produce(topic, encode(old(n)))
+        producer.flush()
+        finish(60)
+        messages(broker, topic)  # waits for the marker
+        archive(space.channel("loads"), broker, topic)
+        for done in client.delete_records([TopicPartition(topic, 0, -1)]).values():
+            done.result()
+    space.compact()
+    space.vacuum(grace=timedelta(0), linger=timedelta(0))
+    assert (archived(ChannelSpace.open(space.root)), list(problems(space))) == ([0, 2], [])
+
+
+def test_a_reader_needs_no_right_to_a_group(space, brokers, topic):
+    from confluent_kafka.admin import AclBinding
+
+    make(brokers[0], topic)
+    client, denial = admin(brokers[0]), AclBinding("GROUP", "*", "LITERAL", "User:ann", "*", "ALL", "DENY")
+    client.create_acls([denial])[denial].result()
+    say(brokers[0], topic, (None, PbioSerializer(OLD, f"kafka://{brokers[0]}/pbio-formats")(old(1))))
+    login = "org.apache.kafka.common.security.plain.PlainLoginModule REQUIRED"
+    login += "\n username = ann /* ; */ password='a secret' ;"
+    settings = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.jaas.config": login}
+    assert [one.values for one in archive(space.channel("loads"), brokers[1], topic, settings=settings)] == [old(1)]

@@ -126,7 +126,7 @@ class Batch:
             self._discard()
             return Published(None, 0, self._total)
         packed = self._pack(state)
-        if not packed:
+        if not packed and self._terms.after is None:
             self._late.discard()
             return Published(None, 0, self._total)
         version = self._append(packed, state, transaction, holder)

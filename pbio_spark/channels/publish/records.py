@@ -47,7 +47,8 @@ class Records:
         formats: the formats of the records.
         numbers: int32, the index in `formats` for each record.
         producer: as in `Submission`.
-        columns: as in `Submission`, without `channel`; they name columns of the channel's type.
+        columns: as in `Submission`, without `channel`; they name columns of the channel's type, or of `beside`.
+        beside: columns that come with the records, such as the keys and times of messages.
     """
 
     channel: str
@@ -57,14 +58,16 @@ class Records:
     numbers: Int32s
     producer: str | None = None
     columns: Columns = Columns()  # noqa: RUF009 - it never changes
+    beside: pa.RecordBatch | None = None
 
     def __len__(self) -> int:
         return len(self.offsets) - 1
 
     def first(self, count: int) -> Records:
         """The first `count` records."""
-        end = int(self.offsets[count])
-        return replace(self, items=self.items[:end], offsets=self.offsets[: count + 1], numbers=self.numbers[:count])
+        items, offsets = self.items[: int(self.offsets[count])], self.offsets[: count + 1]
+        beside = None if self.beside is None else self.beside[:count]
+        return replace(self, items=items, offsets=offsets, numbers=self.numbers[:count], beside=beside)
 
 
 class RecordPreparer:
@@ -149,7 +152,7 @@ class RecordPreparer:
             if len(self._plans) >= _PLANS:
                 self._plans.clear()
             plans = self._plans[key] = self._plans_of(info, forms)
-        wanted = list(records.columns.names)
+        wanted = list(records.columns.names) if records.beside is None else []
         found: list[pa.RecordBatch] = []
         for batch in _batches(plans[0], records):
             for name in wanted:
@@ -159,6 +162,8 @@ class RecordPreparer:
             for _ in _batches(plan, records):
                 pass
         rows = pa.array(np.arange(len(records)))
+        if records.beside is not None:
+            return records.beside.append_column(_ROW, rows)
         if not wanted:
             return pa.RecordBatch.from_arrays([rows], names=[_ROW])
         table = pa.concat_batches(found)

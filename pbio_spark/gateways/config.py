@@ -9,14 +9,14 @@ from __future__ import annotations
 import ssl
 import tomllib
 from dataclasses import dataclass, fields
-from pathlib import Path
 
 from pbio_spark.errors import PbioError
+from pbio_spark.gateways.access import OPEN, Access
 from pbio_spark.gateways.evpath.settings import ThinSettings, table_to_thin_settings
 from pbio_spark.gateways.grid import GridSettings, table_to_grid_settings
 from pbio_spark.gateways.limits import GatewayLimits
 from pbio_spark.gateways.tables import check_keys, table_to_settings
-from pbio_spark.paths import trouble_at
+from pbio_spark.paths import saved_text, trouble_at
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,26 +63,20 @@ class Config:
     tls: Tls | None = None
     evpath: ThinSettings = ThinSettings()  # noqa: RUF009 - nor does this
     grid: GridSettings = GridSettings()  # noqa: RUF009 - nor this
+    access: Access = OPEN
 
 
 def read_config(path: str) -> Config:
     """The configuration in a file. Raises what reading the file raises, and what `text_to_config` raises."""
     try:
-        with trouble_at(path):
-            text = Path(path).read_text(encoding="utf-8")
+        with trouble_at(path), open(path, "rb") as file:
+            text = saved_text(file, path)
     except FileNotFoundError:
         raise PbioError(
             "PBIO_PATH_NOT_FOUND",
             "the gateway's configuration does not exist",
             file=path,
             hint="give the path of a TOML file",
-        ) from None
-    except UnicodeDecodeError:
-        raise PbioError(
-            "PBIO_BAD_OPTION",
-            "the gateway's configuration is not UTF-8",
-            file=path,
-            hint="save the file in UTF-8",
         ) from None
     try:
         return text_to_config(text)
@@ -97,10 +91,11 @@ def text_to_config(text: str) -> Config:
     """
     try:
         said = tomllib.loads(text)
-    except tomllib.TOMLDecodeError as error:
+    except (ValueError, RecursionError) as error:
+        why = "it is nested too deeply" if isinstance(error, RecursionError) else error
         raise PbioError(
             "PBIO_BAD_OPTION",
-            f"the gateway's configuration is not TOML: {error}",
+            f"the gateway's configuration is not TOML: {why}",
             hint="docs/events/gateways.md has an example",
         ) from None
     check_keys(said, [own.name for own in fields(Config)], "the top level")
@@ -109,4 +104,5 @@ def text_to_config(text: str) -> Config:
         table_to_settings(Tls, said["tls"], "tls") if "tls" in said else None,
         table_to_thin_settings(said.get("evpath", {})),
         table_to_grid_settings(said.get("grid", {})),
+        table_to_settings(Access, said.get("access", {}), "access"),
     )

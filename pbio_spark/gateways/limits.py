@@ -15,7 +15,7 @@ class GatewayLimits:
         connections: the most that are open at once, of all peers.
         per_peer: the most from one host.
         frame: the most bytes of one message, or of one item of a thin stream.
-        memory: the most bytes of unfinished and unpublished events, of all thin streams together.
+        memory: the most bytes of unfinished and unpublished events, of all peers together.
         unread: the most bytes that wait until a peer reads them.
         idle: seconds without an expected byte after which a connection ends.
         slow: seconds in which a peer does not read pending bytes, after which its connection ends.

@@ -8,9 +8,11 @@ from collections.abc import Awaitable, Mapping
 from typing import Any
 
 from pbio_spark.errors import PbioError
+from pbio_spark.gateways.access import OPEN, Access, Right
 from pbio_spark.gateways.arrival import check_sound, keep_alive, unconfirmed
 from pbio_spark.gateways.limits import GatewayLimits
-from pbio_spark.gateways.text import address_to_text
+from pbio_spark.gateways.room import ByteBudget
+from pbio_spark.gateways.text import address_to_text, system_reason
 
 
 class Peer:
@@ -24,6 +26,7 @@ class Peer:
         limits: of the gateway.
         stopping: set when the server stops.
         written: how many bytes were written so far.
+        room: the memory that it shares with the other connections of its server.
     """
 
     def __init__(
@@ -33,6 +36,8 @@ class Peer:
         limits: GatewayLimits,
         number: int = 0,
         stopping: asyncio.Event | None = None,
+        room: ByteBudget | None = None,
+        access: Access = OPEN,
     ) -> None:
         place = writer.get_extra_info("peername") or ("?", 0)
         self.number = number
@@ -42,6 +47,8 @@ class Peer:
         self.limits = limits
         self.stopping = stopping or asyncio.Event()
         self.written = 0
+        self.room = room or ByteBudget(limits.memory)
+        self._access, self._certified = access, ""
         self._reader = reader
         self._writer = writer
         self._arrived = 0
@@ -51,6 +58,29 @@ class Peer:
 
     def __str__(self) -> str:
         return self.address if self.name == self.host else f"{self.name} ({self.address})"
+
+    async def encrypt(self, context: ssl.SSLContext) -> None:
+        """Answer the peer's TLS handshake, before anything is read. Raises PBIO_REFUSED."""
+        seconds = min(self.limits.idle, self.limits.slow)
+        try:
+            await self._writer.start_tls(context, ssl_handshake_timeout=seconds or None)
+        except OSError as error:
+            hint = "the peer must speak TLS and, with [tls] clients, have a certificate of these authorities"
+            raise PbioError("PBIO_REFUSED", f"the TLS handshake failed: {system_reason(error)}", hint=hint) from None
+        self._certified = _common_name(self._writer.get_extra_info("ssl_object"))
+        self.name = self._certified or self.host
+        self._writer.transport.set_write_buffer_limits(self.limits.unread)
+
+    def may(self, right: Right) -> bool:
+        """Whether the peer has a right."""
+        return self._access.allows(right, self.host, self._certified)
+
+    def require(self, right: Right) -> None:
+        """Raise PBIO_REFUSED if the peer lacks a right."""
+        if not self.may(right):
+            what = {"publish": "publish events", "code": "install code", "parameters": "change parameters"}[right]
+            hint = f"[access] {right} in the gateway's configuration says who may"
+            raise PbioError("PBIO_REFUSED", f"{self.name} may not {what}", hint=hint)
 
     async def read(self, most: int, seconds: float | None = None) -> bytes:
         """Up to `most` bytes, as soon as there are some; none at the end of the connection.

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import errno
 import logging
 import signal
 import ssl
@@ -12,20 +11,23 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import count
-from typing import Protocol, Self
+from typing import Protocol, Self, cast
 
 from pbio_spark.errors import PbioError
+from pbio_spark.gateways.access import OPEN, Access
 from pbio_spark.gateways.limits import GatewayLimits
+from pbio_spark.gateways.monitoring import CONNECTIONS, REFUSALS, Refusals
 from pbio_spark.gateways.peer import Peer
-from pbio_spark.gateways.text import address_to_text, is_loopback, one_line, system_reason
+from pbio_spark.gateways.room import ByteBudget
+from pbio_spark.gateways.text import address_to_text, is_loopback, not_listening, one_line
 
 log = logging.getLogger("pbio_spark.gateways")
 
-_HINTS = {
-    errno.EADDRINUSE: "another program listens there; port 0 takes a free one",
-    errno.EACCES: "ports below 1024 may need rights; port 0 takes a free one",
-}
-"""What to do about errors of `bind`; all others are about the host."""
+
+def stop_signals() -> list[signal.Signals]:
+    """The signals that end a gateway in order; not SIGHUP if `nohup` has said to ignore it."""
+    hangup = [] if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN else [signal.SIGHUP]
+    return [signal.SIGINT, signal.SIGTERM, *hangup]
 
 
 class Half(Protocol):
@@ -71,7 +73,11 @@ class Server:
     """
 
     def __init__(
-        self, listeners: Sequence[Listener], limits: GatewayLimits | None = None, tls: ssl.SSLContext | None = None
+        self,
+        listeners: Sequence[Listener],
+        limits: GatewayLimits | None = None,
+        tls: ssl.SSLContext | None = None,
+        access: Access = OPEN,
     ) -> None:
         self.addresses: dict[str, tuple[str, int]] = {}
         self._listeners = listeners
@@ -83,7 +89,8 @@ class Server:
         self._open: Counter[str] = Counter()
         self._tasks: set[asyncio.Task[None]] = set()
         self._numbers = count(1)
-        self._refused = 0
+        self._access, self._room = access, ByteBudget(self._limits.memory)
+        self._refusals = {one.half.name: Refusals(one.half.name) for one in listeners}
 
     async def start(self) -> None:
         """Listen. Raises PBIO_NOT_LISTENING if a port cannot be had; then nothing listens."""
@@ -114,12 +121,12 @@ class Server:
         self._servers.clear()
 
     async def run(self, seconds: float | None = None, started: Callable[[], None] = lambda: None) -> None:
-        """Serve until SIGINT or SIGTERM, or for some seconds; `started` is called once all halves listen.
+        """Serve until SIGINT, SIGTERM or SIGHUP, or for some seconds; `started` is called once all halves listen.
 
         Raises PBIO_NOT_LISTENING.
         """
         loop = asyncio.get_running_loop()
-        for number in (signal.SIGINT, signal.SIGTERM):
+        for number in stop_signals():
             loop.add_signal_handler(number, self._stopping.set)
         async with self:
             started()
@@ -143,14 +150,9 @@ class Server:
             await self._connected(half, reader, writer)
 
         try:
-            server = await asyncio.start_server(connected, host, port, ssl=self._tls, start_serving=False)
+            server = await asyncio.start_server(connected, host, port, start_serving=False)
         except OSError as error:
-            hint = _HINTS.get(error.errno or 0, "give an address of this machine, 0.0.0.0 for all that it has")
-            raise PbioError(
-                "PBIO_NOT_LISTENING",
-                f"cannot listen on {address_to_text(host, port)} for {half.name}: {system_reason(error)}",
-                hint=hint,
-            ) from None
+            raise not_listening(host, port, half.name, error) from None
         self._servers.append(server)
         bound = server.sockets[0].getsockname()[:2]
         self.addresses[half.name] = bound[0], bound[1]
@@ -164,13 +166,11 @@ class Server:
             log.warning("%s: anyone who reaches %s may connect; [tls] clients says who may", half.name, place)
 
     async def _connected(self, half: Half, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        number = next(self._numbers)
-        peer = Peer(reader, writer, self._limits, number, self._stopping)
-        reason = self._refusal(peer)
-        if reason is not None:
-            self._refused += 1
-            if self._refused & (self._refused - 1) == 0:  # the 1st, 2nd, 4th, 8th: a log must not be flooded
-                log.warning("%s: %s refused: %s (refused so far: %d)", half.name, peer, reason, self._refused)
+        if self._tls is not None:  # the handshake counts as a connection, and its bytes are not for the reader
+            cast(asyncio.Transport, writer.transport).pause_reading()
+        peer = Peer(reader, writer, self._limits, next(self._numbers), self._stopping, self._room, self._access)
+        if (refusal := self._refusal(peer)) is not None:
+            self._refusals[half.name].add(str(peer), refusal)
             peer.abort()
             return
         task = asyncio.current_task()
@@ -178,31 +178,46 @@ class Server:
         self._tasks.add(task)
         self._open[peer.host] += 1
         try:
-            await self._serve(half, peer)
+            with CONNECTIONS.labels(half.name).track_inprogress():
+                await self._serve(half, peer)
         finally:
             self._tasks.discard(task)
             self._open[peer.host] -= 1
             if not self._open[peer.host]:
                 del self._open[peer.host]
 
-    def _refusal(self, peer: Peer) -> str | None:
+    def _refusal(self, peer: Peer) -> PbioError | None:
         if self._stopping.is_set():
-            return "the gateway stops"
+            return PbioError("PBIO_DISCONNECTED", "the gateway stops")
         if self._open.total() >= self._limits.connections:
-            return f"[PBIO_LIMIT] {self._limits.connections} connections are open"
+            return PbioError("PBIO_LIMIT", f"{self._limits.connections} connections are open")
         if self._open[peer.host] >= self._limits.per_peer:
-            return f"[PBIO_LIMIT] {self._limits.per_peer} connections from its host are open"
+            return PbioError("PBIO_LIMIT", f"{self._limits.per_peer} connections from its host are open")
         return None
+
+    async def _is_encrypted(self, half: Half, peer: Peer) -> bool:
+        """Whether a connection is encrypted as the server requires; if not, it is ended."""
+        try:
+            if self._tls is not None:
+                await peer.encrypt(self._tls)
+        except PbioError as error:
+            self._refusals[half.name].add(str(peer), error)
+            peer.abort()
+            return False
+        return True
 
     async def _serve(self, half: Half, peer: Peer) -> None:
         log.debug("%s: %s connected", half.name, peer)
         try:
+            if not await self._is_encrypted(half, peer):
+                return
             await half.serve(peer)
         except asyncio.CancelledError:
             peer.abort()
             log.info("%s: %s: ended, because the gateway stops", half.name, peer)
             return
         except PbioError as error:
+            REFUSALS.labels(half.name, error.code).inc()
             log.warning("%s: %s: %s", half.name, peer, one_line(error))
         except OSError as error:
             log.info("%s: %s: the connection broke: %s", half.name, peer, error)

@@ -12,6 +12,7 @@ from pbio_spark.errors import PbioError
 Settings = TypeVar("Settings")
 
 _WORDS = {int: "a whole number from 0", float: "a number from 0", str: "text", bool: "true or false"}
+_TEXTS = tuple[str, ...]
 _POSITIVE_WORDS = {int: "a whole number from 1", float: "a number above 0"}
 _IS_POSITIVE = "is_positive"
 
@@ -27,8 +28,8 @@ def table_to_settings(
     """An object of a dataclass, from a table that has some of its attributes.
 
     Args:
-        cls: a dataclass whose attributes are int, float, str or bool; numbers are not negative, and not 0 where
-            they are `positive`.
+        cls: a dataclass whose attributes are int, float, str, bool or tuples of str; numbers are not negative, and
+            not 0 where they are `positive`.
         where: the name of the table, such as `limits`.
         beside: more keys that exist, for the hint; `made` is what they became.
         made: attributes that the table does not have.
@@ -44,7 +45,7 @@ def table_to_settings(
             check_value(table[one.name], types[one.name], f"[{where}] {one.name}", is_positive=is_positive)
         elif one.default is MISSING and one.default_factory is MISSING:
             raise PbioError("PBIO_BAD_OPTION", f"[{where}] lacks {one.name!r}", hint=f"add a line: {one.name} = ...")
-    return cls(**table, **made)
+    return cls(**{key: tuple(value) if isinstance(value, list) else value for key, value in table.items()}, **made)
 
 
 def check_keys(table: Any, known: Iterable[str], where: str) -> None:
@@ -60,6 +61,11 @@ def check_keys(table: Any, known: Iterable[str], where: str) -> None:
 
 def check_value(value: Any, type_: type, where: str, *, is_positive: bool = False) -> None:
     """Raise PBIO_BAD_OPTION for a value that is not of a type; a whole number will do for another one."""
+    if type_ == _TEXTS:
+        if not (isinstance(value, list) and all(isinstance(one, str) for one in value)):
+            reason = f"{where} is {str(value)[:80]!r}, and must be a list of texts"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint='write ["a", "b"], or [] for none')
+        return
     types = (int, float) if type_ is float else (type_,)
     is_right = isinstance(value, types) and (type_ is bool or not isinstance(value, bool))
     is_number = is_right and type_ in (int, float)

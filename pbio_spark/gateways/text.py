@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import socket
 import ssl
@@ -15,7 +16,7 @@ LOGGED = 'the logger "pbio_spark.gateways" has the traceback'
 """What to look at after a defect."""
 
 
-def one_line(error: PbioError) -> str:
+def one_line(error: PbioError | str) -> str:
     """An error in one line, for a log."""
     said = " ".join(line.strip() for line in str(error).splitlines())
     return "".join(c if c.isprintable() else c.encode("unicode_escape", "backslashreplace").decode() for c in said)
@@ -37,6 +38,16 @@ def system_reason(error: OSError) -> str:
     if error.errno is None or isinstance(error, socket.gaierror | ssl.SSLError):
         return str(error.strerror or error) or "no answer"
     return os.strerror(error.errno)
+
+
+def not_listening(host: str, port: int, what: str, error: OSError) -> PbioError:
+    """The error of a port that cannot be bound."""
+    hint = {
+        errno.EADDRINUSE: "another program listens there; port 0 takes a free one",
+        errno.EACCES: "ports below 1024 may need rights; port 0 takes a free one",
+    }.get(error.errno or 0, "give an address of this machine, 0.0.0.0 for all that it has")
+    reason = f"cannot listen on {address_to_text(host, port)} for {what}: {system_reason(error)}"
+    return PbioError("PBIO_NOT_LISTENING", reason, hint=hint)
 
 
 def is_loopback(host: str) -> bool:

@@ -90,7 +90,7 @@ def test_a_file_that_is_missing_or_no_text_is_an_error(tmp_path: Path) -> None:
         read_config(str(tmp_path / "gateway.toml"))
     with pytest.raises(PbioError, match="expected a file, found a folder"):
         read_config(str(tmp_path))
-    (tmp_path / "gateway.toml").write_bytes(b"\xff\xfe")
+    (tmp_path / "gateway.toml").write_bytes(b"# K\xfcche")
     with pytest.raises(PbioError, match="not UTF-8"):
         read_config(str(tmp_path / "gateway.toml"))
 

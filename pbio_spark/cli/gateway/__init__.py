@@ -7,8 +7,9 @@ import signal
 import sys
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, replace
+from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
@@ -54,6 +55,13 @@ class Changed:
         ),
     ] = None
 
+    archive: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--archive", metavar="NAME", help="Store the Grid events of this name that producers send; * is all."
+        ),
+    ] = None
+
     def configured(self, config: Config) -> Config:
         """The configuration with the changes. Raises BadParameter, PBIO_BAD_OPTION."""
         if self.linger is not None and not 0 <= self.linger < float("inf"):
@@ -61,14 +69,39 @@ class Changed:
         both: dict[str, Any] = {"create": True} if self.create else {}
         both |= {} if self.linger is None else {"linger": self.linger}
         to_grid = both if self.advertise is None else {**both, "advertise": self.advertise}
+        if self.archive:
+            names = [*config.grid.archive.split(), *self.archive]
+            to_grid = {**to_grid, "archive": "*" if "*" in names else " ".join(names)}
         return replace(config, evpath=replace(config.evpath, **both), grid=replace(config.grid, **to_grid))
 
 
+class LogLevel(StrEnum):
+    """How much a gateway logs."""
+
+    DEBUG = "debug"
+    INFO = "info"
+    WARNING = "warning"
+    ERROR = "error"
+
+
+Level = Annotated[LogLevel, typer.Option("--log-level", case_sensitive=False, help="The least level that is logged.")]
+
+
+@dataclass(frozen=True)
+class Operated(Changed):
+    """The options of `serve`, with those for its operator."""
+
+    log_level: Level = LogLevel.INFO
+    metrics: Annotated[
+        str | None, typer.Option("--metrics", metavar="HOST:PORT", help="Serve metrics for Prometheus here.")
+    ] = None
+
+
 @app.command()
-@takes(Changed)
+@takes(Operated)
 def serve(
     root: Root,
-    changed: Changed,
+    changed: Operated,
     evpath: Address = None,
     grid: GridAddress = None,
     config: Annotated[
@@ -79,7 +112,7 @@ def serve(
         float | None, typer.Option("--for", metavar="SECONDS", min=0, help="Stop after so long, instead of at SIGTERM.")
     ] = None,
 ) -> None:
-    """Publish what other programs send, and let them subscribe, until SIGINT or SIGTERM. Without HOST,
+    """Publish what other programs send, and let them subscribe, until SIGINT, SIGTERM or SIGHUP. Without HOST,
     only this machine can connect.
 
     \b
@@ -94,31 +127,39 @@ def serve(
         raise typer.BadParameter("say where to listen: --evpath HOST:PORT, --grid HOST:PORT, or both")
     if changed.advertise is not None and grid is None:
         raise typer.BadParameter("--advertise needs --grid")
+    if changed.archive and grid is None:
+        raise typer.BadParameter("--archive needs --grid")
     made = changed.configured(Config() if config is None else read_config(config))
-    with _log_to_stderr():
-        asyncio.run(_serve(root, {"evpath": evpath, "grid": grid}, made, seconds))
+    with _log_to_stderr(changed.log_level):
+        asyncio.run(_serve(root, {"evpath": evpath, "grid": grid, "metrics": changed.metrics}, made, seconds))
 
 
 async def _serve(root: str, addresses: dict[str, str | None], config: Config, seconds: float | None) -> None:
     from pbio_spark.gateways.evpath import ThinGateway
     from pbio_spark.gateways.grid import GridGateway
+    from pbio_spark.gateways.monitoring import serving_metrics
     from pbio_spark.gateways.server import Half, Listener, Server
     from pbio_spark.gateways.text import to_address
 
     space = open_space(root)
-    halves: list[Half] = [ThinGateway(space, config.evpath, config.limits), GridGateway(space, config.grid)]
+    halves: list[Half] = [ThinGateway(space, config.evpath), GridGateway(space, config.grid)]
     listeners = [
         Listener(half, *to_address(address)) for half in halves if (address := addresses[half.name]) is not None
     ]
-    server = Server(listeners, config.limits, None if config.tls is None else config.tls.context())
-    await server.run(seconds, lambda: _announce(server))
+    server = Server(listeners, config.limits, None if config.tls is None else config.tls.context(), config.access)
+    with (
+        nullcontext() if addresses["metrics"] is None else serving_metrics(*to_address(addresses["metrics"])) as metrics
+    ):
+        await server.run(seconds, lambda: _announce(server, metrics))
 
 
-def _announce(server: Server) -> None:
+def _announce(server: Server, metrics: str | None) -> None:
     from pbio_spark.gateways.text import address_to_text
 
     for name, place in server.addresses.items():
         print(f"{name}: {address_to_text(*place)}", flush=True)
+    if metrics is not None:
+        print(f"metrics: {metrics}", flush=True)
 
 
 @dataclass(frozen=True)
@@ -156,6 +197,7 @@ def send(
     follow: Annotated[
         bool, typer.Option("--follow", "-f", help="Continue with later events, and over new connections.")
     ] = False,
+    log_level: Level = LogLevel.INFO,
 ) -> None:
     """Send a channel's events to a thin listener, as a named subscriber.
 
@@ -168,7 +210,7 @@ def send(
     from pbio_spark.gateways.text import to_address
 
     address, tls = to_address(evpath), sent.context()  # report wrong usage before problems of the space
-    with _log_to_stderr(), _set_by_signals() as stop:
+    with _log_to_stderr(log_level), _set_by_signals() as stop:
         channel = open_space(root).channel(name)
         options: dict[str, Any] = {"name": sent.subscriber, "start": sent.start, "filter": sent.filter, "tls": tls}
         sender = ThinSender(channel, address, stone, **options)
@@ -177,14 +219,14 @@ def send(
 
 
 @contextmanager
-def _log_to_stderr() -> Iterator[None]:
+def _log_to_stderr(level: LogLevel) -> Iterator[None]:
     """Log to standard error, one line for each message."""
     handler = logging.StreamHandler(sys.stderr)
     handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(message)s"))
     log = logging.getLogger("pbio_spark")
     before = log.level
     log.addHandler(handler)
-    log.setLevel(logging.INFO)
+    log.setLevel(level.name)
     try:
         yield
     finally:
@@ -194,9 +236,11 @@ def _log_to_stderr() -> Iterator[None]:
 
 @contextmanager
 def _set_by_signals() -> Iterator[threading.Event]:
-    """An event that the first SIGINT or SIGTERM sets; the next one has its usual effect."""
+    """An event that the first signal to stop sets; the next one has its usual effect."""
+    from pbio_spark.gateways.server import stop_signals
+
     stop = threading.Event()
-    before = {number: signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM)}
+    before = {number: signal.getsignal(number) for number in stop_signals()}
 
     def restore() -> None:
         for number, handler in before.items():

@@ -24,6 +24,7 @@ from pbio_spark.formats import Format
 from pbio_spark.gateways.evpath.entries import CommitPart, EntryPublisher
 from pbio_spark.gateways.evpath.settings import Stone, ThinSettings
 from pbio_spark.gateways.evpath.stream import Taken
+from pbio_spark.gateways.monitoring import EVENTS
 from pbio_spark.gateways.text import unpublished
 
 log = logging.getLogger("pbio_spark.gateways")
@@ -83,6 +84,7 @@ class Backlog:
         self.events -= events
         self.bytes -= size
         self.published += entry.published
+        EVENTS.labels("evpath", "in").inc(entry.published)
         if entry.error is not None:
             self.error = entry.error
             self._parts.clear()

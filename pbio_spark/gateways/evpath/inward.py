@@ -10,19 +10,17 @@ from pbio_spark.channels import Channel, ChannelSpace, RecordPreparer
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.gateways.evpath.committer import Backlog, Committer, columns_of
-from pbio_spark.gateways.evpath.room import ByteBudget
 from pbio_spark.gateways.evpath.settings import Stone, ThinSettings
 from pbio_spark.gateways.evpath.stream import ThinStream
 from pbio_spark.gateways.limits import GatewayLimits
 from pbio_spark.gateways.peer import Peer
+from pbio_spark.gateways.room import OWN, ByteBudget
 from pbio_spark.gateways.text import one_line
 
 log = logging.getLogger("pbio_spark.gateways")
 
 _CHUNK = 1 << 18
 _MOST_KNOWN = 10_000
-_OWN = 1 << 16
-"""How many bytes every connection may hold, independent of others."""
 
 
 class ThinGateway:
@@ -33,10 +31,10 @@ class ThinGateway:
     def __init__(
         self, space: ChannelSpace, settings: ThinSettings | None = None, limits: GatewayLimits | None = None
     ) -> None:
-        """`limits`: `memory` applies to all connections together; the others apply to each `Peer`."""
+        """With `limits`, thin streams have its `memory` to themselves; by default they share the server's."""
         self._space = space
         self._settings = settings or ThinSettings()
-        self._room = ByteBudget((limits or GatewayLimits()).memory)
+        self._room = None if limits is None else ByteBudget(limits.memory)
         self._committer = Committer(space, self._settings)
         self._compiling = asyncio.Lock()
         self._compiled: set[tuple[str, bytes]] = set()
@@ -52,6 +50,7 @@ class ThinGateway:
 
     async def serve(self, peer: Peer) -> None:
         """Publish the events of a connection until it ends or fails, or the gateway stops."""
+        peer.require("publish")
         stream = ThinStream(str(peer), most_bytes=peer.limits.frame, most_formats=self._settings.formats)
         connection = _Connection(self, peer, stream)
         try:
@@ -133,7 +132,7 @@ class _Connection:
         self._peer = peer
         self._stream = stream
         self._source: Backlog | None = None
-        self._held = 0
+        self._room, self._held = gateway._room or peer.room, 0
         self._compiled = 0
         """How many of the stream's formats are compiled."""
 
@@ -150,7 +149,7 @@ class _Connection:
 
     async def end(self) -> None:
         """Release the memory, and log the outcome."""
-        await self._gateway._room.give(self._held)
+        await self._room.give(self._held)
         stream, source = self._stream, self._source
         said = [] if stream.stone is None else [f"stone {stream.stone}"]
         if source is not None:
@@ -179,6 +178,8 @@ class _Connection:
     async def _take(self, data: bytes) -> None:
         stream, gateway = self._stream, self._gateway
         taken = stream.feed(data)
+        if any(form.transforms for form in stream.formats[self._compiled :]):
+            self._peer.require("code")
         if self._source is None and gateway.is_ready(stream):
             self._source = await gateway._source(stream, self._peer)
         if self._source is not None:
@@ -195,7 +196,7 @@ class _Connection:
 
     async def _hold(self) -> None:
         """Reserve memory, and wait while there is too little."""
-        source, room = self._source, self._gateway._room
+        source, room = self._source, self._room
         if source is not None:
             await source.until(2 * self._gateway._settings.batch_bytes)
         more = self._wanted() - self._held
@@ -210,4 +211,4 @@ class _Connection:
         self._held += more
 
     def _wanted(self) -> int:
-        return max(0, self._stream.waiting + (0 if self._source is None else self._source.bytes) - _OWN)
+        return max(0, self._stream.waiting + (0 if self._source is None else self._source.bytes) - OWN)

@@ -23,7 +23,7 @@ from pbio_spark.gateways.evpath import Stone, ThinGateway, ThinSettings
 from pbio_spark.gateways.grid import GridGateway, GridSettings
 from pbio_spark.gateways.server import Listener, Server
 from tests.channels.spaces import READING, reading
-from tests.cli.conftest import Ran
+from tests.command import Ran
 from tests.gateways.certificates import certificate
 
 
@@ -88,7 +88,7 @@ def test_a_selection_is_sent_encrypted_and_a_stranger_sends_nothing(
     for options in ((), ("--tls",), ("--ca", tmp_path / "authority.pem"), own):
         ran = pbio(*begin, *filtered, *options)
         assert ran.code == 1
-        assert ran.err.startswith(("[PBIO_DISCONNECTED] ", "[PBIO_NOT_LISTENING] cannot connect to localhost:"))
+        assert "[PBIO_DISCONNECTED]" in ran.err or "[PBIO_NOT_LISTENING]" in ran.err
     ran = pbio(*begin, *filtered, *own, "--ca", tmp_path / "authority.pem")
     assert (ran.code, ran.out.partition(",")[0]) == (0, "readings: events sent: 2")
     while space.channel("readings").info.events < 2:

@@ -26,14 +26,15 @@ from pbio_spark.gateways.grid.protocol.messages import Event
 from pbio_spark.gateways.grid.protocol.nodes import XmlElement
 from pbio_spark.gateways.grid.settings import GridSettings
 from pbio_spark.gateways.grid.values.shapes import ReceivedEvent
+from pbio_spark.gateways.monitoring import EVENTS, Refusals
 from pbio_spark.gateways.text import unpublished
 
 log = logging.getLogger("pbio_spark.gateways")
 
 _SEQUENCE, _TIME = "\0sequence", "\0time"
 _MOST_WAITING = 16
-_RISING = "number the events of a subscription upwards, or leave Sequence out of all"
 """How many batches may wait before the gateway stops reading from producers."""
+_RISING = "number the events of a subscription upwards, or leave Sequence out of all"
 _TRIES, _PAUSE = 5, 0.2
 
 
@@ -75,16 +76,14 @@ class Inflow:
     rows: list[PendingEvent] = field(default_factory=list)
     bytes: int = 0
     changed: asyncio.Event = field(default_factory=asyncio.Event)
+    refusals: Refusals = field(default_factory=lambda: Refusals("grid"))
 
     def refuse(self, error: PbioError) -> None:
         """Note an event that cannot be accepted."""
         self.refused += 1
         where = f" ({error.field})" if error.field else ""
         self.reason = self.reason or f"{error.reason}{where}"
-        if self.refused & (self.refused - 1) == 0:
-            log.warning(
-                "grid: %s: an event is refused: %s%s (so far: %d)", self.producer, error.reason, where, self.refused
-            )
+        self.refusals.add(f"{self.producer}: an event is", error)
 
     def tell(self) -> None:
         """Report that no more events are accepted, if so."""
@@ -256,6 +255,7 @@ class Archive:
                 time.sleep(_PAUSE)
         if published is None:
             return
+        EVENTS.labels("grid", "in").inc(published.events)
         for inflow, _, count in made:
             inflow.published += count
             if len(made) == 1:
@@ -322,18 +322,14 @@ def rows_to_submissions(inflow: Inflow, rows: Sequence[PendingEvent]) -> list[Su
     """
     import pyarrow as pa
 
-    from pbio_spark.formats.arrow.schema import record_to_arrow
+    from pbio_spark.values.rows import rows_to_batch
 
-    schema = record_to_arrow(inflow.channel.format.record)
-    made = []
+    form, made = inflow.channel.format, []
     for is_numbered, some in groupby(rows, key=lambda row: row.sequence is not None):
         own = list(some)
-        try:
-            batch = pa.RecordBatch.from_pylist([row.values for row in own], schema=schema)
-        except (pa.ArrowException, OverflowError, TypeError, ValueError) as error:
-            raise PbioError("PBIO_BAD_VALUE", f"an event does not fit the channel's type: {error}") from None
+        batch = rows_to_batch([row.values for row in own], form)
         times = pa.array([row.time for row in own], pa.timestamp("us", "UTC"))
-        arrays, names = [*batch.columns, times], [*schema.names, _TIME]
+        arrays, names = [*batch.columns, times], [*batch.schema.names, _TIME]
         if is_numbered:
             arrays.append(pa.array([row.sequence for row in own], pa.int64()))
             names.append(_SEQUENCE)

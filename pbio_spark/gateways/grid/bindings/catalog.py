@@ -109,14 +109,16 @@ class Catalog:
         """
         key = name, record, fields
         if key not in self._plans:
-            self._plans[key] = record_to_plan(_projected(record, fields), name.name, name.namespace)
+            self._plans[key] = replace(
+                record_to_plan(_projected(record, fields), name.name, name.namespace), is_stored=True
+            )
         return self._plans[key]
 
     def writer(self, name: EventName, record: Record, fields: tuple[str, ...] = ()) -> EventWriter:
         """The writer of such events. Raises what `plan` raises."""
         key = name, record, fields
         if key not in self._writers:
-            self._writers[key] = EventWriter(self.plan(name, record, fields))
+            self._writers.setdefault(key, EventWriter(self.plan(name, record, fields)))
         return self._writers[key]
 
 

@@ -12,10 +12,11 @@ from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.bindings.archive import Archive, Inflow, is_other, other_to_error
 from pbio_spark.gateways.grid.bindings.catalog import Catalog, Offered
 from pbio_spark.gateways.grid.bindings.directory import DirectoryEntry
-from pbio_spark.gateways.grid.bindings.feed import Feed, open_reading
+from pbio_spark.gateways.grid.bindings.feed import Feed
 from pbio_spark.gateways.grid.bindings.made import node_to_record
 from pbio_spark.gateways.grid.bindings.named import NamedSubscribers
 from pbio_spark.gateways.grid.bindings.news import News
+from pbio_spark.gateways.grid.bindings.readings import SharedReadings, open_reading
 from pbio_spark.gateways.grid.bindings.wishes import KNOWN, Wish, node_to_wish, unknown
 from pbio_spark.gateways.grid.peers.handed import Handed
 from pbio_spark.gateways.grid.peers.session import Session
@@ -32,14 +33,12 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("pbio_spark.gateways")
 
-_CONSUMERS = tuple(KNOWN)
-
 
 class GridGateway:
     """Serves a space to Grid peers; a half of a `Server`.
 
-    A producer and a consumer send the same `SubscribeRequest`. If the settings let peers hand over events of its name,
-    a peer that requests nothing specific may be either, until it sends an event or `wait` is over.
+    A producer and a consumer send the same `SubscribeRequest`. A peer that sends an event is a producer, whatever it
+    asked for. One that may hand over events and requests nothing specific gets none until `wait` is over.
     """
 
     name = "grid"
@@ -49,6 +48,7 @@ class GridGateway:
         self._settings = settings or GridSettings()
         self._catalog = Catalog(space, self._settings)
         self._news = News(space)
+        self._readings = SharedReadings(self._news)
         self._archive = Archive(space, self._settings, self._news)
         self._entry: DirectoryEntry | None = None
         self._producers: dict[tuple[str, str], Session] = {}
@@ -155,12 +155,19 @@ class GridGateway:
         parameters = request.parameters
         name = self._catalog.asked(parameters)
         given = {child.name for child in parameters.children}
-        if self._settings.takes(name) and not given & set(_CONSUMERS):
-            for one in given:
+        if self._settings.takes(name) and (not given or await asyncio.to_thread(self._channel, name) is None):
+            for one in given - KNOWN.keys():
                 raise unknown(one, KNOWN)
-            return await self._either(session, request, name, own)
+            if session.link.may("publish"):
+                incoming = await self._either(session, name, own, request.subscription_id)
+                incoming.context.start(self._settings.wait, Position(await self._news.latest() + 1))
+                return incoming
         offered, wish = await asyncio.to_thread(self._wish, name, parameters)
-        outgoing = Outgoing(name, own)
+        if wish.filter is not None:
+            session.link.require("code")
+        if wish.others:
+            session.link.require("parameters")
+        outgoing = self._outgoing(session, name, own)
         if wish.subscriber is None:
             outgoing.context = await asyncio.to_thread(open_reading, self._catalog, offered, wish, self._settings)
             return outgoing
@@ -175,7 +182,7 @@ class GridGateway:
         if not isinstance(subscription, Outgoing):
             return
         if subscription.context.wish.subscriber is None or not self._named.has_lost(subscription):
-            feed = Feed(session, subscription, subscription.context, self._news)
+            feed = Feed(session, subscription, subscription.context, self._readings)
             subscription.feed = asyncio.create_task(feed.run())
 
     def _wish(self, name: EventName, parameters: XmlElement) -> tuple[Offered, Wish]:
@@ -184,18 +191,32 @@ class GridGateway:
 
     # producers
 
-    async def _either(self, session: Session, request: SubscribeRequest, name: EventName, own: str) -> Incoming:
+    def _outgoing(self, session: Session, name: EventName, own: str) -> Outgoing:
+        """A subscription of a peer that counts as a consumer until it sends an event."""
+
+        async def turn(item: Item, size: int) -> None:
+            await outgoing.stop()
+            if not self._settings.takes(name):
+                hint = "--archive NAME, or [grid] archive in the gateway's configuration, allows it"
+                raise PbioError("PBIO_REFUSED", f"the gateway does not archive events {name.name[:80]!r}", hint=hint)
+            session.link.require("publish")
+            incoming = await self._either(session, name, own, outgoing.theirs)
+            incoming.lost = outgoing.lost
+            session.replace(incoming)
+            await incoming.put(item, size)
+
+        outgoing = Outgoing(name, own, turn=turn)
+        return outgoing
+
+    async def _either(self, session: Session, name: EventName, own: str, theirs: str) -> Incoming:
         """A subscription of a peer that may be a producer."""
-        producer = f"{session.link.name}/{request.subscription_id}"
+        producer = f"{session.link.name}/{theirs}"
         channel = await asyncio.to_thread(self._channel, name)
         plan = None if channel is None else self._catalog.plan(name, channel.format.record)
-        incoming = Incoming(name, own, request.subscription_id, plan)
+        incoming = Incoming(name, own, theirs, plan)
         either = _Either(self, session, incoming, producer, channel)
-        either.since = Position(await self._news.latest() + 1)
         incoming.take, incoming.settle = either.take, either.settle
         incoming.context = either
-        if channel is not None:
-            either.waiting = asyncio.create_task(either.wait(self._settings.wait))
         return incoming
 
     def _channel(self, name: EventName) -> Channel | None:
@@ -234,15 +255,8 @@ class GridGateway:
         """A peer that has sent nothing is a consumer: it gets the events since its request."""
         offered = await asyncio.to_thread(self._catalog.find, incoming.name)
         reading = await asyncio.to_thread(open_reading, self._catalog, offered, Wish(), self._settings, since=since)
-        outgoing = Outgoing(incoming.name, incoming.own, incoming.theirs, context=reading)
-
-        async def turn(item: Item, size: int) -> None:
-            """The peer sends an event, so it is a producer."""
-            await outgoing.stop()
-            session.replace(incoming)
-            await incoming.put(item, size)
-
-        outgoing.turn = turn
+        outgoing = self._outgoing(session, incoming.name, incoming.own)
+        outgoing.theirs, outgoing.context = incoming.theirs, reading
         if session.subscriptions.get(incoming.own) is incoming:
             session.replace(outgoing)
             await self.begun(session, outgoing)
@@ -261,17 +275,20 @@ class _Either:
         self._producer = producer
         self._channel = channel
         self.waiting: asyncio.Task[None] | None = None
-        self.since: Position | None = None
         self._others = 0
         """How many events of other names arrived before the channel existed."""
         self._reason = ""
 
-    async def wait(self, seconds: float) -> None:
-        """Treat the peer as a consumer after a number of seconds."""
+    def start(self, seconds: float, since: Position) -> None:
+        """Treat the peer as a consumer after a number of seconds, if there is a channel."""
+        if self._channel is not None:
+            self.waiting = asyncio.create_task(self._wait(seconds, since))
+
+    async def _wait(self, seconds: float, since: Position) -> None:
         await asyncio.sleep(seconds)
         if self._inflow is None and not self._incoming.is_over:
             try:
-                await self._gateway.to_consumer(self._session, self._incoming, self.since)
+                await self._gateway.to_consumer(self._session, self._incoming, since)
             except PbioError as error:
                 with suppress(PbioError, OSError):
                     await self._session.send(Event(self._incoming.theirs, None, error.code, error.reason))
@@ -298,7 +315,7 @@ class _Either:
         plan, event = self._incoming.plan, item.event if isinstance(item, Event) else None
         if plan is not None and event is not None and not is_other(event, self._incoming):
             try:
-                read = read_event(plan, event)
+                read = await asyncio.to_thread(read_event, plan, event)
             except PbioError as error:
                 self._inflow.refuse(error)
                 return

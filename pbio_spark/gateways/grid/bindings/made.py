@@ -5,11 +5,11 @@ from __future__ import annotations
 from ecode.types import INT64, STRING, Field, Notes, Record, Struct
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.protocol.nodes import XmlElement
-from pbio_spark.gateways.grid.values.plan import TIME
+from pbio_spark.gateways.grid.values.plan import ACCURACY, TIME
 
 
 def node_to_record(event: XmlElement, name: str) -> Record:
-    """The type of an event: strings, with the units that it has, and its time.
+    """The type of an event: strings, with the units and accuracies that it has, and its time.
 
     Raises PBIO_UNSUPPORTED_TYPE for nested or repeated elements.
 
@@ -28,4 +28,6 @@ def node_to_record(event: XmlElement, name: str) -> Record:
             fields.append(Field(TIME, INT64, Notes(logical="timestamp")))
         else:
             fields.append(Field(child.name, STRING, Notes(units=child.get("units"))))
+            if child.get(ACCURACY) is not None:
+                fields.append(Field(f"{child.name}_{ACCURACY}", STRING, Notes(logical=ACCURACY)))
     return Record((Struct(name, tuple(fields)),))

@@ -31,7 +31,7 @@ class News:
 
     async def start(self) -> None:
         """Start checking."""
-        self.version = await asyncio.to_thread(self._look)
+        self.version = await asyncio.to_thread(self.look)
         self._task = asyncio.create_task(self._run())
 
     async def stop(self) -> None:
@@ -42,7 +42,7 @@ class News:
 
     async def latest(self) -> int:
         """The version of the last existing commit."""
-        self.tell(await asyncio.to_thread(self._look))
+        self.tell(await asyncio.to_thread(self.look))
         return self.version
 
     async def wait(self, version: int, seconds: float) -> None:
@@ -74,7 +74,7 @@ class News:
                 await self._is_waited.wait()
             before = self.version
             try:
-                self.tell(await asyncio.to_thread(self._look))
+                self.tell(await asyncio.to_thread(self.look))
             except PbioError as error:  # readers will also find and report it
                 log.warning("grid: the log cannot be read: %s", error.reason)
                 self.tell(self.version + 1)
@@ -85,6 +85,7 @@ class News:
             pause = _SHORTEST if self.version > before else min(pause * 2, _LONGEST)
             await asyncio.sleep(pause)
 
-    def _look(self) -> int:
+    def look(self) -> int:
+        """The version of the last existing commit. Blocks."""
         with self._space.history.lock:
             return self._space.history.catch_up().version

@@ -44,6 +44,11 @@ class Wish:
     subscriber: str | None = None
     others: dict[str, Any] = field(default_factory=dict)
 
+    @property
+    def has_positions(self) -> bool:
+        """Whether events say where they are, for a consumer that may return."""
+        return self.after is not None or self.subscriber is not None
+
 
 KNOWN: Final[dict[str, Callable[[XmlElement], Any]]] = {
     "Period": seconds_of,

@@ -81,6 +81,7 @@ class Answers:
         """Answer a request that is not as it should be; False if it is not a request, or cannot be answered."""
         reply = None if error.request_id is None else to_failure(CLASSES.get(error.name), error.request_id, said(error))
         if reply is not None:
+            self._session.refusals.add(f"{self._session.link.address}: a request is", error)
             await self._spawn(self._session.send(reply))
         return reply is not None
 
@@ -124,6 +125,10 @@ class Answers:
 
     async def _answer(self, reply: Reply) -> None:
         self.open.discard(reply.request_id)
+        if not reply.success:
+            request = type(reply).__name__.replace("Reply", "Request")
+            error = PbioError("PBIO_REFUSED", reply.detail or "")
+            self._session.refusals.add(f"{self._session.link.address}: its {request} is", error)
         await self._session.send(reply)
 
     async def _subscribed(self, request: SubscribeRequest) -> None:
@@ -147,14 +152,14 @@ class Answers:
 
     async def _unsubscribed(self, request: UnsubscribeRequest) -> None:
         own = request.subscription_id
-        subscription = self._session.subscriptions.get(own)
+        subscription = self._session.subscriptions.get(own) or self._session.ended.get(own)  # both may end it at once
         if subscription is None:
-            is_known = self._session.has_ended(own)  # both sides may end it at once
-            detail = None if is_known else self._no_subscription(own)
-            await self._answer(UnsubscribeReply(request.request_id, is_known, detail))
+            await self._answer(UnsubscribeReply(request.request_id, False, self._no_subscription(own)))
             return
         try:
             detail, success = await subscription.stop(), True
+            if subscription.lost is not None:
+                raise subscription.lost
         except PbioError as error:
             detail, success = said(error), False
         self._session.drop(subscription)

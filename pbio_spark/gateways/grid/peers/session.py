@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections import deque
 from contextlib import suppress
 from itertools import count
 from typing import Any, Protocol
 
+from cachetools import FIFOCache
+
 from pbio_spark.errors import PbioError
+from pbio_spark.gateways.access import Right
 from pbio_spark.gateways.grid.peers.answers import Answers, Role
 from pbio_spark.gateways.grid.peers.subscriptions import Incoming, Outgoing
 from pbio_spark.gateways.grid.protocol.codec import MessageError, encode
@@ -31,6 +33,8 @@ from pbio_spark.gateways.grid.protocol.nodes import XmlElement, to_text
 from pbio_spark.gateways.grid.values.plan import EventPlan
 from pbio_spark.gateways.grid.values.shapes import EventError, ReceivedEvent, ShapeReader
 from pbio_spark.gateways.limits import GatewayLimits
+from pbio_spark.gateways.monitoring import Refusals
+from pbio_spark.gateways.room import OWN, ByteBudget
 
 log = logging.getLogger("pbio_spark.gateways")
 
@@ -50,12 +54,17 @@ class Link(Protocol):
     address: str
     limits: GatewayLimits
     written: int
+    room: ByteBudget
 
     async def read(self, most: int, seconds: float | None = None) -> bytes: ...
 
     async def write(self, data: bytes) -> None: ...
 
     def arrived(self) -> int: ...
+
+    def may(self, right: Right) -> bool: ...
+
+    def require(self, right: Right) -> None: ...
 
     def abort(self) -> None: ...
 
@@ -68,6 +77,8 @@ class Session:
         subscriptions: by the ID that this side made.
         their_ids: the IDs that the peer made for them.
         strays: how many unrequested messages arrived.
+        ended: the last subscriptions that have ended, by the ID that this side made.
+        refusals: of the peer's requests and events.
     """
 
     def __init__(self, link: Link, role: Role, *, reply_time: float = REPLY_TIME, is_client: bool = False) -> None:
@@ -81,7 +92,9 @@ class Session:
         self._asked: dict[str, tuple[type[Message], asyncio.Future[Reply]]] = {}
         self._answers = Answers(self, role)
         self.their_ids: set[str] = set()
-        self._ended: deque[str] = deque(maxlen=_REMEMBERED)
+        self.ended: FIFOCache[str, Outgoing | Incoming] = FIFOCache(_REMEMBERED)
+        self.refusals = Refusals("grid")
+        self._held = 0
         self._numbers = count(1)
         self._failure: PbioError | None = None
         self._is_over = False
@@ -171,18 +184,18 @@ class Session:
     def drop(self, subscription: Outgoing | Incoming) -> None:
         """Know it no longer."""
         if self.subscriptions.pop(subscription.own, None) is not None:
-            self._ended.append(subscription.own)
+            # Only its outcome is needed, not what it holds.
+            is_settled = isinstance(subscription, Incoming) and subscription.settle is not None
+            outcome = type(subscription)(subscription.name, subscription.own, lost=subscription.lost)
+            self.ended[subscription.own] = subscription if is_settled else outcome
         self.their_ids.discard(subscription.theirs)
         if self._plans.pop(subscription.own, None) is not None:
             self._reader.learn_again()
 
-    def has_ended(self, own: str) -> bool:
-        """Whether a subscription of an ID of this side ended not long ago."""
-        return own in self._ended
-
     async def send(self, message: Message) -> None:
         """Send a message. Raises PBIO_BAD_VALUE, PBIO_LIMIT, OSError."""
-        await self.link.write(to_frame(encode(message)))
+        is_long = isinstance(message, QueryReply)  # it holds an event
+        await self.link.write(to_frame(await asyncio.to_thread(encode, message) if is_long else encode(message)))
 
     async def send_event(self, subscription: Outgoing, event: str) -> None:
         """Send the XML of an event's element to the consumer. Raises PBIO_LIMIT, OSError."""
@@ -201,6 +214,7 @@ class Session:
             while data := await self.link.read(_CHUNK, self._patience(frames)):
                 for message in frames.feed(data):
                     await self._take(message)
+                await self._hold(frames.claimed(OWN))
             if self._failure is None and frames.is_inside:
                 raise PbioError("PBIO_DISCONNECTED", "the connection ended inside of a message")
             with suppress(TimeoutError):
@@ -215,7 +229,16 @@ class Session:
             error = raised
             raise
         finally:
+            await self._hold(0)
             await self._end(error)
+
+    async def _hold(self, size: int) -> None:
+        """Reserve the memory of a whole frame at once, so that peers do not wait for each other with half of theirs."""
+        if size != self._held:
+            held, self._held = self._held, 0
+            await self.link.room.give(held)
+            await self.link.room.take(size, self.link.limits.slow)
+            self._held = size
 
     def _patience(self, frames: Frames) -> float | None:
         """The seconds of silence that are allowed: any, for who has subscriptions and no message half sent."""
@@ -224,7 +247,8 @@ class Session:
 
     async def _take(self, message: bytes) -> None:
         try:
-            made = self._reader.read(message)
+            read = self._reader.read
+            made = read(message) if len(message) <= OWN else await asyncio.to_thread(read, message)
             self._has_heard = True
         except EventError as error:
             await self._event(error.subscription_id, error, len(message))
@@ -255,10 +279,21 @@ class Session:
         subscription = self.subscriptions.get(own)
         if isinstance(subscription, Incoming):
             await subscription.put(item, size)
-        elif isinstance(subscription, Outgoing) and subscription.turn is not None:
-            await subscription.turn(item, size)
-        elif own not in self._ended:
+            return
+        known = subscription or self.ended.get(own)
+        if known is None:
             self._stray(f"an event of the unknown subscription {own[:40]!r}")
+        elif isinstance(known, Incoming):
+            if known.settle is not None:
+                known.lost = PbioError("PBIO_DISCONNECTED", "events came after the subscription had ended")
+        elif known.turn is None:  # until it sends an event, a gateway may take a producer for a consumer
+            known.lost = known.lost or PbioError("PBIO_REFUSED", "this side takes no events for the subscription")
+        else:
+            try:
+                await known.turn(item, size)
+            except PbioError as error:
+                known.lost = error
+                self.refusals.add(f"{self.link.address}: an event is", error)
 
     def _stray(self, what: str) -> None:
         self.strays += 1
@@ -297,12 +332,8 @@ class Session:
         await self._answers.stop()
         for subscription in [*self.subscriptions.values()]:
             if isinstance(subscription, Incoming):
-                settle, subscription.settle = subscription.settle, None
                 subscription.end(self._lost())
-                if settle is not None:
-                    with suppress(PbioError):
-                        await settle()
-            else:
+            with suppress(PbioError):
                 await subscription.stop()
         self.subscriptions.clear()
 

@@ -31,6 +31,8 @@ class Outgoing:
         feed: what sends the events; ended before the subscription is.
         ended: called once, when it is over.
         turn: called with an event that the peer sends for it, where it may be the producer after all.
+            Raises PbioError if it may not.
+        lost: why events that the peer sent for it were not taken.
     """
 
     name: EventName
@@ -40,6 +42,7 @@ class Outgoing:
     ended: Callable[[], object] | None = None
     turn: Callable[[Item, int], Awaitable[None]] | None = None
     context: Any = None
+    lost: PbioError | None = None
 
     async def stop(self) -> str | None:
         """Send no more events; nothing is to be told to the peer."""
@@ -65,6 +68,7 @@ class Incoming:
         take: called with each event; without it they wait until `next` has them.
         settle: called when the subscription ends; what it returns goes to the peer, for people. It raises if
             something is not durable that should be.
+        lost: why events that should have been settled were not taken.
     """
 
     name: EventName
@@ -76,6 +80,8 @@ class Incoming:
     error: PbioError | None = None
     is_over: bool = False
     context: Any = None
+    lost: PbioError | None = None
+    _settling: asyncio.Future[str | None] | None = None
     _waiting: deque[tuple[Item, int]] = field(default_factory=deque)
     _bytes: int = 0
     _came: asyncio.Event = field(default_factory=asyncio.Event)
@@ -116,9 +122,10 @@ class Incoming:
             self._room.set()
 
     async def stop(self) -> str | None:
-        """Settle it, and end it."""
-        settle, self.settle = self.settle, None
+        """Settle it once, and end it; every caller learns the outcome."""
+        if self.settle is not None and self._settling is None:
+            self._settling = asyncio.ensure_future(self.settle())
         try:
-            return await settle() if settle is not None else None
+            return None if self._settling is None else await asyncio.shield(self._settling)
         finally:
             self.end()

@@ -36,6 +36,10 @@ class Frames:
         """Whether a frame has begun and is not complete."""
         return bool(self._held)
 
+    def claimed(self, beyond: int) -> int:
+        """The size of the unfinished frame, once more than some bytes of it have come; else 0."""
+        return self._needed if len(self._held) > beyond else 0
+
     def feed(self, data: bytes) -> list[bytes]:
         """The messages that are complete now.
 

@@ -6,8 +6,8 @@ Structures are nested elements, arrays repeated ones; in an array of arrays, the
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from ecode.suggest import did_you_mean
@@ -41,11 +41,13 @@ class Leaf:
     Attributes:
         scalar: how it is written.
         units, accuracy: the attributes, as the field's notes have them.
+        take: a value that a program gives -> the value of the field; see `pbio_spark.values.rules`.
     """
 
     scalar: ValueSyntax
     units: str | None = None
     accuracy: str | None = None
+    take: Callable[[Any], Any] = field(kw_only=True, compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,12 +104,14 @@ class EventPlan:
         name, namespace: of the event.
         record: the record type of its values.
         group: the same as a tree.
+        is_stored: whether events that are read will be stored, and later sent with the attributes of their type.
     """
 
     name: str
     namespace: str
     record: Record
     group: ElementGroup
+    is_stored: bool = False
 
     @property
     def members(self) -> dict[str, FieldPlan]:
@@ -190,6 +194,7 @@ def _is_behind(field: Field) -> bool:
 
 def _part(node: Mapped) -> ElementPlan:
     from pbio_spark.formats.arrow.mapping import FieldRule
+    from pbio_spark.values.rules import type_to_take
 
     match node.rule:
         case FieldRule.POINTER:
@@ -206,7 +211,7 @@ def _part(node: Mapped) -> ElementPlan:
             for extent in reversed(extents[:-1] if node.rule is FieldRule.ROWS else extents):
                 part = RepeatedElement(part, extent)
             return part
-    return Leaf(_scalar(node), node.notes.units, node.notes.accuracy)
+    return Leaf(_scalar(node), node.notes.units, node.notes.accuracy, take=type_to_take(node.arrow))
 
 
 def _extents(type_: Type | None) -> list[int | None]:

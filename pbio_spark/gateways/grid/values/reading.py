@@ -149,7 +149,7 @@ class ElementReader:
         if len(found) > 1:
             raise _bad(f"an element that may occur once occurs {len(found)} times", steps)
         if found:
-            return self.value(member.part, found[0], steps)
+            return self.value(member.part, found[0], steps, has_accuracy=member.accuracy is not None)
         if member.is_required:
             self.lacking(steps, parent)
         return member.default
@@ -165,11 +165,13 @@ class ElementReader:
             raise _bad(f"expected {items.length} elements, not {len(found)}", steps)
         return [self.value(items.item, node, (*steps, number)) for number, node in enumerate(found)]
 
-    def value(self, part: ElementPlan, node: XmlElement, steps: Steps) -> Any:
+    def value(self, part: ElementPlan, node: XmlElement, steps: Steps, *, has_accuracy: bool = False) -> Any:
         match part:
             case Leaf():
                 if node.children:
                     raise _bad(f"elements where {part.scalar.what} is expected", steps)
+                if node.attributes and self.plan.is_stored:
+                    self.attributes(part, node.get("units"), None if has_accuracy else node.get(ACCURACY), steps)
                 return self.scalar(part.scalar, node, part.units, steps)
             case ElementGroup():
                 return self.group(part, node, steps)
@@ -178,6 +180,14 @@ class ElementReader:
         inner = [child for child in node.children if (child.namespace, child.name) == (self.plan.namespace, ITEM)]
         self.dropped += len(node.children) - len(inner)
         return self.items(part, inner, steps)
+
+    def attributes(self, leaf: Leaf, units: str | None, accuracy: str | None, steps: Steps) -> None:
+        """Refuse an accuracy that storing would replace, and count the attributes that it would lose."""
+        if accuracy and leaf.accuracy and (accuracy != leaf.accuracy or units not in (None, leaf.units or units)):
+            hint = "a field NAME_accuracy with the logical type accuracy keeps that of each value"
+            said = " ".join(filter(None, (accuracy, units)))
+            raise _bad(f"the accuracy is {said[:40]!r}, and the field's is {leaf.accuracy[:40]!r}", steps, hint=hint)
+        self.dropped += bool(accuracy and not leaf.accuracy) + bool(units and not leaf.units)
 
     def scalar(self, scalar: ValueSyntax, node: XmlElement, units: str | None, steps: Steps) -> Any:
         try:

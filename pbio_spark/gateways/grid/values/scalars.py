@@ -22,7 +22,7 @@ from ecode.types import Basic, Kind
 from pbio_spark.gateways.grid.protocol.nodes import to_text
 from pbio_spark.gateways.grid.values.times import text_to_time, time_to_text
 
-_INTEGER = re.compile(r"[+-]?[0-9]{1,40}")
+_INTEGER = re.compile(r"[+-]?[0-9]{1,40}(\.0*)?")
 _FLOAT = re.compile(r"[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([eE][+-]?[0-9]+)?")
 _DECIMAL = re.compile(r"[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)")
 _DATE = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
@@ -164,7 +164,7 @@ def integer(type_: Basic) -> ValueSyntax:
         stripped = text.strip(_BLANKS)
         if _INTEGER.fullmatch(stripped) is None:
             raise ValueError(f"not {what}")
-        return make(checked(int(stripped)))
+        return make(checked(int(stripped.partition(".")[0])))
 
     def write(value: Any) -> str:
         if isinstance(value, bool) or not isinstance(value, int | float | Decimal | np.integer | np.floating):

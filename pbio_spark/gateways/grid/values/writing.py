@@ -6,6 +6,8 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
+import numpy as np
+
 from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.gateways.grid.protocol.nodes import XmlElement, to_text
@@ -120,6 +122,8 @@ class _Writing:
             return [self.element(name, part, value, attributes, steps)]
         if isinstance(value, Mapping):
             value = list(value.items())
+        elif isinstance(value, np.ndarray) and value.ndim:
+            value = list(value)
         if isinstance(value, str | bytes) or not isinstance(value, Sequence):
             raise _bad(f"expected a list, not {str(value)[:80]!r}", steps)
         if part.length is not None and len(value) != part.length:
@@ -135,7 +139,7 @@ class _Writing:
         match part:
             case Leaf():
                 try:
-                    text = part.scalar.write(value)
+                    text = part.scalar.write(part.take(value))
                     to_text(text)
                     if name == TIME and len(steps) == 1 and part.scalar.what == "text":
                         text_to_microseconds(text)

@@ -6,6 +6,9 @@ import asyncio
 
 from pbio_spark.errors import PbioError
 
+OWN = 1 << 16
+"""How many bytes every connection may hold, independent of others."""
+
 
 class ByteBudget:
     """A number of bytes, first come, first served.

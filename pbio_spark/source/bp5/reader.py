@@ -9,8 +9,9 @@ from pyspark.sql.datasource import DataSourceReader, InputPartition
 
 from pbio_spark.bp5.rows.read import read_part
 from pbio_spark.bp5.rows.wanted import DatasetPart, Wanted
+from pbio_spark.source.bp5.options import Bp5Options
 from pbio_spark.source.bp5.plan import looked_at, plan_parts, scan_to_wanted
-from pbio_spark.source.bp5.scan import DatasetScan
+from pbio_spark.source.bp5.scan import DatasetScan, is_ignored
 from pbio_spark.source.files.being_read import note_files
 from pbio_spark.source.reason_first import says_reason_first
 
@@ -31,6 +32,7 @@ class Bp5Reader(DataSourceReader):
     def __init__(self, scan: DatasetScan, schema: pa.Schema) -> None:
         """Plan. Raises what `scan_to_wanted` and `plan_parts` raise."""
         scan = looked_at(scan)
+        self._options = scan.options
         self._wanted = scan_to_wanted(scan, schema)
         self._partitions = plan_parts(scan, self._wanted)
 
@@ -43,10 +45,11 @@ class Bp5Reader(DataSourceReader):
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
         parts = partition.parts if isinstance(partition, Bp5Partition) else ()
         note_files(part.dataset.path for part in parts)
-        return read_parts(self._wanted, parts)
+        return read_parts(self._wanted, parts, self._options)
 
 
-def read_parts(wanted: Wanted, parts: tuple[DatasetPart, ...]) -> Iterator[pa.RecordBatch]:
+def read_parts(wanted: Wanted, parts: tuple[DatasetPart, ...], options: Bp5Options) -> Iterator[pa.RecordBatch]:
     """The rows of parts, in order."""
     for part in parts:
-        yield from read_part(part, wanted)
+        if not is_ignored(part.dataset.path, options):
+            yield from read_part(part, wanted)

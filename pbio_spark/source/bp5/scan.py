@@ -114,14 +114,22 @@ def _nothing(path: str) -> PbioError:
 _OF_FOLDER = re.compile(r"md\.idx|mmd\.\d+|md\.\d+|data\.\d+")
 
 
+def is_ignored(path: str, options: Bp5Options) -> bool:
+    """Whether a dataset has vanished and that is allowed, which is logged."""
+    with DatasetFolder(path) as folder:
+        if not options.ignore_missing_files or folder.size(NAME) is not None:
+            return False
+    log.warning("%s has vanished since it was listed", path)
+    return True
+
+
 def scan_dataset(file: ListedFile, options: Bp5Options) -> Scanned | None:
     """One dataset; None if it has vanished and that is allowed."""
     with DatasetFolder(file.path) as folder:
         try:
             dataset = open_dataset(folder)
         except PbioError as error:
-            if error.code == "PBIO_NOT_BP5" and folder.size(NAME) is None and options.ignore_missing_files:
-                log.warning("%s has vanished since it was listed", file.path)
+            if error.code == "PBIO_NOT_BP5" and is_ignored(file.path, options):
                 return None
             raise
         end = options.to_step

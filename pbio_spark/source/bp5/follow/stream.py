@@ -77,4 +77,4 @@ class Bp5StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
         if isinstance(partition, Bp5StreamPartition):
-            yield from read_parts(partition.wanted, partition.parts)
+            yield from read_parts(partition.wanted, partition.parts, self._options)

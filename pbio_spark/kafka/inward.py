@@ -128,7 +128,7 @@ class RelayIn:
                 another relay reads the same topic; what publishing raises.
         """
         count, silent, looked = 0, 0.0, time.monotonic()
-        while follow or not all(one.is_at_end for one in self._parts.values()):
+        while follow or not all(one.is_at_end and not one.waiting for one in self._parts.values()):
             began = time.monotonic()
             silent = 0.0 if self._fetch() else silent + time.monotonic() - began
             if silent > self._client.timeout and not follow:
@@ -218,16 +218,15 @@ class RelayIn:
 
     def _publish(self, number: int, one: _Partition) -> int:
         """Publish the waiting messages of a partition in one commit; returns the number of events."""
-        messages, one.waiting = one.waiting, []
         self._channel.space.history.catch_up()
-        prepared = self._prepare([message for message in messages if message.value() is not None])
+        prepared = self._prepare([message for message in one.waiting if message.value() is not None])
         last, place = one.read, f"{self._source}, partition {number}"
         try:
             published = self._publisher.publish([prepared], (one.application, last), after=one.last)
         except PbioError as error:
             raise error.at(file=place) from None
         log.debug("%s: %d events archived, up to offset %d", place, published.events, last)
-        one.last = last
+        one.last, one.waiting = last, []
         return published.events
 
     def _prepare(self, messages: Sequence[Any]) -> list[Prepared]:

@@ -462,3 +462,15 @@ def test_a_reader_needs_no_right_to_a_group(space, brokers, topic):
     login += "\n username = ann /* ; */ password='a secret' ;"
     settings = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.jaas.config": login}
     assert [one.values for one in archive(space.channel("loads"), brokers[1], topic, settings=settings)] == [old(1)]
+
+
+def test_an_archive_that_runs_again_after_an_error_skips_nothing(space, broker, topic, tmp_path):
+    make(broker, topic)
+    (store := pbio.FolderStore(tmp_path / "store")).put(OLD)
+    say(broker, topic, (None, pbio.encode(OLD, old(0))), (None, pbio.encode(NEW, new(1))))
+    with closing(RelayIn(space.channel("loads"), Address(broker, topic), InwardOptions(store.root))) as relay:
+        with pytest.raises(PbioError, match="PBIO_UNKNOWN_FORMAT"):
+            relay.run()
+        store.put(NEW)
+        relay.run()
+    assert archived(space) == [0, 1]

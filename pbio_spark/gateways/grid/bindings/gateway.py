@@ -17,7 +17,7 @@ from pbio_spark.gateways.grid.bindings.made import node_to_record
 from pbio_spark.gateways.grid.bindings.named import NamedSubscribers
 from pbio_spark.gateways.grid.bindings.news import News
 from pbio_spark.gateways.grid.bindings.readings import SharedReadings, open_reading
-from pbio_spark.gateways.grid.bindings.wishes import KNOWN, Wish, node_to_wish, unknown
+from pbio_spark.gateways.grid.bindings.wishes import Wish, node_to_wish
 from pbio_spark.gateways.grid.peers.handed import Handed
 from pbio_spark.gateways.grid.peers.session import Session
 from pbio_spark.gateways.grid.peers.subscriptions import Incoming, Item, Outgoing
@@ -155,13 +155,11 @@ class GridGateway:
         parameters = request.parameters
         name = self._catalog.asked(parameters)
         given = {child.name for child in parameters.children}
-        if self._settings.takes(name) and (not given or await asyncio.to_thread(self._channel, name) is None):
-            for one in given - KNOWN.keys():
-                raise unknown(one, KNOWN)
-            if session.link.may("publish"):
-                incoming = await self._either(session, name, own, request.subscription_id)
-                incoming.context.start(self._settings.wait, Position(await self._news.latest() + 1))
-                return incoming
+        may_produce = self._settings.takes(name) and session.link.may("publish") and given <= {"Period"}
+        if may_produce and (not given or await asyncio.to_thread(self._channel, name) is None):
+            incoming = await self._either(session, name, own, request.subscription_id)
+            incoming.context.start(self._settings.wait, Position(await self._news.latest() + 1))
+            return incoming
         offered, wish = await asyncio.to_thread(self._wish, name, parameters)
         if wish.filter is not None:
             session.link.require("code")

@@ -160,8 +160,9 @@ class Session:
         try:
             reply = await self.ask(UnsubscribeRequest, subscription.theirs)
         finally:
-            self.drop(subscription)
-            await subscription.stop()
+            current = self.subscriptions.get(subscription.own, subscription)  # an event may have turned it meanwhile
+            self.drop(current)
+            await current.stop()
         return str(reply.detail) if reply.detail else None
 
     def add(self, subscription: Outgoing | Incoming) -> None:

@@ -38,8 +38,15 @@ def test_events_are_stored_or_their_producer_is_refused(tmp_path, parameters):
     with pytest.raises(PbioError, match=r"PBIO_REFUSED.*archive"):
         sent(space, {}, [VALUES] * 200, parameters)
     assert sent(space, {"archive": NAME}, [VALUES], parameters) is None
-    assert sent(space, {"archive": "*", "create": True}, [VALUES], parameters, "new") is None
-    assert (loads_in(space), loads_in(space, "new")) == ([1.5], ["1.5"])
+    assert loads_in(space) == [1.5]
+
+
+def test_a_missing_channel_is_made_for_a_producer_and_refused_to_a_consumer(tmp_path):
+    space, settings = new_space(tmp_path), {"archive": "*", "create": True}
+    with pytest.raises(PbioError, match=r"PBIO_REFUSED.*'new'"):
+        sent(space, settings, [], {"Count": 1}, "new")
+    assert sent(space, settings, [VALUES], {"Period": (600, "sec")}, "new") is None
+    assert loads_in(space, "new") == ["1.5"]
 
 
 @pytest.mark.parametrize(("own", "said", "stored"), [("5", None, 2), ("0.1", "2 events", 0), (None, "2 elements", 2)])

@@ -61,6 +61,12 @@ class Context:
         self.loops = 0
         self.local_bytes = 0
 
+    def reserve(self, size: int, at: int) -> None:
+        """Count the bytes of a variable against the limit for all variables."""
+        self.local_bytes += size
+        if self.local_bytes > self.limits.local_bytes:
+            raise self.wrong_type(at, f"the variables take more than {self.limits.local_bytes:,} bytes")
+
     def report(self, at: int, category: Category, message: str, hint: str = "") -> None:
         found = diagnostic(self.source, at, category, message, hint)
         if found not in self.mistakes:

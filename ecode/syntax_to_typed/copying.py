@@ -42,9 +42,7 @@ def assign_record(context: Context, target: Place, source: Place, at: int) -> Ex
     changes = (node.place for node in walk(target) if isinstance(node, Assign | CompoundAssign | CopyRecord))
     if is_of_input(source) or not any(_may_overlap(place, source) for place in changes):
         return copy
-    context.local_bytes += MEMORY_LAYOUT.size(source.type, context.structs)
-    if context.local_bytes > context.limits.local_bytes:
-        raise context.wrong_type(at, f"the variables take more than {context.limits.local_bytes:,} bytes")
+    context.reserve(MEMORY_LAYOUT.size(source.type, context.structs), at)
     context.variables.append(Variable("assigned", len(context.variables), source.type, False, False, at))
     kept = Local(at, source.type, context.variables[-1])
     return Sequence(at, None, (replace(copy, place=kept),), replace(copy, source=kept))

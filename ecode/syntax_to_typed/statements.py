@@ -267,9 +267,7 @@ def _declared(context: Context, spec: Specified, node: syntax.InitDeclarator) ->
         if node.value is None:
             raise context.wrong_type(at, "the extent is missing")
         type_ = Array(type_.element, (open_extent(context, node.value), *type_.dims[1:]))
-    context.local_bytes += check_size(context, type_, at)
-    if context.local_bytes > context.limits.local_bytes:
-        raise context.wrong_type(at, f"the variables take more than {context.limits.local_bytes:,} bytes")
+    context.reserve(check_size(context, type_, at), at)
     if isinstance(type_, Basic) and type_ != STRING and number_type(type_) is None:
         raise context.wrong_type(at, f"a variable cannot have type {type_}")
     if spec.is_static:

@@ -16,6 +16,7 @@ from pbio_spark.columns.decode.plan import Load
 from pbio_spark.columns.encode.encoder import Encoded
 from pbio_spark.columns.encode.plan import EncodePlan, Flag, Number, Text
 from pbio_spark.columns.encode.planner import format_to_encode_plan
+from pbio_spark.columns.files.walk import ITEM_HEAD
 from pbio_spark.formats import Format
 from pbio_spark.wire.header import header_to_bytes, length_word
 from pbio_spark.wire.images import align
@@ -23,7 +24,6 @@ from pbio_spark.wire.images import align
 FEW_ROWS = 100
 """The most rows that cost less without Arrow."""
 
-ITEM_HEAD = 8
 _pack_head = struct.Struct(">Q").pack
 _DATA_ITEM = 3 << 56
 """The kind of a data item, before the six bytes of its length (ffs-wire-format 2.2)."""

@@ -9,7 +9,8 @@ from morph.units import Path
 from pbio_spark.columns.encode.encoder import Encoded
 from pbio_spark.columns.encode.null_value import NullValue
 from pbio_spark.columns.encoders import Encoders
-from pbio_spark.columns.row_encoder import FEW_ROWS, ITEM_HEAD, RowEncoder, format_to_row_encoder
+from pbio_spark.columns.files.walk import ITEM_HEAD
+from pbio_spark.columns.row_encoder import FEW_ROWS, RowEncoder, format_to_row_encoder
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.arrow.schema import record_to_arrow

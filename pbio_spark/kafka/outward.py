@@ -22,7 +22,7 @@ from pbio_spark.kafka.client import Client, log
 from pbio_spark.kafka.events import EventReader, RecordEvent
 from pbio_spark.kafka.log_reader import TopicReader
 from pbio_spark.kafka.stores import open_store, put_with_priors, refuse_own
-from pbio_spark.kafka.topics import is_compacted, loses, make_compacted, oldest_message, refuse_loss
+from pbio_spark.kafka.topics import is_compacted, loses, make_compacted, oldest_message, refuse_loss, topic_config
 from pbio_spark.versions import RELAY_PROGRESS
 
 PROGRESS = "pbio-relays"
@@ -84,8 +84,9 @@ class RelayOut:
             hint = "create it, with as many partitions as it needs: kafka-topics --create --topic NAME"
             raise self._client.missing(to.topic, hint)
         self._topic_id = found.id
-        self._is_compacted = is_compacted(self._client, to.topic)
-        self._oldest = oldest_message(self._client, to.topic)
+        config = topic_config(self._client, to.topic)
+        self._is_compacted = is_compacted(config)
+        self._oldest = oldest_message(config)
         if self._is_compacted:
             log.warning("topic %s is compacted: in time it keeps only the last event of each producer", to)
         self._subscription: Subscription = channel.subscribe(start=options.start, name=name)

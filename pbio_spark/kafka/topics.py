@@ -32,7 +32,7 @@ def make_compacted(client: Client, topic: str, config: Mapping[str, str]) -> Non
 
 def loses(client: Client, topic: str) -> str | None:
     """Why a topic loses the last value of a key; None if it does not, or if the brokers do not say."""
-    config = _config(client, topic)
+    config = topic_config(client, topic)
     if config is None:
         return None
     said = {name: config[name].value for name in ("cleanup.policy", "retention.ms", "retention.bytes")}
@@ -41,20 +41,19 @@ def loses(client: Client, topic: str) -> str | None:
     return ", ".join(f"{name}={value}" for name, value in said.items())
 
 
-def is_compacted(client: Client, topic: str) -> bool:
+def is_compacted(config: Mapping[str, Any] | None) -> bool:
     """Whether a topic keeps only the last value of each key, as far as the brokers say."""
-    config = _config(client, topic)
     return config is not None and "compact" in config["cleanup.policy"].value
 
 
-def oldest_message(client: Client, topic: str) -> float:
+def oldest_message(config: Mapping[str, Any] | None) -> float:
     """How many seconds the time of a new message may lie in the past, as far as the brokers say."""
-    config = _config(client, topic) or {}
+    config = config or {}
     names = ("message.timestamp.before.max.ms", "message.timestamp.difference.max.ms")
     return min((int(config[name].value) / 1000 for name in names if name in config), default=float("inf"))
 
 
-def _config(client: Client, topic: str) -> Mapping[str, Any] | None:
+def topic_config(client: Client, topic: str) -> Mapping[str, Any] | None:
     """The settings of a topic; None if the brokers do not say."""
     kinds = require("confluent_kafka.admin", "kafka")
     resource = kinds.ConfigResource(kinds.ResourceType.TOPIC, topic)

@@ -197,7 +197,7 @@ def with_row(error: PbioError, given: Rows) -> PbioError:
     return PbioError(error.code, reason, format=error.format, hint=hint)
 
 
-def _distinct(given: pa.RecordBatch | pa.Table) -> pa.RecordBatch | pa.Table:
+def _distinct(given: pa.RecordBatch) -> pa.RecordBatch:
     names = given.schema.names
     if len(set(names)) < len(names):
         double = next(name for name in names if names.count(name) > 1)

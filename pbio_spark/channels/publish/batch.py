@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, TypeAlias
 
@@ -17,7 +16,7 @@ from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.publish.late import Late, now, packed_to_data
-from pbio_spark.channels.publish.packed import Packed, contents_of_all, pack, unpack
+from pbio_spark.channels.publish.packed import Packed, contents_of_all, pack, remove_packed, unpack
 from pbio_spark.channels.publish.prepare import Prepared
 from pbio_spark.errors import PbioError
 
@@ -84,8 +83,7 @@ class _Parcel:
     def discard(self, folder: Folder) -> None:
         """Remove the unreferenced data file; if that fails, `vacuum` removes it like a dead writer's."""
         if self.packed is not None:
-            with suppress(PbioError):
-                folder.remove(self.packed.file.path)
+            remove_packed(folder, [self.packed])
         self.packed = None
 
 

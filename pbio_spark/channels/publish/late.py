@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import replace
 
 from pbio_spark.channels.commits.commit import Data
@@ -14,8 +13,7 @@ from pbio_spark.channels.derive.ordered import Arrived, InOrder, derive_in_order
 from pbio_spark.channels.derive.reports import Ledger
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.state import State
-from pbio_spark.channels.publish.packed import Packed, events_of, pack_derived
-from pbio_spark.errors import PbioError
+from pbio_spark.channels.publish.packed import Packed, events_of, pack_derived, remove_packed
 from pbio_spark.formats.store import FormatStore
 
 
@@ -70,8 +68,7 @@ class Late:
     def discard(self) -> None:
         """Remove the unreferenced data file."""
         if self.packed is not None:
-            with suppress(PbioError):
-                self._folder.remove(self.packed.file.path)
+            remove_packed(self._folder, [self.packed])
         self.packed = self.in_order = None
 
     def _is_same(self, of: tuple[object, ...]) -> bool:

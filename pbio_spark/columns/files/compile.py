@@ -101,7 +101,9 @@ def with_units(plan: ReadPlan, coming: Iterable[Format]) -> ReadPlan:
 
 def _in_units(plan: ReadPlan, units: Units) -> ReadPlan:
     selection = plan.selection
-    request = selection.request and replace(selection.request, units=units)
+    request = selection.request
+    if request is not None and request.units != units:  # its programs are cached by its identity
+        request = replace(request, units=units)
     return replace(plan, selection=replace(selection, units=units, request=request))
 
 

@@ -131,6 +131,23 @@ def test_every_door_refuses_the_same_values(doors, rng):
     assert not any(info.events for info in doors.space.channels())
 
 
+def test_a_hidden_count_in_a_row_is_checked_and_makes_no_other_format(tmp_path, pbio):
+    form = Format.of(parse_record({"r": {"v": "int32[]"}}))
+    doors = Doors(tmp_path, pbio, form, form)
+
+    def submit(doors, rows):
+        (channel := doors.channel(form)).submit(rows)
+        return channel
+
+    for way in (Doors.writer, Doors.serializer, Doors.convert, Doors.publish_lines, Doors.submit, submit):
+        assert doors.read(way(doors, [{"v": [1, 2], "v_count": 2}])) == [{"v": [1, 2]}]
+        with pytest.raises(PbioError) as caught:
+            way(doors, [{"v": [1, 2], "v_count": 3}])
+        assert caught.value.code == BAD, way
+    assert doors.read(doors.grid_gateway([{"v": [1, 2]}])) == [{"v": [1, 2]}]
+    assert list(doors.store) == [form]
+
+
 def test_spark_gives_the_same_values(doors, rng, spark):
     from pbio_spark.functions import from_pbio, schema_of_pbio, to_pbio
 

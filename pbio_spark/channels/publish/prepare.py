@@ -260,7 +260,15 @@ class Preparer:
 
     def written(self, info: ChannelInfo, schema: pa.Schema, submission: Submission) -> tuple[Format, list[str]]:
         """The format that rows of a schema are written in, and the columns that are its fields."""
-        form = submission.format or self.format_of(schema, channel_format(info, self._formats), submission.columns)
+        form = submission.format
+        if form is None:
+            own, visible = channel_format(info, self._formats), schema
+            if not isinstance(submission.events, pa.RecordBatch | pa.Table):
+                # Mappings have only fields of the type: a hidden count is no new column.
+                for field in own.record.structs[0].fields:
+                    if field.notes.hidden and field.name in visible.names:
+                        visible = visible.remove(visible.get_field_index(field.name))
+            form = self.format_of(visible, own, submission.columns)
         key = form, schema, submission.columns.names
         if key not in self._fields:
             self._fields[key] = _fields(schema, form, submission.columns)

@@ -54,9 +54,9 @@ kills: $(READY)  ## Kill writers, Spark streams, subscribers and gateways KILLS 
 soak: $(READY)  ## Run the long forms of tests of channels and gateways only; ONLY=tests/gateways picks some
 	@$(SPARK) PBIO_LONG=1 $(BIN)/python -m pytest $(or $(ONLY),tests/channels tests/source/channels/test_kills.py tests/gateways)
 
-lint: $(READY)  ## ruff and mypy --strict
+lint: $(READY)  ## ruff, mypy --strict, and the direction of imports
 	@status=0; $(BIN)/ruff check --quiet . || status=1; $(BIN)/ruff format --check . || status=1; \
-	$(BIN)/mypy || status=1; exit $$status
+	$(BIN)/mypy || status=1; $(BIN)/lint-imports --no-cache --no-logo || status=1; exit $$status
 
 bench: $(READY)  ## Benchmarks, two things side by side; ONLY="decode encode" picks some, CLOCK=cpu takes processor time
 	@$(SPARK) BENCH_CLOCK=$(or $(CLOCK),wall) $(BIN)/python -m benchmarks $(ONLY)

@@ -13,11 +13,7 @@ its first use, which keeps the import light. The packages below import only thos
     errors     `PbioError`, with a stable code and the facts that help to locate the problem
     extras     optional libraries, and what to install if one is missing
     keywords   misspelled keyword arguments
-    buckets    object stores: paths that name no file, and what to do about their failures
-    disk       files that appear whole, and file system failures as PbioErrors
-    globs      globs as in Hadoop
-    paths      from a path to a file system
-    spaces     whether a path is inside a channel space
+    storage    local disks and object stores: paths, listing, exclusive creation, errors
     formats    the layout of a sender's records, byte for byte, and their record type
     wire       files and records in plain Python: the oracle for everything compiled
     values     Python and JSON <-> Arrow: one table of rules
@@ -25,6 +21,9 @@ its first use, which keeps the import light. The packages below import only thos
     bp5        ADIOS2's BP5 folders: their metadata, arrays and rows
     channels   durable, typed streams of events in a folder, for any number of writers and readers
     kafka      formats in topics, serialisers, relays between topics and channels
+    options    every option, in one table
+    scan       files, channels and BP5 folders -> splits -> batches
+    output     batches -> a folder of files
     source     the Spark data sources "pbio" and "bp5"
     tables     files as rows and tables, without Spark
     functions  records in binary columns of a DataFrame

@@ -27,26 +27,26 @@ import pyarrow as pa
 from ecode.suggest import did_you_mean
 from ecode.types import Record
 from pbio_spark.columns import Rows, RowWriter, check_rows, with_row
-from pbio_spark.disk import into_what_is_there
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.format import check_format
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
-from pbio_spark.paths import full_path, is_local, locate, trouble
-from pbio_spark.source.files.outlines import paths_to_formats
-from pbio_spark.source.files.planning import plan_partitions, scan_files, scan_to_schema
-from pbio_spark.source.files.python_rows import batches_to_rows
-from pbio_spark.source.files.splits import read_splits, scan_to_plan
-from pbio_spark.source.options.derived import machine_of
-from pbio_spark.source.options.from_python import options_of, options_to_strings
-from pbio_spark.source.options.options import Options
-from pbio_spark.source.options.scopes import Scope, option_name
-from pbio_spark.source.query.request import is_request
-from pbio_spark.source.query.store import store_of
-from pbio_spark.source.write.write_format import formats_to_write
+from pbio_spark.options.derived import machine_of
+from pbio_spark.options.from_python import options_of, options_to_strings
+from pbio_spark.options.options import Options
+from pbio_spark.options.scopes import Scope, option_name
+from pbio_spark.output.write_format import formats_to_write
+from pbio_spark.scan.outlines import paths_to_formats
+from pbio_spark.scan.planning import plan_partitions, scan_files, scan_to_schema
+from pbio_spark.scan.python_rows import batches_to_rows
+from pbio_spark.scan.query.request import is_request
+from pbio_spark.scan.query.store import store_of
+from pbio_spark.scan.splits import read_splits, scan_to_plan
+from pbio_spark.storage.disk import into_what_is_there
+from pbio_spark.storage.paths import full_path, is_local, locate, trouble
+from pbio_spark.storage.written import written
 from pbio_spark.wire import FileWriter
-from pbio_spark.written import written
 
 log = logging.getLogger("pbio_spark")
 

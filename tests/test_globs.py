@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pbio_spark.globs import compile_glob, expand, is_hidden, is_literal, unescape
+from pbio_spark.storage.globs import compile_glob, expand, is_hidden, is_literal, unescape
 
 LETTERS = "ab-_.^!]\n"
 SIGNS = "*?[]{},\\^!-"

@@ -1,4 +1,4 @@
-"""The walls between the layers: what each may import, read from the sources, and how light an import must be."""
+"""What packages offer, and how light an import must be. `make lint` checks the direction of imports."""
 
 from __future__ import annotations
 
@@ -17,38 +17,6 @@ import pbio_spark
 
 ROOT = Path(__file__).parents[1]
 
-LAYERS = (
-    "ecode",
-    "morph",
-    "pbio_spark.errors",
-    "pbio_spark.versions",
-    "pbio_spark.extras",
-    "pbio_spark.keywords",
-    "pbio_spark.buckets",
-    "pbio_spark.disk",
-    "pbio_spark.globs",
-    "pbio_spark.paths",
-    "pbio_spark.written",
-    "pbio_spark.spaces",
-    "pbio_spark.formats",
-    "pbio_spark.wire",
-    "pbio_spark.values",
-    "pbio_spark.columns",
-    "pbio_spark.bp5",
-    "pbio_spark.channels",
-    "pbio_spark.kafka",
-    "pbio_spark.source",
-    "pbio_spark.tables",
-    "pbio_spark.gateways",
-    "pbio_spark.functions",
-    "pbio_spark.explore",
-    "pbio_spark.testing",
-    "pbio_spark.cli",
-)
-"""Each imports only itself and those before it (DESIGN section 3)."""
-
-WITH_SPARK = ("pbio_spark.source", "pbio_spark.functions")
-WITHOUT_COLUMNS = ("ecode", "morph")
 HEAVY = {"confluent_kafka", "numba", "llvmlite", "pyarrow", "pyspark", "pandas", "rich", "typer", "lark"}
 
 
@@ -84,39 +52,6 @@ def imports(module: str) -> Iterator[str]:
 
 def is_in(module: str, package: str) -> bool:
     return module == package or module.startswith(package + ".")
-
-
-def layer_of(module: str) -> int | None:
-    """The number of a module's layer; None for what is not ours, and for `pbio_spark` itself, which is but a map."""
-    return next((number for number, layer in enumerate(LAYERS) if is_in(module, layer)), None)
-
-
-def test_every_module_has_a_layer() -> None:
-    assert [module for module in SOURCES if layer_of(module) is None] == ["pbio_spark"]
-
-
-def test_every_module_imports_only_its_own_layer_and_those_before() -> None:
-    wrong = {
-        (module, name)
-        for module in SOURCES
-        for name in imports(module)
-        if (own := layer_of(module)) is not None and (layer_of(name) or 0) > own
-    }
-    assert wrong == set()
-
-
-def test_third_parties_stay_in_their_rooms() -> None:
-    wrong = set()
-    for module in SOURCES:
-        barred = set()
-        if not any(is_in(module, room) for room in WITH_SPARK):
-            barred.add("pyspark")
-        if any(is_in(module, room) for room in WITHOUT_COLUMNS):
-            barred.add("pyarrow")
-        if not is_in(module, "pbio_spark.cli") and not is_in(module, "ecode.cli"):
-            barred |= {"typer", "rich"}
-        wrong |= {(module, name) for name in imports(module) if name.partition(".")[0] in barred}
-    assert wrong == set()
 
 
 CLOSED = ("pbio_spark.channels", "pbio_spark.columns")

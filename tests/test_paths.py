@@ -12,7 +12,7 @@ import pytest
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FolderStore
-from pbio_spark.paths import find_entry, folder_entries, from_where, full_path, locate, opened, trouble
+from pbio_spark.storage.paths import find_entry, folder_entries, from_where, full_path, locate, opened, trouble
 
 
 @pytest.fixture

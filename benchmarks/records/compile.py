@@ -21,9 +21,9 @@ from pbio_spark.columns.files.compile import compile_converter, plan_read
 from pbio_spark.columns.files.plan import Selection
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.source.files.planning import plan_partitions, scan_files
-from pbio_spark.source.files.splits import read_splits, scan_to_plan
-from pbio_spark.source.options.options import Options
+from pbio_spark.options.options import Options
+from pbio_spark.scan.planning import plan_partitions, scan_files
+from pbio_spark.scan.splits import read_splits, scan_to_plan
 from pbio_spark.wire import FileWriter
 
 FRESH = """

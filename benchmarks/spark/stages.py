@@ -57,17 +57,17 @@ WATCHED = {
     "digest": ["pbio_spark.source.channels.task:contents_of_all", "pbio_spark.channels.publish.straight:contents_of"],
     "derive": ["pbio_spark.channels.derive.deriver:Deriver.derive"],
     "file": [
-        "pbio_spark.source.write.output:OutputFile.__init__",
-        "pbio_spark.source.write.output:OutputFile._write",
-        "pbio_spark.source.write.output:OutputFile.close",
-        "pbio_spark.disk:NewFile.write",
+        "pbio_spark.output.file:OutputFile.__init__",
+        "pbio_spark.output.file:OutputFile._write",
+        "pbio_spark.output.file:OutputFile.close",
+        "pbio_spark.storage.disk:NewFile.write",
     ],
     "wait for the disk": [
         "pbio_spark.source.channels.background:BackgroundFiles.add",
         "pbio_spark.source.channels.background:BackgroundFiles.bring",
         "pbio_spark.source.channels.background:BackgroundFiles.wait",
     ],
-    "outline": ["pbio_spark.source.write.writer:write_sidecar"],
+    "outline": ["pbio_spark.source.writer:write_sidecar"],
     "bytes": ["pbio_spark.columns.files.chunks:Chunker.chunks"],
     "decode": ["pbio_spark.columns.files.batches:BatchMaker.chunk_to_batches"],
 }

@@ -12,7 +12,7 @@ import numpy as np
 import numpy.typing as npt
 
 from pbio_spark.errors import PbioError
-from pbio_spark.paths import opened, trouble_at
+from pbio_spark.storage.paths import opened, trouble_at
 
 Bytes: TypeAlias = npt.NDArray[np.uint8]
 """Memory. Not a memoryview: one that an error's traceback keeps may crash Python's garbage collection."""

@@ -17,10 +17,10 @@ import typer
 
 from ecode.errors import valid_text
 from pbio_spark.errors import PbioError, after_record
-from pbio_spark.globs import is_hidden
-from pbio_spark.paths import PathEntry, find_entry, folder_entries, locate, saved_text, trouble_at
-from pbio_spark.paths import opened as open_path
-from pbio_spark.spaces import SPACE, space_above
+from pbio_spark.storage.globs import is_hidden
+from pbio_spark.storage.paths import PathEntry, find_entry, folder_entries, locate, saved_text, trouble_at
+from pbio_spark.storage.paths import opened as open_path
+from pbio_spark.storage.spaces import SPACE, space_above
 from pbio_spark.wire import Item, ItemKind, Scanner, refuse_bp_folder
 
 if TYPE_CHECKING:

@@ -25,10 +25,10 @@ def index(
     Example:
       pbio index readings.ffs
     """
-    from pbio_spark.paths import locate, opened
-    from pbio_spark.source.files.listing import list_files
-    from pbio_spark.source.files.outlines import file_to_outline
-    from pbio_spark.source.options.options import Options
+    from pbio_spark.options.options import Options
+    from pbio_spark.scan.listing import list_files
+    from pbio_spark.scan.outlines import file_to_outline
+    from pbio_spark.storage.paths import locate, opened
     from pbio_spark.wire.hints.sidecar import write_sidecar
 
     failed = False

@@ -10,7 +10,7 @@ import typer
 
 from pbio_spark.cli.console import Files, each_file, items, name_damage, name_record, printable, report
 from pbio_spark.errors import PbioError
-from pbio_spark.paths import find_entry, locate
+from pbio_spark.storage.paths import find_entry, locate
 from pbio_spark.wire import IndexCheck, Item, ItemKind, Scanner, decode
 from pbio_spark.wire.hints.sidecar import ChecksumBlock, Outline, Point, read_sidecar
 from pbio_spark.wire.resync import damage_to_text, resume
@@ -138,8 +138,8 @@ def checksum_problems(path: str, source: BinaryIO, blocks: Sequence[ChecksumBloc
 
 def range_problems(path: str, source: BinaryIO, outline: Outline) -> Iterator[PbioError]:
     """Errors in the outline's ranges of values; none for a file with bad records, which are problems of their own."""
-    from pbio_spark.source.files.listing import ListedFile
-    from pbio_spark.source.files.outlines import file_to_outline
+    from pbio_spark.scan.listing import ListedFile
+    from pbio_spark.scan.outlines import file_to_outline
 
     if not outline.ranges:
         return

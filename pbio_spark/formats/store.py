@@ -11,12 +11,12 @@ from typing import Any, Protocol
 
 from fsspec.implementations.local import LocalFileSystem
 
-from pbio_spark.disk import create_file, definite, into_what_is_there, make_folder, open_file, sync_folder
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import MAX_BODY
 from pbio_spark.formats.format import Format, check_format
 from pbio_spark.keywords import check_storage_options
-from pbio_spark.paths import locate, move_file, trouble
+from pbio_spark.storage.disk import create_file, definite, into_what_is_there, make_folder, open_file, sync_folder
+from pbio_spark.storage.paths import locate, move_file, trouble
 
 FORMATS = "_formats"
 """The folder below a root that holds the bodies."""

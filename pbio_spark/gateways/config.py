@@ -16,7 +16,7 @@ from pbio_spark.gateways.evpath.settings import ThinSettings, table_to_thin_sett
 from pbio_spark.gateways.grid import GridSettings, table_to_grid_settings
 from pbio_spark.gateways.limits import GatewayLimits
 from pbio_spark.gateways.tables import check_keys, table_to_settings
-from pbio_spark.paths import saved_text, trouble_at
+from pbio_spark.storage.paths import saved_text, trouble_at
 
 
 @dataclass(frozen=True, slots=True)

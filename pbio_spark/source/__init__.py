@@ -2,11 +2,10 @@
 
 session       a Spark that finds this package
 datasource    `PbioDataSource`, which Spark calls
-options       every option
-query         options and formats -> what a query wants
-files         reading files as a batch
-follow        reading a growing folder as a stream
-write         writing a folder of files
+reader        reading files as a batch
+being_read    the files that a query reads, so that it cannot overwrite them
+stream        reading a growing folder as a stream
+writer        writing a folder: complete files or none
 channels      reading and writing channels
 bp5           the data source "bp5", for ADIOS2's BP5 folders
 arrow         Spark's schemas -> Arrow's

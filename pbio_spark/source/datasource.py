@@ -11,21 +11,21 @@ from typing import TYPE_CHECKING
 from pyspark.sql.datasource import DataSource, DataSourceStreamReader
 
 from pbio_spark.errors import PbioError
-from pbio_spark.source.options.parse import parse_options, paths_of, space_of
-from pbio_spark.source.options.scopes import Scope
+from pbio_spark.options.parse import parse_options, paths_of, space_of
+from pbio_spark.options.scopes import Scope
 from pbio_spark.source.reason_first import RefusedStream, says_reason_first
 from pbio_spark.source.settled import in_worker
 
 if TYPE_CHECKING:
     from pyspark.sql.types import StructType
 
+    from pbio_spark.scan.planning import FileScan
     from pbio_spark.source.channels.reader import ChannelReader
     from pbio_spark.source.channels.stream import ChannelStreamReader
     from pbio_spark.source.channels.writer import ChannelStreamWriter, ChannelWriter
-    from pbio_spark.source.files.planning import FileScan
-    from pbio_spark.source.files.reader import PbioReader
-    from pbio_spark.source.follow.stream import PbioStreamReader
-    from pbio_spark.source.write.writer import PbioWriter
+    from pbio_spark.source.reader import PbioReader
+    from pbio_spark.source.stream import PbioStreamReader
+    from pbio_spark.source.writer import PbioWriter
 
 
 @says_reason_first
@@ -50,12 +50,12 @@ class PbioDataSource(DataSource):
         from pyspark.sql.types import StructType
 
         from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
-        from pbio_spark.source.files.planning import scan_files, scan_to_schema
+        from pbio_spark.scan.planning import scan_files, scan_to_schema
 
         options = parse_options(self.options, Scope.READ, Scope.STREAM)
         self._is_inferred = True
         if options.reads_channels:
-            from pbio_spark.source.channels.plan import channels_to_schema
+            from pbio_spark.scan.channels.plan import channels_to_schema
 
             columns = channels_to_schema(space_of(self.options), options)
         else:
@@ -64,10 +64,10 @@ class PbioDataSource(DataSource):
         return StructType.fromJson(json.loads(arrow_to_spark_json(columns)))
 
     def reader(self, schema: StructType) -> PbioReader | ChannelReader:
+        from pbio_spark.scan.planning import scan_files
+        from pbio_spark.scan.query.request import is_request
         from pbio_spark.source.arrow import spark_to_arrow
-        from pbio_spark.source.files.planning import scan_files
-        from pbio_spark.source.files.reader import PbioReader
-        from pbio_spark.source.query.request import is_request
+        from pbio_spark.source.reader import PbioReader
 
         options = parse_options(self.options, Scope.READ)
         if options.reads_channels:
@@ -88,9 +88,9 @@ class PbioDataSource(DataSource):
             return RefusedStream(error)
 
     def _stream_reader(self, schema: StructType) -> PbioStreamReader | ChannelStreamReader:
+        from pbio_spark.options.derived import refuse_inference
         from pbio_spark.source.arrow import spark_to_arrow
-        from pbio_spark.source.follow.stream import PbioStreamReader
-        from pbio_spark.source.options.derived import refuse_inference
+        from pbio_spark.source.stream import PbioStreamReader
 
         options = parse_options(self.options, Scope.STREAM)
         if options.reads_channels:
@@ -105,7 +105,7 @@ class PbioDataSource(DataSource):
 
     def writer(self, schema: StructType, overwrite: bool) -> PbioWriter | ChannelWriter:
         from pbio_spark.source.arrow import spark_to_arrow
-        from pbio_spark.source.write.writer import PbioWriter
+        from pbio_spark.source.writer import PbioWriter
 
         (path,) = paths_of(self.options)
         options = parse_options(self.options, Scope.WRITE)
@@ -121,7 +121,7 @@ class PbioDataSource(DataSource):
         (path,) = paths_of(self.options)
         options = parse_options(self.options, Scope.WRITE_STREAM)
         if not options.writes_channels:
-            from pbio_spark.source.write.writer import refuse_space
+            from pbio_spark.source.writer import refuse_space
 
             refuse_space(path)
             raise PbioError(

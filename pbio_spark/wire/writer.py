@@ -9,14 +9,14 @@ from typing import BinaryIO, Self, cast
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.paths import is_local, locate, trouble
+from pbio_spark.storage.paths import is_local, locate, trouble
+from pbio_spark.storage.written import written
 from pbio_spark.wire.attributes import Attribute, attributes_to_bytes
 from pbio_spark.wire.container import MAGIC, Item, ItemKind, Scanner
 from pbio_spark.wire.encode import encode
 from pbio_spark.wire.header import check_header
 from pbio_spark.wire.hints.index import IndexWriter, check_room, read_block
 from pbio_spark.wire.images import Value
-from pbio_spark.written import written
 
 
 def _opened(file: str | os.PathLike[str] | BinaryIO, *, append: bool) -> tuple[BinaryIO, bool]:

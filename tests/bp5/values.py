@@ -8,11 +8,11 @@ from typing import Any
 
 import pyarrow as pa
 
-from pbio_spark.source.bp5.options import parse_bp5_options
-from pbio_spark.source.bp5.plan import scan_to_schema
+from pbio_spark.options.scopes import Scope
+from pbio_spark.scan.bp5.options import parse_bp5_options
+from pbio_spark.scan.bp5.plan import scan_to_schema
+from pbio_spark.scan.bp5.scan import scan_datasets
 from pbio_spark.source.bp5.reader import Bp5Reader
-from pbio_spark.source.bp5.scan import scan_datasets
-from pbio_spark.source.options.scopes import Scope
 
 
 def spelled(value: Any) -> Any:

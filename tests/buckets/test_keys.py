@@ -12,10 +12,10 @@ import pbio_spark as pbio
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FolderStore
-from pbio_spark.paths import folder_entries, locate
-from pbio_spark.source.files.listing import list_files
-from pbio_spark.source.options.options import Options
-from pbio_spark.source.write.writer import PbioWriter
+from pbio_spark.options.options import Options
+from pbio_spark.scan.listing import list_files
+from pbio_spark.source.writer import PbioWriter
+from pbio_spark.storage.paths import folder_entries, locate
 
 SCHEMA = pa.schema([("n", pa.int32())])
 LOAD = pbio.Format.of(pbio.parse_record({"Load": {"n": "int32"}}))

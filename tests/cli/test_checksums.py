@@ -11,14 +11,15 @@ import pyarrow as pa
 import pytest
 
 from ecode.types import FLOAT64, INT64, Array, Field, record
-from pbio_spark import open_writer, paths, read_arrow
+from pbio_spark import open_writer, read_arrow
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.source.files.listing import list_files
-from pbio_spark.source.files.outlines import outline_files
-from pbio_spark.source.files.planning import plan_partitions, scan_files, scan_to_schema
-from pbio_spark.source.files.splits import read_splits
-from pbio_spark.source.options.options import Options
+from pbio_spark.options.options import Options
+from pbio_spark.scan.listing import list_files
+from pbio_spark.scan.outlines import outline_files
+from pbio_spark.scan.planning import plan_partitions, scan_files, scan_to_schema
+from pbio_spark.scan.splits import read_splits
+from pbio_spark.storage import paths
 from pbio_spark.wire import Scanner
 from pbio_spark.wire.hints.sidecar import STEP
 from tests.command import Ran

@@ -24,9 +24,9 @@ from pbio_spark.channels.publish.batch import Published
 from pbio_spark.channels.publish.publisher import Publisher
 from pbio_spark.channels.publish.submission import stored_format
 from pbio_spark.channels.space import ChannelSpace
-from pbio_spark.disk import PASSING
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.storage.disk import PASSING
 
 log = logging.getLogger("pbio_spark.channels")
 

@@ -18,9 +18,11 @@ from typing import TYPE_CHECKING, Any, BinaryIO, TypeAlias, TypeVar, cast
 
 from fsspec.implementations.local import LocalFileSystem
 
-from pbio_spark.buckets import is_conflict
 from pbio_spark.channels.log.layout import FOLDERS, is_own, is_temporary, name_of, new_temporary_path
-from pbio_spark.disk import (
+from pbio_spark.errors import PbioError
+from pbio_spark.keywords import check_storage_options
+from pbio_spark.storage.buckets import is_conflict
+from pbio_spark.storage.disk import (
     NewFile,
     create_file,
     definite,
@@ -31,10 +33,8 @@ from pbio_spark.disk import (
     sync_folder,
     uncertain,
 )
-from pbio_spark.errors import PbioError
-from pbio_spark.keywords import check_storage_options
-from pbio_spark.paths import locate, trouble
-from pbio_spark.spaces import space_above
+from pbio_spark.storage.paths import locate, trouble
+from pbio_spark.storage.spaces import space_above
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem

@@ -21,7 +21,7 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.subscribe.reading import Stretch, read_stretch
 from pbio_spark.columns import ReadPlan
 from pbio_spark.errors import PbioError
-from pbio_spark.paths import trouble_at
+from pbio_spark.storage.paths import trouble_at
 
 log = logging.getLogger("pbio_spark.channels")
 

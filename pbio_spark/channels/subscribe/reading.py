@@ -24,7 +24,7 @@ from pbio_spark.channels.position import Position
 from pbio_spark.columns import METADATA_TYPE, BatchMaker, Chunk, Chunker, FilePart, ReadPlan
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.paths import trouble_at
+from pbio_spark.storage.paths import trouble_at
 
 _TIME = pa.timestamp("us", tz="UTC")
 

@@ -13,7 +13,7 @@ from pbio_spark.cli.console import assignments, printable, progress_bar, report,
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from pbio_spark.source.bp5.scan import DatasetScan
+    from pbio_spark.scan.bp5.scan import DatasetScan
 
 app = typer.Typer(help="Look into BP5 folders, as ADIOS2 writes them.", no_args_is_help=True, rich_markup_mode=None)
 
@@ -24,16 +24,16 @@ Variables: TypeAlias = Annotated[
 
 
 def _scan(folders: list[str], **options: str) -> DatasetScan:
-    from pbio_spark.source.bp5.options import parse_bp5_options
-    from pbio_spark.source.bp5.scan import scan_datasets
-    from pbio_spark.source.options.scopes import Scope
+    from pbio_spark.options.scopes import Scope
+    from pbio_spark.scan.bp5.options import parse_bp5_options
+    from pbio_spark.scan.bp5.scan import scan_datasets
 
     return scan_datasets(folders, parse_bp5_options({"recursiveFileLookup": "true", **options}, Scope.READ))
 
 
 def _batches(scan: DatasetScan, schema: pa.Schema | None = None) -> Iterator[pa.RecordBatch]:
     from pbio_spark.bp5.rows.read import read_part
-    from pbio_spark.source.bp5.plan import plan_parts, scan_to_schema, scan_to_wanted
+    from pbio_spark.scan.bp5.plan import plan_parts, scan_to_schema, scan_to_wanted
 
     scan = scan if schema is not None else scan.surveyed()
     wanted = scan_to_wanted(scan, scan_to_schema(scan, checked=False) if schema is None else schema)
@@ -76,7 +76,7 @@ def schema(folders: Folders) -> None:
       pbio bp5 schema run.bp
     """
     from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
-    from pbio_spark.source.bp5.plan import scan_to_schema
+    from pbio_spark.scan.bp5.plan import scan_to_schema
 
     print(printable(arrow_to_ddl(scan_to_schema(_scan(folders).surveyed()))))
 
@@ -140,7 +140,7 @@ def verify(folders: Folders) -> None:
       pbio bp5 verify run.bp
     """
     from pbio_spark.bp5.trouble import VERIFY
-    from pbio_spark.source.bp5.check import problems
+    from pbio_spark.scan.bp5.check import problems
 
     failed = False
     with progress_bar() as bar:

@@ -24,9 +24,9 @@ from pbio_spark.channels import (
     RecordPreparer,
     Records,
 )
-from pbio_spark.disk import PASSING
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.text import one_line
+from pbio_spark.storage.disk import PASSING
 
 log = logging.getLogger("pbio_spark.gateways")
 

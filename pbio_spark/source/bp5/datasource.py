@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING, NoReturn
 from pyspark.sql.datasource import DataSource, DataSourceStreamReader
 
 from pbio_spark.errors import PbioError
-from pbio_spark.source.options.parse import paths_of
-from pbio_spark.source.options.scopes import Scope
+from pbio_spark.options.parse import paths_of
+from pbio_spark.options.scopes import Scope
 from pbio_spark.source.reason_first import RefusedStream, says_reason_first
 from pbio_spark.source.settled import in_worker
 
 if TYPE_CHECKING:
     from pyspark.sql.types import StructType
 
+    from pbio_spark.scan.bp5.scan import DatasetScan
     from pbio_spark.source.bp5.reader import Bp5Reader
-    from pbio_spark.source.bp5.scan import DatasetScan
 
 
 @says_reason_first
@@ -39,19 +39,19 @@ class Bp5DataSource(DataSource):
         from pyspark.sql.types import StructType
 
         from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
-        from pbio_spark.source.bp5.options import parse_bp5_options
-        from pbio_spark.source.bp5.plan import scan_to_schema
-        from pbio_spark.source.bp5.scan import scan_datasets
+        from pbio_spark.scan.bp5.options import parse_bp5_options
+        from pbio_spark.scan.bp5.plan import scan_to_schema
+        from pbio_spark.scan.bp5.scan import scan_datasets
 
         options = parse_bp5_options(self.options, Scope.READ, Scope.STREAM)
         self._scan = scan_datasets(paths_of(self.options), options).surveyed()
         return StructType.fromJson(json.loads(arrow_to_spark_json(scan_to_schema(self._scan))))
 
     def reader(self, schema: StructType) -> Bp5Reader:
+        from pbio_spark.scan.bp5.options import parse_bp5_options
+        from pbio_spark.scan.bp5.scan import scan_datasets
         from pbio_spark.source.arrow import spark_to_arrow
-        from pbio_spark.source.bp5.options import parse_bp5_options
         from pbio_spark.source.bp5.reader import Bp5Reader
-        from pbio_spark.source.bp5.scan import scan_datasets
 
         options = parse_bp5_options(self.options, Scope.READ)
         scan = self._scan or scan_datasets(paths_of(self.options), options)
@@ -64,10 +64,10 @@ class Bp5DataSource(DataSource):
         raise _only_read()
 
     def streamReader(self, schema: StructType) -> DataSourceStreamReader:  # noqa: N802 - Spark's name
+        from pbio_spark.options.derived import refuse_inference
+        from pbio_spark.scan.bp5.options import parse_bp5_options
         from pbio_spark.source.arrow import spark_to_arrow
-        from pbio_spark.source.bp5.follow.stream import Bp5StreamReader
-        from pbio_spark.source.bp5.options import parse_bp5_options
-        from pbio_spark.source.options.derived import refuse_inference
+        from pbio_spark.source.bp5.stream import Bp5StreamReader
 
         try:
             options = parse_bp5_options(self.options, Scope.STREAM)

@@ -9,10 +9,10 @@ from pyspark.sql.datasource import DataSourceReader, InputPartition
 
 from pbio_spark.bp5.rows.read import read_part
 from pbio_spark.bp5.rows.wanted import DatasetPart, Wanted
-from pbio_spark.source.bp5.options import Bp5Options
-from pbio_spark.source.bp5.plan import looked_at, plan_parts, scan_to_wanted
-from pbio_spark.source.bp5.scan import DatasetScan, is_ignored
-from pbio_spark.source.files.being_read import note_files
+from pbio_spark.scan.bp5.options import Bp5Options
+from pbio_spark.scan.bp5.plan import looked_at, plan_parts, scan_to_wanted
+from pbio_spark.scan.bp5.scan import DatasetScan, is_ignored
+from pbio_spark.source.being_read import note_files
 from pbio_spark.source.reason_first import says_reason_first
 
 

@@ -1,7 +1,5 @@
 """Channels as tables and streams of Spark.
 
-log         options -> a follower of the log of the named channels
-plan        events -> partitions
 reader      reading a batch, and the work of a task
 stream      reading a stream
 writer      tasks' files -> one commit, of a batch or of a micro-batch

@@ -12,10 +12,10 @@ from pyspark.sql.datasource import DataSourceReader, InputPartition
 from pbio_spark.channels import OF_BATCHES, DataFiles, Position
 from pbio_spark.columns import ReadPlan
 from pbio_spark.errors import PbioError
-from pbio_spark.source.channels.log import ChannelLog
-from pbio_spark.source.channels.plan import ChannelPlanner, TaskReading
-from pbio_spark.source.files.splits import gather
-from pbio_spark.source.options.options import Options
+from pbio_spark.options.options import Options
+from pbio_spark.scan.channels.log import ChannelLog
+from pbio_spark.scan.channels.plan import ChannelPlanner, TaskReading
+from pbio_spark.scan.splits import gather
 from pbio_spark.source.reason_first import says_reason_first
 
 log = logging.getLogger("pbio_spark.source")

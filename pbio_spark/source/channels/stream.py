@@ -20,11 +20,11 @@ from pyspark.sql.streaming.datasource import (
 from pbio_spark.channels import ANONYMOUS, LogOffset, Position, StreamSubscriber, json_to_offset, offset_to_json
 from pbio_spark.columns import ReadPlan
 from pbio_spark.errors import PbioError
-from pbio_spark.source.channels.log import ChannelLog
-from pbio_spark.source.channels.plan import ChannelPlanner, TaskReading
+from pbio_spark.options.options import Options
+from pbio_spark.scan.channels.log import ChannelLog
+from pbio_spark.scan.channels.plan import ChannelPlanner, TaskReading
 from pbio_spark.source.channels.reader import read_stretches
 from pbio_spark.source.limits import TriggerLimits
-from pbio_spark.source.options.options import Options
 from pbio_spark.source.reason_first import says_reason_first
 from pbio_spark.source.settled import in_worker
 

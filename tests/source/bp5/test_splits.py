@@ -10,11 +10,11 @@ import pytest
 
 from pbio_spark.bp5.data import flat
 from pbio_spark.bp5.folder import DatasetFolder
-from pbio_spark.source.bp5.options import parse_bp5_options
-from pbio_spark.source.bp5.plan import scan_to_schema
+from pbio_spark.options.scopes import Scope
+from pbio_spark.scan.bp5.options import parse_bp5_options
+from pbio_spark.scan.bp5.plan import scan_to_schema
+from pbio_spark.scan.bp5.scan import scan_datasets
 from pbio_spark.source.bp5.reader import Bp5Reader
-from pbio_spark.source.bp5.scan import scan_datasets
-from pbio_spark.source.options.scopes import Scope
 from tests.bp5.test_golden import GOLDEN
 from tests.bp5.values import read
 
@@ -41,7 +41,7 @@ def tasks(path: Path, **options: str) -> list[list[dict[str, Any]]]:
 def test_shares_of_a_step_have_its_rows_once(
     name: str, rows: str, share: int, most: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pbio_spark.source.bp5.plan.OPEN_COST", 0)
+    monkeypatch.setattr("pbio_spark.scan.bp5.plan.OPEN_COST", 0)
     monkeypatch.setattr(flat, "LEAST", 1)
     path = GOLDEN / f"{name}.bp"
     options = {"rows": rows, "maxBatchBytes": most, **({"variables": SETS[name]} if rows == "elements" else {})}
@@ -60,7 +60,7 @@ def test_a_task_for_blocks_reads_few_files(monkeypatch: pytest.MonkeyPatch) -> N
         return own(self, name, offset, target)
 
     monkeypatch.setattr(DatasetFolder, "read_into", read_into)
-    monkeypatch.setattr("pbio_spark.source.bp5.plan.OPEN_COST", 0)
+    monkeypatch.setattr("pbio_spark.scan.bp5.plan.OPEN_COST", 0)
     options = parse_bp5_options({"rows": "blocks", "maxPartitionBytes": "1000", "toStep": "1"}, Scope.READ)
     touched.append(set())
     scan = scan_datasets([str(GOLDEN / "writers.bp")], options).surveyed()
@@ -79,7 +79,7 @@ def test_a_task_for_blocks_reads_few_files(monkeypatch: pytest.MonkeyPatch) -> N
 def test_a_damaged_step_is_one_row_however_many_share_it(
     rows: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pbio_spark.source.bp5.plan.OPEN_COST", 0)
+    monkeypatch.setattr("pbio_spark.scan.bp5.plan.OPEN_COST", 0)
     path = tmp_path / "run.bp"
     shutil.copytree(GOLDEN / "blocks.bp", path)
     meta = bytearray((path / "md.0").read_bytes())

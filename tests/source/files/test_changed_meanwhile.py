@@ -13,14 +13,14 @@ import pytest
 
 import pbio_spark as pbio
 from pbio_spark.errors import PbioError
-from pbio_spark.paths import locate
-from pbio_spark.source.files import splits
-from pbio_spark.source.files.changed import OpenState, check_planned, look
-from pbio_spark.source.files.listing import ListedFile
-from pbio_spark.source.files.outlines import file_to_outline
-from pbio_spark.source.files.planning import Split
-from pbio_spark.source.files.reader import PbioPartition
-from pbio_spark.source.options.options import Options
+from pbio_spark.options.options import Options
+from pbio_spark.scan import splits
+from pbio_spark.scan.changed import OpenState, check_planned, look
+from pbio_spark.scan.listing import ListedFile
+from pbio_spark.scan.outlines import file_to_outline
+from pbio_spark.scan.planning import Split
+from pbio_spark.source.reader import PbioPartition
+from pbio_spark.storage.paths import locate
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.hints.sidecar import STEP, write_sidecar
 from tests.source.local import batches, plan

@@ -12,12 +12,12 @@ from pbio_spark.columns.files.compile import compile_converter
 from pbio_spark.columns.files.plan import ReadPlan
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import MemoryStore
-from pbio_spark.source.files import outlines
-from pbio_spark.source.files.earlier import EarlierFormats
-from pbio_spark.source.files.outlines import file_to_outline, outline_files
-from pbio_spark.source.files.planning import Split, plan_partitions
-from pbio_spark.source.files.skipping import Skip
-from pbio_spark.source.files.splits import read_splits
+from pbio_spark.scan import outlines
+from pbio_spark.scan.earlier import EarlierFormats
+from pbio_spark.scan.outlines import file_to_outline, outline_files
+from pbio_spark.scan.planning import Split, plan_partitions
+from pbio_spark.scan.skipping import Skip
+from pbio_spark.scan.splits import read_splits
 from pbio_spark.wire import Item, ItemKind
 from pbio_spark.wire.hints.sidecar import write_sidecar
 from tests.plans import changed, plan_of
@@ -28,7 +28,7 @@ from tests.source.files.test_hints import FORMATS, FS, SCHEMA, SPLIT, Sample
 def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     """Files of some kilobytes are split like those of gigabytes."""
     monkeypatch.setattr(outlines, "STEP", 1_000)
-    monkeypatch.setattr("pbio_spark.source.files.planning.OPEN_COST", 0)
+    monkeypatch.setattr("pbio_spark.scan.planning.OPEN_COST", 0)
 
 
 @pytest.fixture(scope="module")

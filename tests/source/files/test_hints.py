@@ -27,12 +27,12 @@ from pbio_spark.columns.files.plan import METADATA_TYPE, FilePart, ReadPlan
 from pbio_spark.columns.files.read import read_batches
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.source.files import outlines
-from pbio_spark.source.files.listing import ListedFile, list_files
-from pbio_spark.source.files.outlines import file_to_outline, outline_files
-from pbio_spark.source.files.planning import plan_partitions
-from pbio_spark.source.files.splits import read_splits
-from pbio_spark.source.options.options import Options
+from pbio_spark.options.options import Options
+from pbio_spark.scan import outlines
+from pbio_spark.scan.listing import ListedFile, list_files
+from pbio_spark.scan.outlines import file_to_outline, outline_files
+from pbio_spark.scan.planning import plan_partitions
+from pbio_spark.scan.splits import read_splits
 from pbio_spark.wire import FileWriter, ItemKind, Scanner, attribute, items_to_json
 from pbio_spark.wire.hints.sidecar import _digest, outline_to_json, read_sidecar, sidecar_path, write_sidecar
 from tests.plans import changed, plan_of
@@ -91,7 +91,7 @@ class Sample:
 def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     """Files of some kilobytes are split like those of gigabytes."""
     monkeypatch.setattr(outlines, "STEP", 1_000)
-    monkeypatch.setattr("pbio_spark.source.files.planning.OPEN_COST", 0)
+    monkeypatch.setattr("pbio_spark.scan.planning.OPEN_COST", 0)
 
 
 @pytest.fixture(scope="module")

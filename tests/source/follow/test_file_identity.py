@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from pbio_spark.errors import PbioError
-from pbio_spark.source.follow.digest import BLOCK, Digest, Mark, read_marks
-from pbio_spark.source.follow.progress import FileProgress, Progress, progress_from_json, progress_to_json
-from pbio_spark.source.follow.sight import short_id
+from pbio_spark.scan.follow.digest import BLOCK, Digest, Mark, read_marks
+from pbio_spark.scan.follow.progress import FileProgress, Progress, progress_from_json, progress_to_json
+from pbio_spark.scan.follow.sight import short_id
 from pbio_spark.wire import FileWriter, Scanner
 from tests.source.follow.test_follower import Stream, write
 from tests.source.samples import MIDDLE, OLD, formatted, reading, write_readings
@@ -178,7 +178,7 @@ def test_a_half_record_left_at_the_end_is_reported(stream: Stream, caplog: pytes
     old = stream.folder / "a.1"
     changed = old.stat().st_ctime
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("pbio_spark.source.follow.sight.time.time", lambda: changed + 60)
+        patch.setattr("pbio_spark.scan.follow.sight.time.time", lambda: changed + 60)
         for _ in range(3):
             assert stream.batch() == []
     assert caplog.text.count("ends inside a record") == 1
@@ -188,7 +188,7 @@ def test_a_half_record_left_at_the_end_is_reported(stream: Stream, caplog: pytes
 
 
 def test_a_digest_depends_on_records_only(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pbio_spark.source.follow.digest.BLOCK", 300)
+    monkeypatch.setattr("pbio_spark.scan.follow.digest.BLOCK", 300)
     path = values(tmp_path / "a", *range(40))
     with path.open("rb") as source:
         ends = read_marks(source, "a", [path.stat().st_size]).found
@@ -311,7 +311,7 @@ def test_a_new_file_is_not_one_whose_object_has_long_come_back_as_another(stream
 def test_a_file_that_was_touched_is_known_by_its_new_time(
     stream: Stream, indexed: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pbio_spark.source.follow.sight.SETTLED", -1.0)  # what follows the records is known at once
+    monkeypatch.setattr("pbio_spark.scan.follow.sight.SETTLED", -1.0)  # what follows the records is known at once
     path = values(stream.folder / "a", 0, 1, 2, indexed=indexed)
     assert stream.batch() == [0, 1, 2]
     os.utime(path, ns=(0, path.stat().st_mtime_ns - 123_456_789_123))

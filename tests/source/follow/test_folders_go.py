@@ -15,7 +15,7 @@ from pyspark.sql.types import LongType, StructField, StructType
 
 from pbio_spark.errors import PbioError
 from pbio_spark.source.datasource import PbioDataSource
-from pbio_spark.source.follow.stream import PbioStreamReader
+from pbio_spark.source.stream import PbioStreamReader
 from tests.odd.permissions import bound_by_permissions
 from tests.source.samples import MIDDLE, write_readings
 

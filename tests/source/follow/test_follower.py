@@ -13,11 +13,11 @@ import pytest
 
 from pbio_spark.channels import json_to_offset
 from pbio_spark.errors import PbioError
-from pbio_spark.source.bp5.follow.progress import json_to_progress
-from pbio_spark.source.follow.follower import FileFollower
-from pbio_spark.source.follow.progress import Progress, progress_from_json, progress_to_json
-from pbio_spark.source.follow.sight import short_id
-from pbio_spark.source.options.options import Options
+from pbio_spark.options.options import Options
+from pbio_spark.scan.bp5.progress import json_to_progress
+from pbio_spark.scan.follow.follower import FileFollower
+from pbio_spark.scan.follow.progress import Progress, progress_from_json, progress_to_json
+from pbio_spark.scan.follow.sight import short_id
 from pbio_spark.wire import FileWriter, ItemKind, Scanner, decode
 from tests.source.samples import MIDDLE, OLD, OTHER, formatted, reading, write_readings
 
@@ -80,7 +80,7 @@ def test_new_files_and_growing_files(tmp_path: Path) -> None:
 
 
 def test_only_complete_records(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pbio_spark.source.follow.follower.IDLE", 0)
+    monkeypatch.setattr("pbio_spark.scan.follow.follower.IDLE", 0)
     whole = write(tmp_path / "whole", range(2)).read_bytes()
     (tmp_path / "whole").unlink()
     stream = Stream(tmp_path)
@@ -268,7 +268,7 @@ def test_an_offset_of_the_earlier_version_has_no_file_objects_of_packed_files() 
 
 def test_an_idle_stream_rests(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     slept: list[float] = []
-    monkeypatch.setattr("pbio_spark.source.follow.follower.time.sleep", slept.append)
+    monkeypatch.setattr("pbio_spark.scan.follow.follower.time.sleep", slept.append)
     stream = Stream(tmp_path)
     stream.batch()
     stream.batch()

@@ -9,12 +9,12 @@ import pytest
 
 from docs.reference.generate import PAGES
 from pbio_spark.errors import PbioError
-from pbio_spark.source.bp5.options import Bp5Options
-from pbio_spark.source.options.derived import options_to_key
-from pbio_spark.source.options.from_python import options_of, options_to_strings
-from pbio_spark.source.options.options import Options
-from pbio_spark.source.options.parse import MAY_BE_EMPTY, OF_KAFKA, parse_options, parse_table, paths_of
-from pbio_spark.source.options.scopes import Scope, option_name
+from pbio_spark.options.derived import options_to_key
+from pbio_spark.options.from_python import options_of, options_to_strings
+from pbio_spark.options.options import Options
+from pbio_spark.options.parse import MAY_BE_EMPTY, OF_KAFKA, parse_options, parse_table, paths_of
+from pbio_spark.options.scopes import Scope, option_name
+from pbio_spark.scan.bp5.options import Bp5Options
 
 
 @pytest.mark.parametrize(

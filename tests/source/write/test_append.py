@@ -13,11 +13,11 @@ from ecode.types import INT64, Field, record
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FolderStore
-from pbio_spark.paths import locate, opened
-from pbio_spark.source.files.listing import list_files
-from pbio_spark.source.options.options import Options
-from pbio_spark.source.write.write_format import LOOKED_AT
-from pbio_spark.source.write.writer import OVERWRITES
+from pbio_spark.options.options import Options
+from pbio_spark.output.write_format import LOOKED_AT
+from pbio_spark.scan.listing import list_files
+from pbio_spark.source.writer import OVERWRITES
+from pbio_spark.storage.paths import locate, opened
 from pbio_spark.wire import Scanner
 from tests.source.by_hand import save
 from tests.source.local import load

@@ -15,11 +15,11 @@ from pyspark.sql import DataFrame, SparkSession
 
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
-from pbio_spark.source.files.planning import scan_files
-from pbio_spark.source.files.reader import PbioPartition, PbioReader
-from pbio_spark.source.options.options import Options
-from pbio_spark.source.write.folders import FolderColumns
-from pbio_spark.source.write.writer import PbioWriter, TaskOutput
+from pbio_spark.options.options import Options
+from pbio_spark.output.folders import FolderColumns
+from pbio_spark.scan.planning import scan_files
+from pbio_spark.source.reader import PbioPartition, PbioReader
+from pbio_spark.source.writer import PbioWriter, TaskOutput
 from pbio_spark.wire import ItemKind, Scanner, decode, read_index
 from pbio_spark.wire.hints.sidecar import outline_from_json, sidecar_path
 from tests.channels.spaces import COUNT, again, values

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
-from pbio_spark.source.channels.plan import pack
+from pbio_spark.scan.channels.plan import pack
 from tests.channels.spaces import COUNT
 from tests.source.channels.query import columns
 from tests.source.channels.read.test_read import ALL, NOW, filled, numbers, refusal
@@ -46,7 +46,7 @@ def test_groups_are_packed_in_the_order_of_the_log(space: ChannelSpace) -> None:
 
 def test_with_a_filter_a_task_reads_more(space: ChannelSpace, monkeypatch: pytest.MonkeyPatch) -> None:
     space.compact()
-    monkeypatch.setattr("pbio_spark.source.channels.plan.PARTITION_BYTES", 150)
+    monkeypatch.setattr("pbio_spark.scan.channels.plan.PARTITION_BYTES", 150)
     assert len(plan(space.root, channel="counts").partitions()) > 1
     keeps_all = "{ return 1; }"
     assert len(plan(space.root, channel="counts", filter=keeps_all).partitions()) == 1

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ecode.columns import batch
-from pbio_spark.source.files import outlines
+from pbio_spark.scan import outlines
 from tests.columns.checked import CheckedKernel
 
 

@@ -32,9 +32,9 @@ from ecode.types import (
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.source.files.listing import list_files
-from pbio_spark.source.files.outlines import file_to_outline
-from pbio_spark.source.options.options import Options
+from pbio_spark.options.options import Options
+from pbio_spark.scan.listing import list_files
+from pbio_spark.scan.outlines import file_to_outline
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.hints.sidecar import Outline, write_sidecar
 

@@ -16,10 +16,10 @@ import pytest
 import pbio_spark as pbio
 from pbio_spark.cli.verify import range_problems
 from pbio_spark.errors import PbioError
-from pbio_spark.source.files import planning, splits
-from pbio_spark.source.files.listing import list_files
-from pbio_spark.source.files.outlines import file_to_outline
-from pbio_spark.source.options.options import Options
+from pbio_spark.options.options import Options
+from pbio_spark.scan import planning, splits
+from pbio_spark.scan.listing import list_files
+from pbio_spark.scan.outlines import file_to_outline
 from pbio_spark.wire import FileWriter, Scanner
 from pbio_spark.wire.hints.sidecar import _digest, read_sidecar, sidecar_path, write_sidecar
 from tests.source.files.skipping.made import FORMATS, FS, index

@@ -32,10 +32,10 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import record_to_json
-from pbio_spark.source.files.listing import list_files
-from pbio_spark.source.files.outlines import file_to_outline
-from pbio_spark.source.options.options import Options
-from pbio_spark.source.write import output
+from pbio_spark.options.options import Options
+from pbio_spark.output import file as output
+from pbio_spark.scan.listing import list_files
+from pbio_spark.scan.outlines import file_to_outline
 from pbio_spark.wire import FileWriter, Scanner, decode
 from tests.selection import LONG
 from tests.source.files.skipping.made import FORMATS, FS, index, write

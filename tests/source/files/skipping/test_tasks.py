@@ -10,10 +10,10 @@ import pytest
 
 import pbio_spark as pbio
 from pbio_spark.errors import PbioError
-from pbio_spark.source.files import planning
-from pbio_spark.source.files import reader as reader_module
-from pbio_spark.source.files.reader import PbioPartition, PbioReader
-from pbio_spark.source.options.options import Options
+from pbio_spark.options.options import Options
+from pbio_spark.scan import planning
+from pbio_spark.scan import reader as reader_module
+from pbio_spark.source.reader import PbioPartition, PbioReader
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.hints.sidecar import read_sidecar, write_sidecar
 from tests.source.files.skipping.made import FORMATS, FS, index

@@ -1,0 +1,13 @@
+"""BP5 folders -> the parts that tasks read.
+
+options    every option, in one table; those that mean the same as in "pbio" are shared
+scan       paths -> datasets, their content, and the possible columns
+resolve    names given by the user -> names of variables
+elements   rows=elements: the columns of elements
+selection  the option where -> a compiled program
+fitting    whether variables fit the types of columns
+plan       what to read, and the parts for tasks
+check      everything that is wrong with a dataset
+follower   folders that are being written, from one offset of a stream to the next
+progress   the offsets of a stream
+"""

@@ -1,0 +1,127 @@
+"""Offsets of version 1, as release 0.1.0 stores them -> the progress of a stream.
+
+    {"version": 1, "names": ["reading"], "watermark": 1764280000.25, "files": {"/data/a.ffs": {
+        "from": [0, 0], "to": [4096, 17], "last": [4000, "9f86d081884c7d65"], "modified": 1764280000.25}}}
+
+Version 1 identifies a file by the place and the hash of the last record read. Each file is found by that rule, under
+its own name or another, and then read up to `to` for the digest that identifies it from now on.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, BinaryIO
+
+from pbio_spark.errors import PbioError
+from pbio_spark.scan.follow.digest import DIGITS, HEAD_DIGITS, Mark, read_marks
+from pbio_spark.scan.follow.folders import Folders
+from pbio_spark.scan.follow.progress import FileProgress, Progress, parsing
+from pbio_spark.scan.follow.sight import Sight, key_of, open_sight
+
+_HASHED = 4096
+"""How many bytes of the last record are hashed."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Entry:
+    """A file in an offset.
+
+    Attributes:
+        file: with digests that no file has, so it counts as gone unless it is found.
+        last, hash: the offset and the hash of the last record read; no hash if none was read.
+    """
+
+    file: FileProgress
+    last: int
+    hash: str
+
+    def is_in(self, source: BinaryIO, sight: Sight) -> bool:
+        if not self.hash:
+            return sight.key == self.file.key
+        if not 0 <= self.last < self.file.to.offset <= sight.file.size:
+            return False
+        source.seek(self.last)
+        record = source.read(min(self.file.to.offset - self.last, _HASHED))
+        return hashlib.sha256(record).hexdigest()[:16] == self.hash
+
+
+def migrate(said: Mapping[str, Any], before: Mapping[str, Any], folders: Folders) -> Progress:
+    """The progress in an offset of version 1.
+
+    Args:
+        before: the offset at the start of the batch that ends with this one. The entry of a vanished file is a copy
+            from there, and its `from` is not about this batch.
+
+    Raises PBIO_BAD_OFFSET, PBIO_FILE_CHANGED, PBIO_PATH_NOT_FOUND, and what `Folders.look` raises.
+    """
+    with parsing(said):
+        entries = {
+            key_of(path): _entry(path, file, is_read=file != before["files"].get(path))
+            for path, file in said["files"].items()
+        }
+        files = {key: entry.file for key, entry in entries.items()}
+        progress = Progress(tuple(said["names"]), (), float(said["watermark"]), tuple(files.values()))
+    formats: set[bytes] = set()
+    sights = folders.look(progress)
+    for path in folders.absent:  # all its files would count as new when it returns
+        reason = "the folder is needed to migrate the checkpoint of release 0.1.0"
+        raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=path, hint="put it back, or an empty one if it is gone")
+    try:
+        for file, sight, source in _find(entries, sights):
+            files[file.key] = _digested(file, sight, source, formats)
+    except FileNotFoundError as error:
+        reason = f"a file was renamed or removed while the checkpoint was migrated: {error}"
+        raise PbioError("PBIO_FILE_CHANGED", reason, hint="start the query again") from None
+    return replace(progress, formats=tuple(sorted(formats)), files=tuple(files.values()))
+
+
+def _entry(path: str, said: Mapping[str, Any], *, is_read: bool) -> _Entry:
+    def mark(offset: int, ordinal: int) -> Mark:
+        return Mark(int(offset), int(ordinal), "0" * DIGITS if offset else "")
+
+    file = FileProgress(
+        key_of(path),
+        mark(*said["to"]),
+        head="0" * HEAD_DIGITS,
+        id="",
+        stamp="",
+        modified=float(said["modified"]),
+        path=path,
+        start=mark(*said["from"]) if is_read and "from" in said else None,
+        damaged=said.get("damaged"),
+    )
+    last, hashed = said.get("last", (0, ""))
+    return _Entry(file, int(last), str(hashed))
+
+
+def _find(entries: Mapping[str, _Entry], sights: Sequence[Sight]) -> Iterator[tuple[FileProgress, Sight, BinaryIO]]:
+    """The files that still exist, each while it is open: first those that kept their names."""
+    left, taken = dict(entries), set()
+    for is_renamed in (False, True):
+        for sight in sights:
+            keys = list(left) if is_renamed else left.keys() & {sight.key}
+            if keys and sight.path not in taken:
+                with open_sight(sight) as source:
+                    if key := next((key for key in keys if left[key].is_in(source, sight)), None):
+                        taken.add(sight.path)
+                        yield left.pop(key).file, sight, source
+
+
+def _digested(file: FileProgress, sight: Sight, source: BinaryIO, formats: set[bytes]) -> FileProgress:
+    """The progress of a file that was found; adds the IDs of its formats to `formats`."""
+    marks = read_marks(source, sight.path, sorted({mark.offset for mark in (file.start, file.to) if mark}))
+    formats.update(marks.formats)
+    return replace(
+        file,
+        key=sight.key,
+        path=sight.path,
+        to=marks.found.get(file.to.offset, file.to),
+        start=file.start and marks.found.get(file.start.offset, file.start),
+        head=marks.digest.head,
+        id=sight.id,
+        stamp=sight.stamp,
+        is_fresh=sight.is_fresh,
+        folders=sight.file.partition,
+    )

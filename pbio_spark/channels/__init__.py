@@ -7,6 +7,7 @@
     commits    the contents of one commit
     log        commits in order, the state that they add up to, and the layout on disk
     publish    a producer's events -> one commit
+    batcher    `Batcher`: events of many producers -> batches, by time and size
     derive     one channel's events -> another's, where events are published
     concentrator
                one committer for the processes of a machine
@@ -39,6 +40,7 @@ from typing import TYPE_CHECKING
 from ecode.suggest import no_attribute
 
 if TYPE_CHECKING:
+    from pbio_spark.channels.batcher import Batcher
     from pbio_spark.channels.channel import Channel
     from pbio_spark.channels.commits.checked import EARLIEST, LATEST, PUT_BACK, check_name
     from pbio_spark.channels.commits.commit import Data
@@ -102,6 +104,7 @@ __all__ = [
     "Delivery",
     "Event",
     "Position",
+    "Batcher",
     "Data",
     "ChannelInfo",
     "Folder",
@@ -151,6 +154,7 @@ __all__ = [
 ]
 
 _HOMES = {
+    "batcher": ("Batcher",),
     "channel": ("Channel",),
     "commits.checked": ("EARLIEST", "LATEST", "PUT_BACK", "check_name"),
     "commits.commit": ("Data",),

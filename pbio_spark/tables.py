@@ -43,9 +43,9 @@ from pbio_spark.scan.python_rows import batches_to_rows
 from pbio_spark.scan.query.request import is_request
 from pbio_spark.scan.query.store import store_of
 from pbio_spark.scan.splits import read_splits, scan_to_plan
-from pbio_spark.storage.disk import into_what_is_there
-from pbio_spark.storage.paths import full_path, is_local, locate, trouble
-from pbio_spark.storage.written import written
+from pbio_spark.storage.errors import into_what_is_there, translated
+from pbio_spark.storage.files import written
+from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.wire import FileWriter
 
 log = logging.getLogger("pbio_spark")
@@ -367,7 +367,7 @@ def _open(path: Path, *, append: bool, indexed: bool) -> FileWriter:
         hint = "write another file beside it: readers take a folder"
         raise PbioError("PBIO_CANNOT_APPEND", "only files on the local disk can grow", file=os.fspath(path), hint=hint)
     try:
-        with trouble(fs, target):
+        with translated(target, fs):
             if is_local(fs):
                 return FileWriter(target, indexed=indexed, append=append and os.path.exists(target))
             file = written(fs.open(target, "wb"), full_path(fs, target))

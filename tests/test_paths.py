@@ -12,7 +12,10 @@ import pytest
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FolderStore
-from pbio_spark.storage.paths import find_entry, folder_entries, from_where, full_path, locate, opened, trouble
+from pbio_spark.storage.errors import translated
+from pbio_spark.storage.files import opened
+from pbio_spark.storage.listing import find_entry, folder_entries
+from pbio_spark.storage.locations import from_where, full_path, locate
 
 
 @pytest.fixture
@@ -214,11 +217,11 @@ def test_names_that_are_not_valid_text(tmp_path: Path) -> None:
 def test_what_a_foreign_library_raises() -> None:
     foreign = type("ClientError", (Exception,), {"__module__": "botocore.exceptions"})
     fs = fsspec.filesystem("memory")
-    with pytest.raises(PbioError, match=r"\[PBIO_FILE_SYSTEM\].*ClientError: denied"), trouble(fs, "/a"):
+    with pytest.raises(PbioError, match=r"\[PBIO_FILE_SYSTEM\].*ClientError: denied"), translated("/a", fs):
         raise foreign("denied")
-    with pytest.raises(ZeroDivisionError), trouble(fs, "/a"):
+    with pytest.raises(ZeroDivisionError), translated("/a", fs):
         raise ZeroDivisionError
-    with pytest.raises(PbioError, match=r"\[PBIO_NO_PERMISSION\]"), trouble(fs, "/a"):
+    with pytest.raises(PbioError, match=r"\[PBIO_NO_PERMISSION\]"), translated("/a", fs):
         raise PermissionError("denied")
 
 

@@ -60,7 +60,7 @@ WATCHED = {
         "pbio_spark.output.file:OutputFile.__init__",
         "pbio_spark.output.file:OutputFile._write",
         "pbio_spark.output.file:OutputFile.close",
-        "pbio_spark.storage.disk:NewFile.write",
+        "pbio_spark.storage.atomic:NewFile.write",
     ],
     "wait for the disk": [
         "pbio_spark.source.channels.background:BackgroundFiles.add",

@@ -12,7 +12,8 @@ import numpy as np
 import numpy.typing as npt
 
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.paths import opened, trouble_at
+from pbio_spark.storage.errors import translated
+from pbio_spark.storage.files import opened
 
 Bytes: TypeAlias = npt.NDArray[np.uint8]
 """Memory. Not a memoryview: one that an error's traceback keeps may crash Python's garbage collection."""
@@ -38,7 +39,7 @@ class DatasetFolder:
             source = self._source(name)
         except FileNotFoundError:
             return None
-        with trouble_at(self.file(name)):
+        with translated(self.file(name)):
             return source.seek(0, os.SEEK_END)
 
     def read(self, name: str, offset: int, length: int) -> bytes:
@@ -54,7 +55,7 @@ class DatasetFolder:
         """Fill memory with the bytes from `offset` on; returns how many there were."""
         source = self._source(name)
         done = 0
-        with trouble_at(self.file(name)):
+        with translated(self.file(name)):
             source.seek(offset)
             while done < len(target):
                 count = source.readinto(target[done:])  # type: ignore[attr-defined]

@@ -17,10 +17,12 @@ import typer
 
 from ecode.errors import valid_text
 from pbio_spark.errors import PbioError, after_record
+from pbio_spark.storage.errors import translated
+from pbio_spark.storage.files import opened as open_path
+from pbio_spark.storage.files import saved_text
 from pbio_spark.storage.globs import is_hidden
-from pbio_spark.storage.paths import PathEntry, find_entry, folder_entries, locate, saved_text, trouble_at
-from pbio_spark.storage.paths import opened as open_path
-from pbio_spark.storage.spaces import SPACE, space_above
+from pbio_spark.storage.listing import SPACE, PathEntry, find_entry, folder_entries, space_above
+from pbio_spark.storage.locations import locate
 from pbio_spark.wire import Item, ItemKind, Scanner, refuse_bp_folder
 
 if TYPE_CHECKING:
@@ -294,7 +296,7 @@ def coded(error: OSError) -> Exception:
             hint="check the spelling; a relative path starts in the current folder",
         )
     try:
-        with trouble_at(where):
+        with translated(where):
             raise error
     except (PbioError, OSError) as made:
         return made

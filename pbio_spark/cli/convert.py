@@ -15,7 +15,7 @@ from pbio_spark.cli.formats import Depth, FoundFormats, Name
 from pbio_spark.cli.matching import one_format
 from pbio_spark.cli.tables import FileKind, table_writer, target_of
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.paths import is_local, locate
+from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.wire import MAGIC
 from pbio_spark.wire.writer import format_to_item
 

@@ -28,7 +28,8 @@ def index(
     from pbio_spark.options.options import Options
     from pbio_spark.scan.listing import list_files
     from pbio_spark.scan.outlines import file_to_outline
-    from pbio_spark.storage.paths import locate, opened
+    from pbio_spark.storage.files import opened
+    from pbio_spark.storage.locations import locate
     from pbio_spark.wire.hints.sidecar import write_sidecar
 
     failed = False

@@ -10,7 +10,8 @@ import typer
 
 from pbio_spark.cli.console import Files, each_file, items, name_damage, name_record, printable, report
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.paths import find_entry, locate
+from pbio_spark.storage.listing import find_entry
+from pbio_spark.storage.locations import locate
 from pbio_spark.wire import IndexCheck, Item, ItemKind, Scanner, decode
 from pbio_spark.wire.hints.sidecar import ChecksumBlock, Outline, Point, read_sidecar
 from pbio_spark.wire.resync import damage_to_text, resume

@@ -9,14 +9,14 @@ from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Protocol
 
-from fsspec.implementations.local import LocalFileSystem
-
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import MAX_BODY
 from pbio_spark.formats.format import Format, check_format
 from pbio_spark.keywords import check_storage_options
-from pbio_spark.storage.disk import create_file, definite, into_what_is_there, make_folder, open_file, sync_folder
-from pbio_spark.storage.paths import locate, move_file, trouble
+from pbio_spark.storage.atomic import create_file, sync_folder
+from pbio_spark.storage.errors import definite, into_what_is_there, translated
+from pbio_spark.storage.files import make_folder, move_file, open_file
+from pbio_spark.storage.locations import is_local, locate
 
 FORMATS = "_formats"
 """The folder below a root that holds the bodies."""
@@ -106,7 +106,7 @@ class FolderStore:
         self._fs, path = locate(root, **{**storage_options, "use_listings_cache": False})
         self.root = os.fsdecode(root)
         self._folder = f"{path.rstrip('/')}/{FORMATS}"
-        self._is_local = isinstance(self._fs, LocalFileSystem)
+        self._is_local = is_local(self._fs)
         check_storage_options(storage_options, (), is_local=self._is_local)
         self._known = MemoryStore()
 
@@ -138,7 +138,7 @@ class FolderStore:
 
     def __iter__(self) -> Iterator[Format]:
         try:
-            with trouble(self._fs, self._folder):
+            with translated(self._folder, self._fs):
                 paths = self._fs.ls(self._folder, detail=False)
         except FileNotFoundError:
             return
@@ -155,7 +155,7 @@ class FolderStore:
             return None  # the length is not that of an ID
         path = self._path(format_id)
         try:
-            with trouble(self._fs, path), self._open(path) as file:
+            with translated(path, self._fs), self._open(path) as file:
                 body = file.read(MAX_BODY + 1)
         except FileNotFoundError:
             return None
@@ -174,13 +174,13 @@ class FolderStore:
 
     def _create(self, path: str, body: bytes) -> None:
         # A format whose outcome is open can be put again, because `put` looks for it first.
-        with into_what_is_there(self.root), trouble(self._fs, path), definite():
+        with into_what_is_there(self.root), translated(path, self._fs), definite():
             make_folder(self._fs, self._folder)
             if not self._is_local:
                 temporary = f"{self._folder}/.{uuid.uuid4().hex}.tmp"
                 self._fs.pipe_file(temporary, body)
                 move_file(self._fs, temporary, path)
-            elif not create_file(path, [body]):
+            elif not create_file(self._fs, path, [body]):
                 sync_folder(self._folder)  # the faster writer may not have done so yet
 
 

@@ -16,7 +16,8 @@ from pbio_spark.gateways.evpath.settings import ThinSettings, table_to_thin_sett
 from pbio_spark.gateways.grid import GridSettings, table_to_grid_settings
 from pbio_spark.gateways.limits import GatewayLimits
 from pbio_spark.gateways.tables import check_keys, table_to_settings
-from pbio_spark.storage.paths import saved_text, trouble_at
+from pbio_spark.storage.errors import translated
+from pbio_spark.storage.files import saved_text
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +70,7 @@ class Config:
 def read_config(path: str) -> Config:
     """The configuration in a file. Raises what reading the file raises, and what `text_to_config` raises."""
     try:
-        with trouble_at(path), open(path, "rb") as file:
+        with translated(path), open(path, "rb") as file:
             text = saved_text(file, path)
     except FileNotFoundError:
         raise PbioError(

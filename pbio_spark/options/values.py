@@ -21,8 +21,10 @@ from ecode.suggest import did_you_mean
 from ecode.types import Default, Record
 from pbio_spark.formats.body.lookup3 import id_length
 from pbio_spark.formats.record_json import json_to_record
+from pbio_spark.storage.files import opened, saved_text
 from pbio_spark.storage.globs import compile_glob
-from pbio_spark.storage.paths import find_entry, folder_entries, full_path, locate, opened, saved_text
+from pbio_spark.storage.listing import find_entry, folder_entries
+from pbio_spark.storage.locations import full_path, locate
 
 if TYPE_CHECKING:
     from ecode import Function

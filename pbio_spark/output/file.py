@@ -12,9 +12,9 @@ import numpy as np
 from ecode.native import Kernel
 from pbio_spark.columns import ITEM_HEAD, Encoded, RangeMaker
 from pbio_spark.formats import Format
-from pbio_spark.storage.disk import make_folder
-from pbio_spark.storage.paths import full_path, trouble
-from pbio_spark.storage.written import written
+from pbio_spark.storage.errors import translated
+from pbio_spark.storage.files import make_folder, written
+from pbio_spark.storage.locations import full_path
 from pbio_spark.wire import MAGIC, FileWriter
 from pbio_spark.wire.hints.ranges import Ranges
 from pbio_spark.wire.hints.sidecar import STEP, Point
@@ -61,7 +61,7 @@ class OutputFile:
         ranged: Kernel | None = None,
     ) -> None:
         full = f"{folder}/{path}"
-        with trouble(fs, full):
+        with translated(full, fs):
             make_folder(fs, full.rpartition("/")[0])
             self._file = written(fs.open(full, "wb"), full_path(fs, full))
         self.path = path

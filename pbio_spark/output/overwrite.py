@@ -14,9 +14,11 @@ from typing import TYPE_CHECKING
 
 from pbio_spark.errors import PbioError
 from pbio_spark.scan.listing import refuse_folder_of_spaces, unescape_name
+from pbio_spark.storage.errors import translated
+from pbio_spark.storage.files import opened
 from pbio_spark.storage.globs import is_hidden
-from pbio_spark.storage.paths import folder_entries, full_path, is_local, opened, trouble
-from pbio_spark.storage.spaces import SPACE
+from pbio_spark.storage.listing import SPACE, folder_entries
+from pbio_spark.storage.locations import full_path, is_local
 from pbio_spark.wire import MAGIC
 from pbio_spark.wire.hints.sidecar import sidecar_path
 
@@ -41,7 +43,7 @@ def replaced_files(fs: AbstractFileSystem, root: str, folders: Collection[str] |
     cannot be looked at, since its records would stay.
     """
     fs.invalidate_cache()
-    with trouble(fs, root):
+    with translated(root, fs):
         below = _files_below(root, folders) if is_local(fs) else fs.find(root)
         found = [path for path in below if not _is_beside(path[len(root) :].strip("/"), folders)]
     for path in found:

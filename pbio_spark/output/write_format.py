@@ -22,7 +22,8 @@ from pbio_spark.scan.outlines import outline_files, paths_to_formats
 from pbio_spark.scan.query.naming import find_format
 from pbio_spark.scan.query.schema import check_names, formats_with_records, infer_schema
 from pbio_spark.scan.query.store import store_of
-from pbio_spark.storage.paths import find_entry, locate
+from pbio_spark.storage.listing import find_entry
+from pbio_spark.storage.locations import locate
 
 if TYPE_CHECKING:
     import pyarrow as pa

@@ -11,7 +11,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatFinder
 from pbio_spark.scan.listing import ListedFile
-from pbio_spark.storage.paths import locate
+from pbio_spark.storage.locations import locate
 from pbio_spark.wire.hints.sidecar import Point, read_sidecar
 
 

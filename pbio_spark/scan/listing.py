@@ -16,10 +16,9 @@ from typing import TYPE_CHECKING, Protocol
 
 from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.buckets import check_key
 from pbio_spark.storage.globs import compile_glob, expand, is_glob, is_hidden, is_literal, unescape
-from pbio_spark.storage.paths import PathEntry, find_entry, folder_entries, from_where, full_path, locate
-from pbio_spark.storage.spaces import SPACE, space_above
+from pbio_spark.storage.listing import SPACE, PathEntry, find_entry, folder_entries, space_above
+from pbio_spark.storage.locations import check_key, from_where, full_path, locate
 from pbio_spark.wire.container import refuse_bp_folder
 from pbio_spark.wire.hints.sidecar import sidecar_path
 

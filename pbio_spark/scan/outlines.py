@@ -29,7 +29,8 @@ from pbio_spark.formats.store import FormatStore
 from pbio_spark.options.options import Options
 from pbio_spark.scan.listing import ListedFile, list_files
 from pbio_spark.scan.query.store import store_of
-from pbio_spark.storage.paths import locate, opened
+from pbio_spark.storage.files import opened
+from pbio_spark.storage.locations import locate
 from pbio_spark.versions import LaterVersionError
 from pbio_spark.wire import IndexCheck, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.hints.sidecar import STEP, Outline, Point, outline_from_json, outline_to_json, read_sidecar

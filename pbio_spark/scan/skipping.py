@@ -15,7 +15,8 @@ import numpy as np
 import numpy.typing as npt
 
 from pbio_spark.columns import ReadPlan, plan_to_excluding
-from pbio_spark.storage.paths import find_entry, locate
+from pbio_spark.storage.listing import find_entry
+from pbio_spark.storage.locations import locate
 from pbio_spark.wire.hints.sidecar import Outline, Point, sample_of
 from pbio_spark.wire.resync import numbered
 

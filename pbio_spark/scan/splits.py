@@ -20,7 +20,7 @@ from pbio_spark.scan.partitions import partition_value
 from pbio_spark.scan.planning import FileScan, Split
 from pbio_spark.scan.query.plan import Coming, QueryPlanner
 from pbio_spark.scan.skipping import is_as_planned, kept_parts
-from pbio_spark.storage.paths import opened
+from pbio_spark.storage.files import opened
 
 log = logging.getLogger("pbio_spark.source")
 

@@ -17,7 +17,7 @@ from pathlib import Path
 from pyspark import TaskContext
 
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.paths import full_path, is_local, locate
+from pbio_spark.storage.locations import full_path, is_local, locate
 
 EXECUTION = "spark.sql.execution.id"
 FOLDERS = "SPARK_LOCAL_DIRS"

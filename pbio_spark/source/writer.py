@@ -36,9 +36,10 @@ from pbio_spark.output.write_format import (
 from pbio_spark.source.arrow import with_schema
 from pbio_spark.source.being_read import files_read, refuse_read_files
 from pbio_spark.source.reason_first import says_reason_first
-from pbio_spark.storage.disk import into_what_is_there, make_folder
-from pbio_spark.storage.paths import find_entry, full_path, is_local, locate, move_file, remove_folder, trouble
-from pbio_spark.storage.spaces import space_above
+from pbio_spark.storage.errors import into_what_is_there, translated
+from pbio_spark.storage.files import make_folder, move_file, remove_folder
+from pbio_spark.storage.listing import find_entry, space_above
+from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.wire.hints.ranges import Ranges
 from pbio_spark.wire.hints.sidecar import Outline, write_sidecar
 
@@ -168,7 +169,7 @@ class PbioWriter(DataSourceArrowWriter):
         """Make the written files visible, then remove what they replace: after a crash in between rows may be
         duplicated, without `_SUCCESS`, but none is lost."""
         fs, root = locate(self.path)
-        with trouble(fs, root):
+        with translated(root, fs):
             self._commit(fs, root, [message for message in messages if isinstance(message, TaskOutput)])
 
     def _commit(self, fs: AbstractFileSystem, root: str, messages: Sequence[TaskOutput]) -> None:
@@ -212,7 +213,7 @@ class PbioWriter(DataSourceArrowWriter):
 
     def abort(self, messages: Sequence[WriterCommitMessage | None]) -> None:
         fs, root = locate(self.path)
-        with suppress(FileNotFoundError), trouble(fs, root):
+        with suppress(FileNotFoundError), translated(root, fs):
             remove_folder(fs, f"{root}/{self.staging}")
         if self._is_new and is_local(fs):
             with suppress(OSError):  # it is not empty, or no task has created it

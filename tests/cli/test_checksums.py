@@ -19,7 +19,7 @@ from pbio_spark.scan.listing import list_files
 from pbio_spark.scan.outlines import outline_files
 from pbio_spark.scan.planning import plan_partitions, scan_files, scan_to_schema
 from pbio_spark.scan.splits import read_splits
-from pbio_spark.storage import paths
+from pbio_spark.storage import files as storage_files
 from pbio_spark.wire import Scanner
 from pbio_spark.wire.hints.sidecar import STEP
 from tests.command import Ran
@@ -108,7 +108,7 @@ def test_a_write_with_checksums_stores_them(tmp_path: Path, rows: int) -> None:
 
 def test_verify_opens_a_file_once(path: Path, pbio: Pbio, monkeypatch: pytest.MonkeyPatch) -> None:
     opened: list[str] = []
-    open_file = paths._open_file
-    monkeypatch.setattr(paths, "_open_file", lambda name: opened.append(name) or open_file(name))
+    open_file = storage_files._open_file
+    monkeypatch.setattr(storage_files, "_open_file", lambda name: opened.append(name) or open_file(name))
     assert "checksums: " in pbio("verify", path).out
     assert opened.count(str(path)) == 1

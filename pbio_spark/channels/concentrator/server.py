@@ -26,7 +26,7 @@ from pbio_spark.channels.publish.submission import stored_format
 from pbio_spark.channels.space import ChannelSpace
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.storage.disk import PASSING
+from pbio_spark.storage.errors import PASSING
 
 log = logging.getLogger("pbio_spark.channels")
 

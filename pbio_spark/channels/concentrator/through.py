@@ -35,7 +35,7 @@ from pbio_spark.channels.publish.prepare import Prepared, Preparer
 from pbio_spark.channels.publish.publisher import Publisher
 from pbio_spark.channels.publish.submission import Submission
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.disk import PASSING, UNKNOWN
+from pbio_spark.storage.errors import PASSING, UNKNOWN
 
 log = logging.getLogger("pbio_spark.channels")
 

@@ -1,16 +1,13 @@
 """Files that appear once and whole: a log on a file system consists of these (DESIGN decision 21).
 
-On a local disk a file is written under another name, synced, and then linked to its name, which fails if the name is
-taken. Object stores do the same with a conditional request. A file system that can do neither is refused, because two
-writers could both believe that they were first.
+A file system that cannot create a file only if it is new is refused, because two writers could both believe that they
+were first.
 """
 
 from __future__ import annotations
 
 import os
-import random
 import shutil
-import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from tempfile import SpooledTemporaryFile
@@ -21,20 +18,11 @@ from fsspec.implementations.local import LocalFileSystem
 from pbio_spark.channels.log.layout import FOLDERS, is_own, is_temporary, name_of, new_temporary_path
 from pbio_spark.errors import PbioError
 from pbio_spark.keywords import check_storage_options
-from pbio_spark.storage.buckets import is_conflict
-from pbio_spark.storage.disk import (
-    NewFile,
-    create_file,
-    definite,
-    make_folder,
-    open_file,
-    refusals,
-    replace_file,
-    sync_folder,
-    uncertain,
-)
-from pbio_spark.storage.paths import locate, trouble
-from pbio_spark.storage.spaces import space_above
+from pbio_spark.storage.atomic import NewFile, create_file, replace_file, sync_folder
+from pbio_spark.storage.errors import definite, translated
+from pbio_spark.storage.files import make_folder, open_file
+from pbio_spark.storage.listing import space_above
+from pbio_spark.storage.locations import locate
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -45,9 +33,6 @@ Path: TypeAlias = "str | os.PathLike[str]"
 CONDITIONAL = {"s3", "s3a", "memory"}
 """Protocols whose file systems create a file only if it is new, in one step. The memory file system does so for the
 threads of one process."""
-
-CONFLICT_PAUSES = (0.05, 0.1, 0.2, 0.4, 0.8, 1.6)
-"""The longest pauses, in seconds, before each repetition of a conditional request that met another."""
 
 MOST_IN_MEMORY = 64 << 20
 """The bytes of the largest file that is kept in memory when it is fetched from a store; larger ones go to a disk."""
@@ -232,22 +217,8 @@ class Folder:
         self._needs_probe = False
 
     def _create(self, name: str, data: bytes | Sequence[Any]) -> bool:
-        path = self.path(name)
         pieces: Sequence[Any] = [data] if isinstance(data, bytes) else data
-        if self.is_local:
-            return self._written(name, lambda: create_file(path, pieces))
-        pauses = list(CONFLICT_PAUSES)
-        while True:
-            try:
-                with self._sending(path):
-                    self._fs.pipe_file(path, b"".join(pieces), mode="create")
-                return True
-            except FileExistsError:
-                return False
-            except PbioError as error:
-                if not (pauses and is_conflict(error)):
-                    raise
-            time.sleep(random.uniform(0, pauses.pop(0)))
+        return self._written(name, lambda: create_file(self._fs, self.path(name), pieces))
 
     def begin(self, name: str) -> NewFile:
         """Begin a file on the local disk, as `add` does; call its methods inside `adding`."""
@@ -272,12 +243,7 @@ class Folder:
 
     def replace(self, name: str, data: bytes) -> None:
         """Create a file or replace it as a whole."""
-        path = self.path(name)
-        if self.is_local:
-            self._written(name, lambda: replace_file(path, data))
-            return
-        with self._sending(path):
-            self._fs.pipe_file(path, data)
+        self._written(name, lambda: replace_file(self._fs, self.path(name), data))
 
     def remove(self, name: str) -> None:
         """Remove a file, if it exists."""
@@ -286,30 +252,17 @@ class Folder:
 
     def _asking(self, name: str) -> AbstractContextManager[None]:
         """Turn any failure of a read access into a PbioError, PBIO_FILE_SYSTEM by default."""
-        return trouble(self._fs, self.path(name) if name else self._path)
+        return translated(self.path(name) if name else self._path, self._fs)
 
     def _written(self, name: str, write: Callable[[], T]) -> T:
         """The result of writing a file. A copied space may lack folders that were empty."""
         with suppress(FileNotFoundError), self._asking(name):
             return write()
-        if os.path.isdir(self._path):
+        if self.is_local and os.path.isdir(self._path):
             self.make(os.path.dirname(name))
             with suppress(FileNotFoundError), self._asking(name):
                 return write()
         raise self._gone()
-
-    @contextmanager
-    def _sending(self, path: str) -> Iterator[None]:
-        """Unless the store refused a write request, it may have succeeded despite the exception."""
-        try:
-            with refusals(path):
-                yield
-        except (PbioError, FileExistsError):
-            raise
-        except FileNotFoundError:
-            raise self._gone() from None
-        except Exception as error:
-            raise uncertain(path, error) from error
 
     def _gone(self) -> PbioError:
         return PbioError(

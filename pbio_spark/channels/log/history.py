@@ -22,7 +22,7 @@ from pbio_spark.channels.log.state import State
 from pbio_spark.channels.log.state_json import json_to_state, state_to_json
 from pbio_spark.channels.position import Position
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.disk import UNKNOWN
+from pbio_spark.storage.errors import UNKNOWN
 from pbio_spark.versions import GROUPS, STATES
 
 log = logging.getLogger("pbio_spark.channels")

@@ -30,7 +30,7 @@ import uuid
 
 from pbio_spark.formats.store import FORMAT_NAME as FORMAT_NAME
 from pbio_spark.formats.store import FORMATS as FORMATS
-from pbio_spark.storage.spaces import SPACE as SPACE
+from pbio_spark.storage.listing import SPACE as SPACE
 
 LOG = "_log"
 SUBSCRIBERS = "_subscribers"

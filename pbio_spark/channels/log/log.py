@@ -25,7 +25,7 @@ from pbio_spark.channels.log.layout import (
     name_to_fold,
 )
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.disk import UNKNOWN
+from pbio_spark.storage.errors import UNKNOWN
 
 LONGEST_ENTRY = 32 << 20
 """The most bytes that a commit may have: it must take one request, even where larger files take several."""

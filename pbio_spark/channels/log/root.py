@@ -13,7 +13,7 @@ from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.layout import FOLDERS, SPACE
 from pbio_spark.channels.log.state import State
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.paths import from_where
+from pbio_spark.storage.locations import from_where
 
 
 def make_root(folder: Folder) -> str | None:

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from pbio_spark.channels.publish.submission import Submission
     from pbio_spark.columns import Encoder, NullValue
     from pbio_spark.formats import Format
-    from pbio_spark.storage.disk import NewFile
+    from pbio_spark.storage.atomic import NewFile
 
 
 def is_straight(folder: Folder, state: State, info: ChannelInfo, submission: Submission) -> bool:

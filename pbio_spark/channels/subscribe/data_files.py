@@ -21,7 +21,7 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.subscribe.reading import Stretch, read_stretch
 from pbio_spark.columns import ReadPlan
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.paths import trouble_at
+from pbio_spark.storage.errors import translated
 
 log = logging.getLogger("pbio_spark.channels")
 
@@ -58,7 +58,7 @@ class DataFiles:
             return None
         source, name, shift = opened
         start, end = int(stretch.runs["start"][0]) + shift, int(stretch.runs["end"][-1]) + shift
-        with source, trouble_at(self._folder.path(name)):
+        with source, translated(self._folder.path(name)):
             source.seek(start)
             return bytes(source.read(end - start))
 

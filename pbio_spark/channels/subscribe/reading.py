@@ -24,7 +24,7 @@ from pbio_spark.channels.position import Position
 from pbio_spark.columns import METADATA_TYPE, BatchMaker, Chunk, Chunker, FilePart, ReadPlan
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.storage.paths import trouble_at
+from pbio_spark.storage.errors import translated
 
 _TIME = pa.timestamp("us", tz="UTC")
 
@@ -220,7 +220,7 @@ def _chunks(chunker: Chunker, part: FilePart, groups: int) -> Iterator[Chunk]:
 def _failing(name: str) -> Iterator[None]:
     """Turn file system errors for an open file into PbioErrors."""
     try:
-        with trouble_at(name):
+        with translated(name):
             yield
     except FileNotFoundError:
         hint = "read again; the argument `grace` of vacuum says how long unneeded files stay for their readers"

@@ -26,7 +26,7 @@ from pbio_spark.channels import (
 )
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.text import one_line
-from pbio_spark.storage.disk import PASSING
+from pbio_spark.storage.errors import PASSING
 
 log = logging.getLogger("pbio_spark.gateways")
 

@@ -16,7 +16,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.scan.bp5.options import Bp5Options
 from pbio_spark.scan.listing import ListedFile, list_files
 from pbio_spark.storage.globs import is_glob
-from pbio_spark.storage.paths import locate
+from pbio_spark.storage.locations import locate
 
 log = logging.getLogger("pbio_spark.source")
 

@@ -11,7 +11,7 @@ from pbio_spark.scan.follow.progress import Progress
 from pbio_spark.scan.follow.sight import Sight, key_of, look_at
 from pbio_spark.scan.listing import list_files
 from pbio_spark.storage.globs import is_glob
-from pbio_spark.storage.paths import full_path, locate
+from pbio_spark.storage.locations import full_path, locate
 
 RETURNS = (
     "put it back, and the query, started again, resumes where it left off; with ignoreMissingFiles=true a stream "

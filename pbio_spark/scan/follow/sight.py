@@ -21,7 +21,8 @@ from functools import cache, lru_cache
 from typing import Any, BinaryIO, NamedTuple
 
 from pbio_spark.scan.listing import ListedFile
-from pbio_spark.storage.paths import opened, trouble_at
+from pbio_spark.storage.errors import translated
+from pbio_spark.storage.files import opened
 
 SETTLED = 2.0
 """How long after its last change, in seconds, a file may have changed again without a new time: FAT's resolution."""
@@ -84,7 +85,7 @@ def look(file: ListedFile) -> Sight | None:
     """
     local = _local_path(file.path)
     if local is not None:
-        with trouble_at(local), suppress(FileNotFoundError, NotADirectoryError):
+        with translated(local), suppress(FileNotFoundError, NotADirectoryError):
             return _from_disk(file, _stat(local))
         return None
     tag = file.identity

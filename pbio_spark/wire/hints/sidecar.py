@@ -19,7 +19,8 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.storage.paths import full_path, is_local, move_file, opened
+from pbio_spark.storage.files import move_file, opened
+from pbio_spark.storage.locations import full_path, is_local
 from pbio_spark.versions import SIDECAR, LaterVersionError
 from pbio_spark.wire.hints.ranges import Ranges, ranges_from_json, ranges_to_json
 

@@ -15,7 +15,7 @@ from pbio_spark.channels.log import history
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.upkeep.check import problems
 from pbio_spark.errors import PbioError
-from pbio_spark.storage import disk
+from pbio_spark.storage import atomic
 from tests.channels.spaces import COUNT, READING, again, everything
 
 STEPS = ("open", "fsync", "link", "unlink", "replace")
@@ -165,7 +165,7 @@ def test_in_a_folder_that_is_read_only_all_can_be_read_and_what_cannot_be_done_i
             raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), path)
         return open(path, mode)
 
-    monkeypatch.setattr(disk, "open", read_only, raising=False)
+    monkeypatch.setattr(atomic, "open", read_only, raising=False)
     closed = again(space)
     assert [event.values["n"] for event in everything(closed.channel("counts"))] == [1]
     assert [one.name for one in closed.subscribers()] == ["known"]

@@ -11,7 +11,7 @@ from pathlib import Path
 from pbio_spark.errors import PbioError
 from pbio_spark.scan.listing import ListedFile
 from pbio_spark.scan.outlines import file_to_outline
-from pbio_spark.storage.paths import locate
+from pbio_spark.storage.locations import locate
 from pbio_spark.wire import FileWriter, ItemKind, Scanner
 from pbio_spark.wire.hints.sidecar import write_sidecar
 from tests.source.samples import MIDDLE, formatted, reading

@@ -20,7 +20,7 @@ from pbio_spark.scan.listing import ListedFile
 from pbio_spark.scan.outlines import file_to_outline
 from pbio_spark.scan.planning import Split
 from pbio_spark.source.reader import PbioPartition
-from pbio_spark.storage.paths import locate
+from pbio_spark.storage.locations import locate
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.hints.sidecar import STEP, write_sidecar
 from tests.source.local import batches, plan

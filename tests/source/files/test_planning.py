@@ -20,7 +20,7 @@ from pbio_spark.scan import outlines
 from pbio_spark.scan.listing import list_files
 from pbio_spark.scan.outlines import file_to_outline, outline_files
 from pbio_spark.scan.planning import plan_partitions
-from pbio_spark.storage.paths import opened
+from pbio_spark.storage.files import opened
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.hints.sidecar import (
     STEP,

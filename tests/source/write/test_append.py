@@ -17,7 +17,8 @@ from pbio_spark.options.options import Options
 from pbio_spark.output.write_format import LOOKED_AT
 from pbio_spark.scan.listing import list_files
 from pbio_spark.source.writer import OVERWRITES
-from pbio_spark.storage.paths import locate, opened
+from pbio_spark.storage.files import opened
+from pbio_spark.storage.locations import locate
 from pbio_spark.wire import Scanner
 from tests.source.by_hand import save
 from tests.source.local import load

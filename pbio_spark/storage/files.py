@@ -1,0 +1,140 @@
+"""Opening, moving and removing files and folders."""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import TYPE_CHECKING, Any, BinaryIO, cast
+
+from ecode.text import TextError, read_text
+from pbio_spark.errors import PbioError
+from pbio_spark.storage.errors import translated
+from pbio_spark.storage.locations import BUCKETS, is_local, locate, protocols
+
+if TYPE_CHECKING:
+    from fsspec import AbstractFileSystem
+
+_GLOB = "*?["
+
+
+@contextmanager
+def opened(path: str) -> Iterator[BinaryIO]:
+    """A file to read. Failures while it is open also become PbioErrors.
+
+    It opens only regular files, since a pipe would wait for a writer.
+
+    Raises FileNotFoundError; PBIO_NOT_FFS for a folder, a pipe or a device; PBIO_NO_PERMISSION, PBIO_FILE_SYSTEM.
+    """
+    fs, plain = locate(path)
+    with translated(plain, fs), _open_file(plain) if is_local(fs) else fs.open(plain, "rb") as source:
+        yield cast(BinaryIO, source)
+
+
+def _open_file(path: str) -> BinaryIO:
+    if (file := _regular_file(path, 0)) is not None:
+        return file
+    raise PbioError(
+        "PBIO_NOT_FFS",
+        "not a file but a folder, a pipe, a socket or a device",
+        file=path,
+        hint="copy its content into a file, and read that",
+    )
+
+
+def open_file(path: str, code: str) -> BinaryIO:
+    """A file on a local disk, to read, in a folder that anyone may have made.
+
+    A link may lead anywhere and a pipe may block: both raise an error with the given code. Also raises OSError.
+    """
+    try:
+        if (file := _regular_file(path, os.O_NOFOLLOW)) is not None:
+            return file
+    except OSError as error:
+        if error.errno not in (errno.ELOOP, errno.ENXIO):
+            raise
+    raise PbioError(
+        code, "expected a file, found a link, a folder or a device", file=path, hint="put the file itself there"
+    )
+
+
+def _regular_file(path: str, flags: int) -> BinaryIO | None:
+    number = os.open(path, os.O_RDONLY | os.O_NONBLOCK | flags)
+    if stat.S_ISREG(os.fstat(number).st_mode):
+        return open(number, "rb")
+    os.close(number)
+    return None
+
+
+def saved_text(source: BinaryIO, name: str) -> str:
+    """The text of a file that an option names. Raises PBIO_BAD_OPTION."""
+    try:
+        return read_text(source)
+    except TextError as error:
+        raise PbioError("PBIO_BAD_OPTION", str(error), file=name, hint=error.hint) from None
+
+
+class _WrittenFile:
+    def __init__(self, file: BinaryIO, where: str) -> None:
+        self._file, self._where = file, where
+
+    def write(self, data: Any) -> int:
+        try:
+            return self._file.write(data)
+        except OSError:
+            with translated(self._where):
+                raise
+
+    def flush(self) -> None:
+        with translated(self._where):
+            self._file.flush()
+
+    def close(self) -> None:
+        with translated(self._where):
+            self._file.close()
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._file, name)
+
+
+def written(file: BinaryIO, where: str) -> BinaryIO:
+    """A file open for writing, of which `write`, `flush` and `close` raise PBIO_NO_ROOM, PBIO_NO_PERMISSION and
+    PBIO_FILE_SYSTEM, with the path `where`, in place of OSError."""
+    return cast(BinaryIO, _WrittenFile(file, where))
+
+
+def make_folder(fs: AbstractFileSystem, path: str) -> None:
+    """Make a folder and its parents, if the file system has folders. Buckets are not made: the name may be misspelled,
+    and fsspec would create any."""
+    if BUCKETS.isdisjoint(protocols(fs)):
+        fs.makedirs(path, exist_ok=True)
+
+
+def move_file(fs: AbstractFileSystem, source: str, target: str) -> None:
+    """Give a file another name. Both names are plain; fsspec's own `mv` takes some for globs."""
+    if is_local(fs):
+        os.replace(source, target)
+    elif any(sign in source + target for sign in _GLOB):
+        fs.cp_file(source, target)
+        fs.rm_file(source)
+    else:
+        fs.mv(source, target)
+
+
+def remove_folder(fs: AbstractFileSystem, folder: str) -> None:
+    """Remove a folder and everything in it. The name is plain; fsspec's own `rm` takes some for globs.
+
+    Raises FileNotFoundError on a local disk. In a bucket a folder disappears with its last file.
+    """
+    if is_local(fs):
+        fs.rm(folder, recursive=True)
+        return
+    fs.invalidate_cache()
+    if any(sign in folder for sign in _GLOB):
+        for path in fs.find(folder):
+            fs.rm_file(path)
+        return
+    with suppress(FileNotFoundError):
+        fs.rm(folder, recursive=True)

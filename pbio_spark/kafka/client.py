@@ -14,6 +14,7 @@ from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError
 from pbio_spark.extras import require
 from pbio_spark.kafka.settings import USUAL, timeout_of, to_client
+from pbio_spark.storage.backoff import Backoff
 
 log = logging.getLogger("pbio_spark.kafka")
 
@@ -91,7 +92,7 @@ class Client:
         """
         what, errors = f"say what topic {topic!r} is", self.kafka.KafkaError
         deadline = time.monotonic() + self.timeout
-        while True:
+        for _ in Backoff(0.05).attempts(self.timeout):
             left = max(0.001, deadline - time.monotonic())
             asked = self.admin().describe_topics(self.kafka.TopicCollection([topic]), request_timeout=left)
             try:
@@ -109,9 +110,7 @@ class Client:
                 if led and all(led):
                     return Topic(str(found.topic_id), tuple(sorted(one.id for one in found.partitions)))
                 trouble = "no leader"
-            if time.monotonic() > deadline:
-                raise self.failed(what, trouble)
-            time.sleep(0.05)
+        raise self.failed(what, trouble)
 
     def stops_reading(self, error: Any) -> bool:
         """Whether an error that a consumer reports is final. It needs no right to its group, which it never joins."""

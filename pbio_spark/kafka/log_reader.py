@@ -8,6 +8,7 @@ from typing import Any
 
 from pbio_spark.extras import require
 from pbio_spark.kafka.client import READ_ONLY, Client, Topic
+from pbio_spark.storage.backoff import Backoff
 
 Take = Callable[[Any], None]
 """Gets a message of the client library."""
@@ -104,8 +105,7 @@ class TopicReader:
         admin = self._client.admin()
         latest = require("confluent_kafka.admin", "kafka").OffsetSpec.latest()
         specs = {self._place(number, 0): latest for number in self._ends}
-        deadline = time.monotonic() + self._client.timeout
-        while True:
+        for _ in Backoff(0.1).attempts(self._client.timeout):
             asked = admin.list_offsets(specs, request_timeout=self._client.timeout)
             try:
                 return {place.partition: future.result().offset for place, future in asked.items()}
@@ -113,9 +113,7 @@ class TopicReader:
                 error = exception.args[0]
                 if self._client.topic(self._topic) is None:
                     return None
-                if time.monotonic() > deadline:
-                    raise self._client.failed(f"read topic {self._topic!r}", error) from None
-                time.sleep(0.1)
+        raise self._client.failed(f"read topic {self._topic!r}", error)
 
     @property
     def _gone(self) -> tuple[int, ...]:

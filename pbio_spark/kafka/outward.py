@@ -23,6 +23,7 @@ from pbio_spark.kafka.events import EventReader, RecordEvent
 from pbio_spark.kafka.log_reader import TopicReader
 from pbio_spark.kafka.stores import open_store, put_with_priors, refuse_own
 from pbio_spark.kafka.topics import is_compacted, loses, make_compacted, oldest_message, refuse_loss, topic_config
+from pbio_spark.storage.backoff import Backoff
 from pbio_spark.versions import RELAY_PROGRESS
 
 PROGRESS = "pbio-relays"
@@ -100,7 +101,7 @@ class RelayOut:
 
         Raises PBIO_KAFKA, also if another relay of the same name has started; what `EventReader.read` raises.
         """
-        count, pause = 0, _PAUSE
+        count, backoff = 0, Backoff(_PAUSE, _LONGEST_PAUSE)
         while True:
             events = self._reader.read(MOST_EVENTS, MOST_BYTES)
             if events:
@@ -109,11 +110,12 @@ class RelayOut:
             # This also records events of other channels, and the presence of the subscriber.
             self._subscription.position = self._reader.position
             self._subscription.acknowledge()
-            if not events and not follow:
+            if events:
+                backoff.reset()
+            elif follow:
+                backoff.sleep()
+            else:
                 return count
-            pause = _PAUSE if events else min(2 * pause, _LONGEST_PAUSE)
-            if not events:
-                time.sleep(pause)
 
     def close(self) -> None:
         """End it."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import os
-import time
 from collections.abc import Iterable, Iterator, Mapping
 from typing import cast
 
@@ -13,6 +12,7 @@ from pbio_spark.formats.format import Format
 from pbio_spark.formats.store import FolderStore, FormatStore, missing_hint
 from pbio_spark.kafka.address import Address, is_kafka, parse_address
 from pbio_spark.kafka.settings import NO_SETTINGS
+from pbio_spark.storage.backoff import Backoff
 from pbio_spark.wire.foreign import unknown_format
 
 MOST_IN_VAIN = 10_000
@@ -102,14 +102,11 @@ class PatientStore:
 
     def find(self, format_ids: Iterable[bytes]) -> list[Format]:
         wanted = list(format_ids)
-        deadline = time.monotonic() + self._wait
-        while True:
+        for _ in Backoff(_PAUSE).attempts(self._wait):
             found = self.asked.find(wanted)
             missing = set(wanted) - {form.id for form in found} - self._in_vain
-            left = deadline - time.monotonic()
-            if not missing or not left > 0:
+            if not missing:
                 break
-            time.sleep(min(_PAUSE, left))
         if len(self._in_vain) + len(missing) > MOST_IN_VAIN:
             self._in_vain.clear()
         self._in_vain |= missing

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Mapping
 from typing import Any
 
 from pbio_spark.errors import PbioError
 from pbio_spark.extras import require
 from pbio_spark.kafka.client import Client, log
+from pbio_spark.storage.backoff import Backoff
 
 
 def make_compacted(client: Client, topic: str, config: Mapping[str, str]) -> None:
@@ -25,9 +25,9 @@ def make_compacted(client: Client, topic: str, config: Mapping[str, str]) -> Non
             if exception.args[0].code() != client.kafka.KafkaError.TOPIC_ALREADY_EXISTS:
                 with client.trouble(f"create topic {topic!r}"):
                     raise
-        deadline = time.monotonic() + client.timeout
-        while client.topic(topic) is None and time.monotonic() < deadline:
-            time.sleep(0.05)  # created, but not every broker knows it yet
+        for _ in Backoff(0.05).attempts(client.timeout):  # created, but not every broker knows it yet
+            if client.topic(topic) is not None:
+                return
 
 
 def loses(client: Client, topic: str) -> str | None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import logging
-import random
 import time
 import uuid
 from collections.abc import Callable
@@ -22,6 +21,7 @@ from pbio_spark.channels.log.state import State
 from pbio_spark.channels.log.state_json import json_to_state, state_to_json
 from pbio_spark.channels.position import Position
 from pbio_spark.errors import PbioError
+from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.errors import UNKNOWN
 from pbio_spark.versions import GROUPS, STATES
 
@@ -58,7 +58,7 @@ def pause(lost: int, took: float) -> None:
         lost: how many attempts were lost before the last one.
         took: how long the last attempt took, in seconds.
     """
-    time.sleep(random.uniform(0, min(took * 2 ** min(lost, _DOUBLINGS), _LONGEST_PAUSE)))
+    Backoff(took * 2 ** min(lost, _DOUBLINGS), _LONGEST_PAUSE, jitter=True).sleep()
 
 
 class History(LogReader):

@@ -16,6 +16,7 @@ from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.upkeep.expiry import expired
 from pbio_spark.errors import PbioError
+from pbio_spark.storage.backoff import Backoff
 
 SYNC_TIMEOUT = 60.0
 """Seconds."""
@@ -83,16 +84,12 @@ def wait_for_subscribers(
         NotDeliveredError: PBIO_NOT_DELIVERED, with the subscribers that are late, and their positions.
     """
     ends = _ends(history, channels, version)
-    deadline = time.monotonic() + seconds
-    late = _late(folder, subscribers.files(folder, ends), ends)
-    pause = _PAUSE
-    while late:
-        left = deadline - time.monotonic()
-        if left <= 0:
-            raise _not_delivered(history, version, seconds, late)
-        time.sleep(min(pause, left))
-        pause = min(2 * pause, _LONGEST_PAUSE[folder.is_local])
-        late = _late(folder, late, ends)
+    paths: Iterable[str] = subscribers.files(folder, ends)
+    for _ in Backoff(_PAUSE, _LONGEST_PAUSE[folder.is_local]).attempts(seconds):
+        paths = late = _late(folder, paths, ends)
+        if not late:
+            return
+    raise _not_delivered(history, version, seconds, late)
 
 
 def _late(folder: Folder, paths: Iterable[str], ends: Mapping[int, Position]) -> dict[str, Subscriber | PbioError]:

@@ -47,6 +47,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.storage.backoff import Backoff
 
 log = logging.getLogger("pbio_spark.channels")
 
@@ -127,12 +128,13 @@ class Subscription:
         """
         if self._is_closed:
             raise PbioError("PBIO_BAD_OPTION", "the subscription has ended", hint="subscribe again")
-        pause, waited = _PAUSE, 0.0
+        backoff, waited = Backoff(_PAUSE, _LONGEST_PAUSE[self._folder.is_local]), 0.0
         longest = seconds_of(timeout)
         while not self._is_closed:
             self._stay()
             if self._read(self.position.version) is not None:
-                pause, waited = _PAUSE, 0.0
+                backoff.reset()
+                waited = 0.0
                 yield from self._deliver()
             else:
                 self._pass_over()
@@ -143,9 +145,7 @@ class Subscription:
                 if is_over:
                     self._history.entry(self.position.version - 1)  # check that it still exists, unchanged
                     return
-                time.sleep(pause)
-                waited += pause
-                pause = min(2 * pause, _LONGEST_PAUSE[self._folder.is_local])
+                waited += backoff.sleep()
 
     def events(self, timeout: float | timedelta | None = 0) -> Iterator[Event]:
         """The events from `position` on, one by one."""

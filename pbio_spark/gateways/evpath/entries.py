@@ -26,6 +26,7 @@ from pbio_spark.channels import (
 )
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.text import one_line
+from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.errors import PASSING
 
 log = logging.getLogger("pbio_spark.gateways")
@@ -140,9 +141,9 @@ class EntryPublisher:
 
     def _patiently(self, do: Callable[[], Result]) -> Result:
         """Retry something until the file system permits it, or the gateway ends."""
-        pause = _PAUSE
+        backoff = Backoff(_PAUSE, _LONGEST_PAUSE)
         while True:
-            is_ending = self._ending.is_set()
+            is_ending, pause = self._ending.is_set(), backoff.pause()
             try:
                 return do()
             except PbioError as error:
@@ -150,7 +151,6 @@ class EntryPublisher:
                     raise
                 log.warning("evpath: events wait, and are tried again in %g s: %s", pause, one_line(error))
             self._ending.wait(pause)
-            pause = min(2 * pause, _LONGEST_PAUSE)
 
 
 def _place(error: PbioError, record: int) -> None:

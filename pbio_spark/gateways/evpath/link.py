@@ -13,6 +13,7 @@ import pyarrow as pa
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.arrival import check_sound, unconfirmed
 from pbio_spark.gateways.text import system_reason
+from pbio_spark.storage.backoff import Backoff
 
 _SLOW = 60.0
 """The most seconds without progress."""
@@ -66,12 +67,11 @@ class OutwardLink:
 
     def confirm(self) -> None:
         """Wait until the peer's machine has all sent bytes."""
-        left, since, pause = unconfirmed(self._connection), time.monotonic(), 0.0005
+        left, since, backoff = unconfirmed(self._connection), time.monotonic(), Backoff(0.0005, 0.05)
         while left:
             self._check_sound()
             self._check_patience(since)
-            time.sleep(pause)
-            pause = min(2 * pause, 0.05)
+            backoff.sleep()
             now = unconfirmed(self._connection)
             if now < left:
                 since = time.monotonic()

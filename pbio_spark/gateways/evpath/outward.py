@@ -21,6 +21,7 @@ from pbio_spark.columns import Encoder, check_filter, format_to_encoder
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.evpath.link import OutwardLink, StoppedError
 from pbio_spark.gateways.text import address_to_text, one_line, system_reason
+from pbio_spark.storage.backoff import Backoff
 from pbio_spark.wire import MAGIC, ItemKind
 from pbio_spark.wire.writer import format_to_item
 
@@ -103,7 +104,7 @@ class ThinSender:
             OSError: the file system fails; only without `follow`.
         """
         stop = stop or threading.Event()
-        pause, is_first = _PAUSE, True
+        backoff, is_first = Backoff(_PAUSE, _LONGEST_PAUSE), True
         while not stop.is_set():
             before = self.sent
             try:
@@ -117,7 +118,9 @@ class ThinSender:
                 is_passing = isinstance(error, OSError) or error.code in _PASSING
                 if not follow or is_first or not is_passing:
                     raise
-                pause = _PAUSE if self.sent > before else min(2 * pause, _LONGEST_PAUSE)
+                if self.sent > before:
+                    backoff.reset()
+                pause = backoff.pause()
                 said = one_line(error) if isinstance(error, PbioError) else str(error)
                 log.warning("evpath: %s: %s; trying again in %g s", self.name, said, pause)
             stop.wait(pause)

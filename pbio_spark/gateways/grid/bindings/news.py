@@ -8,6 +8,7 @@ from contextlib import suppress
 
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
+from pbio_spark.storage.backoff import Backoff
 
 log = logging.getLogger("pbio_spark.gateways")
 
@@ -67,7 +68,7 @@ class News:
             came.set()
 
     async def _run(self) -> None:
-        pause = _SHORTEST
+        backoff = Backoff(_SHORTEST, _LONGEST)
         while True:
             if not self._waiting:
                 self._is_waited.clear()
@@ -82,8 +83,9 @@ class News:
             except Exception:
                 log.exception("grid: the gateway has a defect; it looks for events again")
                 await asyncio.sleep(1)
-            pause = _SHORTEST if self.version > before else min(pause * 2, _LONGEST)
-            await asyncio.sleep(pause)
+            if self.version > before:
+                backoff.reset()
+            await asyncio.sleep(backoff.pause())
 
     def look(self) -> int:
         """The version of the last existing commit. Blocks."""

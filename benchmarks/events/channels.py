@@ -29,7 +29,7 @@ from pbio_spark.channels import ChannelSpace, Columns, Position, Submission
 from pbio_spark.channels.commits.commit import Commit, Data, DataFile
 from pbio_spark.channels.commits.commit_json import commit_to_json, json_to_commit
 from pbio_spark.channels.commits.groups import Group, Groups
-from pbio_spark.channels.log.layout import commit_path
+from pbio_spark.channels.layout import commit_path
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession

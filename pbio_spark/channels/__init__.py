@@ -2,19 +2,24 @@
 
     space      `ChannelSpace`: create, open, list, drop, derive, publish
     channel    `Channel`: submit, subscribe
-    named      a channel as callers name it: by name, or as an open object
-    position   the position of an event in a space
-    commits    the contents of one commit
-    log        commits in order, the state that they add up to, and the layout on disk
-    publish    a producer's events -> one commit
-    batcher    `Batcher`: events of many producers -> batches, by time and size
-    derive     one channel's events -> another's, where events are published
+    upkeep     what may be removed, and what is damaged
     concentrator
                one committer for the processes of a machine
-    footers    what data files record about the values of their events
+    publish    a producer's events -> one commit
     subscribe  commits -> the events that a subscriber wants
+    derive     one channel's events -> another's, where events are published
+    datafiles  batches of encoded events, their files, and the footers of these
     presence   the current subscribers
-    upkeep     what may be removed, and what is damaged
+    types      the type of a channel, and its format
+    log        commits in order, and the state that they add up to
+    times      times in the log, and as users have them
+    commits    the contents of one commit
+    batcher    collects events, and commits them in batches
+    layout     the files of a space
+    named      a channel as callers name it: by name, or as an open object
+    position   the position of an event in a space
+
+Each imports only those below it.
 
     >>> import tempfile
     >>> from pbio_spark.channels import ChannelSpace
@@ -45,31 +50,25 @@ if TYPE_CHECKING:
     from pbio_spark.channels.commits.checked import EARLIEST, LATEST, PUT_BACK, check_name
     from pbio_spark.channels.commits.commit import Data
     from pbio_spark.channels.concentrator.server import Concentrator, ConcentratorLimits
+    from pbio_spark.channels.datafiles.prepared import Prepared
     from pbio_spark.channels.derive.deriver import Deriver
     from pbio_spark.channels.derive.modulator import Modulator
     from pbio_spark.channels.derive.reports import DerivationReport, DerivationVersion, derivations_to_arrow
     from pbio_spark.channels.derive.source import SERVICES, Source
-    from pbio_spark.channels.footers.skipping import Footers
     from pbio_spark.channels.log.files import Folder
     from pbio_spark.channels.log.state import ChannelInfo, State
     from pbio_spark.channels.position import Position
+    from pbio_spark.channels.presence.expiry import expired
     from pbio_spark.channels.presence.subscribers import ANONYMOUS, Subscriber
     from pbio_spark.channels.publish.batch import Published
     from pbio_spark.channels.publish.delivery import NotDeliveredError, seconds_to_wait, wait_for_subscribers
     from pbio_spark.channels.publish.gather import Gatherer
     from pbio_spark.channels.publish.packed import Packed, Store, contents_of_all, pack, remove_packed
-    from pbio_spark.channels.publish.prepare import Prepared, Preparer
+    from pbio_spark.channels.publish.prepare import Preparer
     from pbio_spark.channels.publish.publisher import Publisher
     from pbio_spark.channels.publish.records import RecordPreparer, Records
     from pbio_spark.channels.publish.straight import StraightWriter, is_straight
-    from pbio_spark.channels.publish.submission import (
-        WHOLE,
-        Columns,
-        Submission,
-        channel_format,
-        stored_format,
-        to_datetime,
-    )
+    from pbio_spark.channels.publish.submission import Columns, Submission
     from pbio_spark.channels.space import ChannelSpace
     from pbio_spark.channels.subscribe.data_files import DataFiles
     from pbio_spark.channels.subscribe.delivered import Delivery, Event
@@ -78,11 +77,13 @@ if TYPE_CHECKING:
     from pbio_spark.channels.subscribe.offset import LogOffset, json_to_offset, offset_to_json
     from pbio_spark.channels.subscribe.options import Start
     from pbio_spark.channels.subscribe.reading import EVENT_TYPE, Piece, Stretch
+    from pbio_spark.channels.subscribe.skipping import Footers
     from pbio_spark.channels.subscribe.streams.eager_stream import OF_BATCHES, EagerStream
     from pbio_spark.channels.subscribe.streams.stream_subscriber import StreamSubscriber
     from pbio_spark.channels.subscribe.subscription import Subscription
+    from pbio_spark.channels.times import to_datetime
+    from pbio_spark.channels.types import WHOLE, channel_format, stored_format
     from pbio_spark.channels.upkeep.check import leftovers, problems
-    from pbio_spark.channels.upkeep.expiry import expired
 
 __all__ = [
     "ChannelSpace",
@@ -158,7 +159,7 @@ _HOMES = {
     "channel": ("Channel",),
     "commits.checked": ("EARLIEST", "LATEST", "PUT_BACK", "check_name"),
     "commits.commit": ("Data",),
-    "footers.skipping": ("Footers",),
+    "subscribe.skipping": ("Footers",),
     "log.files": ("Folder",),
     "log.state": ("ChannelInfo", "State"),
     "position": ("Position",),
@@ -171,11 +172,14 @@ _HOMES = {
     "derive.source": ("SERVICES", "Source"),
     "publish.gather": ("Gatherer",),
     "publish.packed": ("remove_packed", "Packed", "Store", "contents_of_all", "pack"),
-    "publish.prepare": ("Prepared", "Preparer"),
+    "datafiles.prepared": ("Prepared",),
+    "publish.prepare": ("Preparer",),
     "publish.publisher": ("Publisher",),
     "publish.records": ("RecordPreparer", "Records"),
     "publish.straight": ("StraightWriter", "is_straight"),
-    "publish.submission": ("WHOLE", "Columns", "Submission", "channel_format", "stored_format", "to_datetime"),
+    "publish.submission": ("Columns", "Submission"),
+    "times": ("to_datetime",),
+    "types": ("WHOLE", "channel_format", "stored_format"),
     "space": ("ChannelSpace",),
     "subscribe.data_files": ("DataFiles",),
     "subscribe.delivered": ("Delivery", "Event"),
@@ -189,7 +193,7 @@ _HOMES = {
     "subscribe.options": ("Start",),
     "subscribe.subscription": ("Subscription",),
     "upkeep.check": ("leftovers", "problems"),
-    "upkeep.expiry": ("expired",),
+    "presence.expiry": ("expired",),
 }
 
 

@@ -17,10 +17,11 @@ from pbio_spark.channels.presence.subscribers import EXPIRE_AFTER, new_anonymous
 from pbio_spark.channels.presence.watch import PRESENCE, release, watch
 from pbio_spark.channels.publish.batch import Published
 from pbio_spark.channels.publish.delivery import SYNC_TIMEOUT
-from pbio_spark.channels.publish.submission import Columns, Submission, channel_format
+from pbio_spark.channels.publish.submission import Columns, Submission
 from pbio_spark.channels.subscribe.eager import Demodulator, EagerSubscription
 from pbio_spark.channels.subscribe.options import Start, Subscribing, SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Handlers, Subscription
+from pbio_spark.channels.types import channel_format
 from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format

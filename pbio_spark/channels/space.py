@@ -13,6 +13,7 @@ from pbio_spark.channels.commits.commit import Create, Drop
 from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.concentrator.client import TIMEOUT
 from pbio_spark.channels.concentrator.through import Through, Use
+from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.control import Control, current, making
 from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.derive.modulator import Modulator, ModulatorOptions, to_modulator
@@ -29,16 +30,10 @@ from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.publish.batch import Published
 from pbio_spark.channels.publish.delivery import SYNC_TIMEOUT, seconds_to_wait, wait_for_subscribers
 from pbio_spark.channels.publish.grouping.types import Find
-from pbio_spark.channels.publish.prepare import Prepared, Preparer
+from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Publisher
-from pbio_spark.channels.publish.submission import (
-    AnyType,
-    Submission,
-    channel_format,
-    in_pieces,
-    is_format_of,
-    type_to_format,
-)
+from pbio_spark.channels.publish.submission import Submission, in_pieces
+from pbio_spark.channels.types import AnyType, channel_format, is_format_of, type_to_format
 from pbio_spark.channels.upkeep.retention import Removed, compact, vacuum
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format

@@ -8,7 +8,7 @@ import pytest
 from pyspark.sql.datasource import CaseInsensitiveDict
 
 import pbio_spark as pbio
-from pbio_spark.channels.log.layout import missing_path
+from pbio_spark.channels.layout import missing_path
 from pbio_spark.channels.upkeep.check import problems
 from pbio_spark.formats.body.opt_info import NOTES
 from pbio_spark.formats.format import OptInfo

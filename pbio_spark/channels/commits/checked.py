@@ -13,7 +13,7 @@ from datetime import timedelta
 from typing import Any, Literal, NoReturn, TypeAlias
 
 from ecode.suggest import did_you_mean
-from pbio_spark.channels.log.layout import FORMAT_NAME, is_data_path, is_groups_path, is_numbers_path, is_states_path
+from pbio_spark.channels.layout import FORMAT_NAME, is_data_path, is_groups_path, is_numbers_path, is_states_path
 from pbio_spark.channels.position import Position
 from pbio_spark.errors import PbioError
 from pbio_spark.versions import StoredFormat

@@ -10,11 +10,12 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from pbio_spark.channels.commits.commit import Transaction
 from pbio_spark.channels.commits.groups import Groups
+from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.publish.batch import Batch, Published, Terms, known_of, without
-from pbio_spark.channels.publish.late import now
 from pbio_spark.channels.publish.packed import Packed, pack
-from pbio_spark.channels.publish.prepare import Prepared, by_channel
+from pbio_spark.channels.publish.prepare import by_channel
+from pbio_spark.channels.times import now
 from pbio_spark.errors import PbioError
 
 if TYPE_CHECKING:

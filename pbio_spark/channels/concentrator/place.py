@@ -12,8 +12,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import IO
 
+from pbio_spark.channels.layout import SPACE
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.layout import SPACE
 from pbio_spark.errors import PbioError
 
 CODE = "PBIO_CONCENTRATOR"

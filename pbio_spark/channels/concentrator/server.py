@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self
 
 from pbio_spark.channels.concentrator.frames import PROTOCOL, FrameError, error_to_json, frame
 from pbio_spark.channels.concentrator.joint import Publication, publish_each
@@ -22,11 +22,13 @@ from pbio_spark.channels.concentrator.place import CODE, Occupied, is_own_peer, 
 from pbio_spark.channels.concentrator.visitor import Allowance, Visitor
 from pbio_spark.channels.publish.batch import Published
 from pbio_spark.channels.publish.publisher import Publisher
-from pbio_spark.channels.publish.submission import stored_format
-from pbio_spark.channels.space import ChannelSpace
+from pbio_spark.channels.types import stored_format
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.storage.errors import PASSING
+
+if TYPE_CHECKING:
+    from pbio_spark.channels.space import ChannelSpace
 
 log = logging.getLogger("pbio_spark.channels")
 

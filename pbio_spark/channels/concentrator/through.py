@@ -25,13 +25,14 @@ from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.concentrator.client import TIMEOUT, Attempt, ConcentratorClient, ConcentratorConnection
 from pbio_spark.channels.concentrator.parcel import size_of
 from pbio_spark.channels.concentrator.place import CODE, place_of
+from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.log import SAFE_TO_RETRY
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.publish.batch import Published
 from pbio_spark.channels.publish.delivery import to_seconds
 from pbio_spark.channels.publish.grouping.types import Find
-from pbio_spark.channels.publish.prepare import Prepared, Preparer
+from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Publisher
 from pbio_spark.channels.publish.submission import Submission
 from pbio_spark.errors import PbioError

@@ -18,13 +18,13 @@ from ecode.native import Kernel, adopt
 from pbio_spark.channels.commits.commit import Made
 from pbio_spark.channels.commits.derivation import NO_BLOCK, Derivation
 from pbio_spark.channels.commits.groups import NO_NUMBER, Groups, Int64s
+from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.check import Checked, alters, check_derivation, normal_form, with_copy
 from pbio_spark.channels.derive.reports import Ledger
 from pbio_spark.channels.derive.source import Source
 from pbio_spark.channels.derive.step import Came, Lying, NativeStep, Stage, StageStep, Statics, Tally, compiled, select
 from pbio_spark.channels.log.state import ChannelInfo, State
-from pbio_spark.channels.publish.prepare import Prepared
-from pbio_spark.channels.publish.submission import channel_format
+from pbio_spark.channels.types import channel_format
 from pbio_spark.columns import Encoded, gather
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format

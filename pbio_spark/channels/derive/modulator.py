@@ -12,7 +12,7 @@ from pbio_spark.channels.commits.checked import check_word, is_text, span_to_mic
 from pbio_spark.channels.commits.derivation import MOST_TRAPS, Derivation, ParameterBlock, When
 from pbio_spark.channels.derive.parameters import values_to_block
 from pbio_spark.channels.derive.source import declared
-from pbio_spark.channels.publish.submission import AnyType, type_to_format
+from pbio_spark.channels.types import AnyType, type_to_format
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.keywords import suggesting_class, unknown_argument

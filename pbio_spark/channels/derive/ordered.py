@@ -27,13 +27,13 @@ import ecode
 from pbio_spark.channels.commits.commit import Held
 from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.commits.groups import NO_NUMBER, Group, Groups
+from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.check import period_params, shared_params
 from pbio_spark.channels.derive.deriver import Derivatives, Deriver, came_to_events, of_channel, run_step
 from pbio_spark.channels.derive.period import due, run_period
 from pbio_spark.channels.derive.reports import Ledger
 from pbio_spark.channels.derive.step import Lying, NativeStep, Stage, Statics, Tally
 from pbio_spark.channels.log.state import ChannelInfo, State
-from pbio_spark.channels.publish.prepare import Prepared
 from pbio_spark.columns import STATE, Encoded
 from pbio_spark.errors import PbioError
 from pbio_spark.wire.encode import encode

@@ -15,14 +15,14 @@ from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.log.derived import Report
 from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.state import ChannelInfo, State
-from pbio_spark.channels.publish.submission import to_datetime
+from pbio_spark.channels.times import to_datetime
 
 if TYPE_CHECKING:
     import pyarrow as pa
 
     from pbio_spark.channels.commits.groups import Groups
+    from pbio_spark.channels.datafiles.prepared import Prepared
     from pbio_spark.channels.derive.step import Tally
-    from pbio_spark.channels.publish.prepare import Prepared
 
 log = logging.getLogger("pbio_spark.channels")
 

@@ -19,7 +19,7 @@ from morph import Rejection
 from pbio_spark.channels.commits.derivation import ParameterBlock, block_to_record
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.derive.plain import PlainProgram
-from pbio_spark.channels.publish.submission import WHOLE
+from pbio_spark.channels.types import WHOLE
 from pbio_spark.columns import (
     BLANK,
     AnyConverter,

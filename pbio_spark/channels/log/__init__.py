@@ -1,6 +1,5 @@
 """The log of a space: commits in order, and the state that they add up to.
 
-layout   the names of all files of a space
 files    files that appear once and whole, on any file system that can create them so
 root     what makes a folder a channel space
 log      `Log`, the small interface; `FolderLog`, the embedded default

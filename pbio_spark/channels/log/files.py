@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO, TypeAlias, TypeVar, cast
 
 from fsspec.implementations.local import LocalFileSystem
 
-from pbio_spark.channels.log.layout import FOLDERS, is_own, is_temporary, name_of, new_temporary_path
+from pbio_spark.channels.layout import FOLDERS, is_own, is_temporary, name_of, new_temporary_path
 from pbio_spark.errors import PbioError
 from pbio_spark.keywords import check_storage_options
 from pbio_spark.storage.atomic import NewFile, create_file, replace_file, sync_folder

@@ -17,8 +17,8 @@ from threading import RLock
 from pbio_spark.channels.commits.chain import digest_of
 from pbio_spark.channels.commits.checked import a_digest, a_list, a_number, bad, parse
 from pbio_spark.channels.commits.commit_json import json_to_prior
+from pbio_spark.channels.layout import fold_path
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.layout import fold_path
 from pbio_spark.errors import PbioError
 from pbio_spark.versions import COMMIT, FOLD
 

@@ -14,7 +14,7 @@ from pbio_spark.channels.commits.checked import bad
 from pbio_spark.channels.commits.commit import AnyChange, Commit, Compact, Data, DataFile
 from pbio_spark.channels.commits.commit_json import commit_to_json, json_to_commit, states_to_json
 from pbio_spark.channels.commits.groups import groups_to_json, set_aside
-from pbio_spark.channels.log.layout import commit_path, new_groups_path, new_numbers_path, new_states_path
+from pbio_spark.channels.layout import commit_path, new_groups_path, new_numbers_path, new_states_path
 from pbio_spark.channels.log.log import SAFE_TO_RETRY, Log
 from pbio_spark.channels.log.reader import LogReader
 from pbio_spark.channels.log.state import State

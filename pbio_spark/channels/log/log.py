@@ -11,10 +11,7 @@ import numpy as np
 
 from pbio_spark.channels.commits.checked import PUT_BACK
 from pbio_spark.channels.commits.groups import Int64s
-from pbio_spark.channels.log import folds
-from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.folds import Fold, Folds
-from pbio_spark.channels.log.layout import (
+from pbio_spark.channels.layout import (
     LOG,
     NEWEST,
     checkpoint_path,
@@ -24,6 +21,9 @@ from pbio_spark.channels.log.layout import (
     name_to_commit,
     name_to_fold,
 )
+from pbio_spark.channels.log import folds
+from pbio_spark.channels.log.files import Folder
+from pbio_spark.channels.log.folds import Fold, Folds
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.errors import UNKNOWN
 

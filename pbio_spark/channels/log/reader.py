@@ -13,9 +13,9 @@ from pbio_spark.channels.commits.commit import Commit, Data
 from pbio_spark.channels.commits.commit_json import json_to_commit, json_to_states, sizes_of
 from pbio_spark.channels.commits.groups import Group, Groups, Int64s, bound
 from pbio_spark.channels.commits.groups_from_json import json_to_groups
+from pbio_spark.channels.layout import commit_path
 from pbio_spark.channels.log.blocks import FoldBlock, fold_to_block
 from pbio_spark.channels.log.folds import Fold, prior_of
-from pbio_spark.channels.log.layout import commit_path
 from pbio_spark.channels.log.log import Log
 from pbio_spark.errors import PbioError
 from pbio_spark.versions import GROUPS, STATES

@@ -8,9 +8,9 @@ import uuid
 
 from pbio_spark import versions
 from pbio_spark.channels.commits.checked import a_text, parse
+from pbio_spark.channels.layout import FOLDERS, SPACE
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
-from pbio_spark.channels.log.layout import FOLDERS, SPACE
 from pbio_spark.channels.log.state import State
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.locations import from_where

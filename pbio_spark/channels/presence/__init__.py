@@ -1,5 +1,6 @@
 """The files of subscribers, and channels that are derived only for subscribers.
 
 subscribers  named subscribers: their positions, and when they were last present
+expiry       which named subscribers are still present
 watch        channels that end, or pause, with their last subscriber
 """

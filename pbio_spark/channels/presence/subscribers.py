@@ -20,15 +20,9 @@ from pbio_spark.channels.commits.checked import (
     span_to_microseconds,
 )
 from pbio_spark.channels.commits.commit import Data
+from pbio_spark.channels.layout import SUBSCRIBERS, is_subscriber_named, missing_path, name_to_channel, subscriber_path
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
-from pbio_spark.channels.log.layout import (
-    SUBSCRIBERS,
-    is_subscriber_named,
-    missing_path,
-    name_to_channel,
-    subscriber_path,
-)
 from pbio_spark.channels.position import Position
 from pbio_spark.errors import PbioError
 from pbio_spark.versions import SUBSCRIBER

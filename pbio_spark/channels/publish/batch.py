@@ -13,11 +13,12 @@ from pbio_spark.channels.commits.checked import bad
 from pbio_spark.channels.commits.commit import Data, Transaction
 from pbio_spark.channels.commits.contents import Contents
 from pbio_spark.channels.commits.groups import Groups
+from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.state import State
-from pbio_spark.channels.publish.late import Late, now, packed_to_data
+from pbio_spark.channels.publish.late import Late, packed_to_data
 from pbio_spark.channels.publish.packed import Packed, contents_of_all, pack, remove_packed, unpack
-from pbio_spark.channels.publish.prepare import Prepared
+from pbio_spark.channels.times import now
 from pbio_spark.errors import PbioError
 
 if TYPE_CHECKING:

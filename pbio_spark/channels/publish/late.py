@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -14,12 +13,8 @@ from pbio_spark.channels.derive.reports import Ledger
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.publish.packed import Packed, events_of, pack_derived, remove_packed
+from pbio_spark.channels.times import now
 from pbio_spark.formats.store import FormatStore
-
-
-def now() -> int:
-    """The time by this machine's clock, in microseconds since 1970 UTC."""
-    return time.time_ns() // 1000
 
 
 class Late:

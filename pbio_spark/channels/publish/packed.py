@@ -15,13 +15,13 @@ from pbio_spark.channels.commits.checked import bad
 from pbio_spark.channels.commits.commit import DataFile, Made
 from pbio_spark.channels.commits.contents import Contents, contents_of
 from pbio_spark.channels.commits.groups import Groups
+from pbio_spark.channels.datafiles.making import placed_to_footer
+from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.deriver import Derivatives, Deriver
-from pbio_spark.channels.footers.making import placed_to_footer
+from pbio_spark.channels.layout import new_data_path
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.layout import new_data_path
 from pbio_spark.channels.log.state import State
-from pbio_spark.channels.publish.prepare import Prepared
-from pbio_spark.channels.publish.submission import stored_format
+from pbio_spark.channels.types import stored_format
 from pbio_spark.columns import BatchLimits, Chunker, Encoded
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FormatStore

@@ -5,7 +5,7 @@ from __future__ import annotations
 import io
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import chain
 
 import numpy as np
@@ -13,12 +13,13 @@ import pyarrow as pa
 
 from morph import Rejection
 from pbio_spark.channels.commits.groups import Groups, Int64s
+from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.grouping.concentrate import column_of, concentrate, names_of, one_group
 from pbio_spark.channels.publish.grouping.types import Find, concentrate_types, in_runs, named_channels, parted
-from pbio_spark.channels.publish.submission import WHOLE, Columns, Submission, channel_format, check_submission
+from pbio_spark.channels.publish.submission import Columns, Submission, check_submission
 from pbio_spark.channels.publish.unreached import unreached_to_error
-from pbio_spark.channels.subscribe.plan import format_to_plan
+from pbio_spark.channels.types import WHOLE, channel_format
 from pbio_spark.columns import (
     FEW_ROWS,
     Encoded,
@@ -28,8 +29,10 @@ from pbio_spark.columns import (
     ReadPlan,
     Request,
     RowEncoder,
+    Selection,
     find_route,
     format_to_row_encoder,
+    plan_read,
     read_batches,
     rows_to_batch,
     with_row,
@@ -49,39 +52,6 @@ _FEW_TYPES = 8
 
 _MANY_ROWS = 1000
 """How many rows for each type are worth an encoder of its own: fewer cost less together with those of similar types."""
-
-
-@dataclass(frozen=True, slots=True)
-class Prepared:
-    """Events of one format, encoded as items of a file, with their groups.
-
-    Attributes:
-        groups: where they are, as if `encoded` were the file.
-    """
-
-    format: Format
-    encoded: Encoded
-    groups: Groups
-
-    def without(self, firsts: Mapping[int, int]) -> Prepared:
-        """Leave out the first events of some groups: `firsts` maps the index of a group to how many."""
-        if not firsts:
-            return self
-        rows = self.groups.rows.copy()
-        sequences, times = dict(self.groups.sequences), dict(self.groups.event_times)
-        for i, count in firsts.items():
-            row = rows[i]
-            row["count"] -= count
-            row["ordinal"] += count
-            row["start"] = self.encoded.offsets[row["ordinal"]]
-            row["sequence"] += count
-            if row["count"]:
-                for name, known in (("sequence", sequences), ("event_time", times)):
-                    if i in known:
-                        known[i] = known[i][count:]
-                        row[name] = known[i][0]
-        groups = replace(self.groups, rows=rows, sequences=sequences, event_times=times)
-        return replace(self, groups=groups.take(np.flatnonzero(rows["count"])))
 
 
 class Preparer:
@@ -373,7 +343,9 @@ class Preparer:
             if isinstance(route, Rejection):
                 raise unreached_to_error(route, form, own, channel)
             schema = record_to_arrow(own.record)
-            self._plans[key] = format_to_plan(form, schema, self._formats, request, others=(own,))
+            self._plans[key] = plan_read(
+                Selection(schema, request=request), (form, own), coming=[form], store=self._formats
+            )
         for _ in read_encoded(self._plans[key], encoded.buffer, "the events"):
             pass
 

@@ -19,13 +19,13 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
 from pbio_spark.channels.commits.commit import LONGEST_TURN, Turn
+from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History, pause
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.publish.batch import Batch, Published, Terms, Unless
 from pbio_spark.channels.publish.packed import Packed, contents_of_all, pack, remove_packed
-from pbio_spark.channels.publish.prepare import Prepared
 from pbio_spark.formats.store import FormatStore
 
 _LOST, _PATIENCE = 3, 5.0

@@ -15,8 +15,8 @@ import pyarrow as pa
 from pbio_spark.channels.commits.commit import DataFile
 from pbio_spark.channels.commits.contents import Contents, contents_of
 from pbio_spark.channels.commits.groups import Groups
-from pbio_spark.channels.footers.making import FooterMaker
-from pbio_spark.channels.log.layout import new_data_path
+from pbio_spark.channels.datafiles.making import FooterMaker
+from pbio_spark.channels.layout import new_data_path
 from pbio_spark.channels.publish.grouping.concentrate import group
 from pbio_spark.channels.publish.packed import Packed
 from pbio_spark.columns import RecordBuffer, rows_to_batch

@@ -12,7 +12,7 @@ import pyarrow as pa
 
 from pbio_spark.channels.commits.groups import Group, Int64s
 from pbio_spark.channels.position import Position
-from pbio_spark.channels.publish.submission import to_datetime
+from pbio_spark.channels.times import to_datetime
 from pbio_spark.errors import PbioError
 from pbio_spark.values.python_rows import Show, batch_to_rows
 from pbio_spark.wire.resync import numbered

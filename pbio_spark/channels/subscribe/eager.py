@@ -11,10 +11,10 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.watch import PRESENCE, release
-from pbio_spark.channels.publish.submission import channel_format
 from pbio_spark.channels.subscribe.delivered import Event
 from pbio_spark.channels.subscribe.options import SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Handler, Handlers, Subscription
+from pbio_spark.channels.types import channel_format
 from pbio_spark.columns import records_to_targets
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format

@@ -13,7 +13,7 @@ from typing import Any, Literal, TypeAlias, TypedDict
 from ecode.types import Record
 from pbio_spark.channels.commits.checked import check_word
 from pbio_spark.channels.position import Position
-from pbio_spark.channels.publish.submission import to_microseconds
+from pbio_spark.channels.times import to_microseconds
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 

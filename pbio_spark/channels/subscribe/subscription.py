@@ -17,13 +17,11 @@ from ecode.types import Record
 from morph import Policy, Rejection
 from morph.units import NO_UNITS, Units, has_units, record_to_paths
 from pbio_spark.channels.commits.commit import Create
-from pbio_spark.channels.footers.skipping import Footers
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History, has_events
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
-from pbio_spark.channels.publish.submission import channel_format, stored_format, to_datetime
 from pbio_spark.channels.subscribe.ahead import MOST_BYTES, MOST_PIECES, read_together
 from pbio_spark.channels.subscribe.data_files import DataFiles
 from pbio_spark.channels.subscribe.delivered import Delivery, Event
@@ -32,7 +30,10 @@ from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.options import Start, SubscriptionOptions, check_handlers, checked_start, seconds_of
 from pbio_spark.channels.subscribe.plan import PLACES, format_to_plan, split_place
 from pbio_spark.channels.subscribe.reading import Piece, Stretch
+from pbio_spark.channels.subscribe.skipping import Footers
 from pbio_spark.channels.subscribe.unfilled import refuse_unfilled
+from pbio_spark.channels.times import to_datetime
+from pbio_spark.channels.types import channel_format, stored_format
 from pbio_spark.columns import (
     ReadPlan,
     Request,

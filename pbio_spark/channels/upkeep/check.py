@@ -6,25 +6,27 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from os import SEEK_END
-from typing import BinaryIO
+from typing import TYPE_CHECKING, BinaryIO
 
 from pbio_spark.channels.commits.checked import COPY, PUT_BACK, VERIFY, bad
 from pbio_spark.channels.commits.commit import Compact, Create, Data
 from pbio_spark.channels.commits.groups import Group
-from pbio_spark.channels.footers.footer import DamagedFooterError, read_footer
-from pbio_spark.channels.footers.making import file_to_footer
-from pbio_spark.channels.log.layout import DATA, commit_path
+from pbio_spark.channels.datafiles.footer import DamagedFooterError, read_footer
+from pbio_spark.channels.datafiles.making import file_to_footer
+from pbio_spark.channels.layout import DATA, commit_path
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.log.state_json import is_checkpoint
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
-from pbio_spark.channels.publish.submission import stored_format
-from pbio_spark.channels.space import ChannelSpace
+from pbio_spark.channels.types import stored_format
 from pbio_spark.channels.upkeep.retention import is_alive
 from pbio_spark.errors import PbioError
 from pbio_spark.versions import LaterVersionError
 from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, decode
+
+if TYPE_CHECKING:
+    from pbio_spark.channels.space import ChannelSpace
 
 
 def problems(space: ChannelSpace) -> Iterator[PbioError]:

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 
 from pbio_spark.channels.commits.checked import bad
 from pbio_spark.channels.commits.commit_json import json_to_commit
+from pbio_spark.channels.layout import LOG, commit_path, fold_path, name_of
 from pbio_spark.channels.log import folds
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.folds import Fold, Folds, firsts, fold_to_bytes
 from pbio_spark.channels.log.history import History
-from pbio_spark.channels.log.layout import LOG, commit_path, fold_path, name_of
 
 KEPT = 100
 """How many of the last commits are never folded: those after the newest checkpoint, and in particular the last one."""

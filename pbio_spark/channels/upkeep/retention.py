@@ -18,17 +18,17 @@ import numpy as np
 from pbio_spark.channels.commits.checked import bad, span_to_microseconds
 from pbio_spark.channels.commits.commit import Commit, Compact, Data, DataFile, Drop, Trim, Trims
 from pbio_spark.channels.commits.groups import Int64s
-from pbio_spark.channels.footers.making import merged_footer, points_in
+from pbio_spark.channels.datafiles.making import merged_footer, points_in
+from pbio_spark.channels.layout import DATA, FOLDERS, LOG, is_checkpoint_path, is_named_by_commits, new_data_path
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
-from pbio_spark.channels.log.layout import DATA, FOLDERS, LOG, is_checkpoint_path, is_named_by_commits, new_data_path
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
+from pbio_spark.channels.presence.expiry import expired
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.presence.watch import release
-from pbio_spark.channels.publish.submission import to_datetime
-from pbio_spark.channels.upkeep.expiry import expired
+from pbio_spark.channels.times import to_datetime
 from pbio_spark.channels.upkeep.folding import folded_files, make_folds
 from pbio_spark.errors import PbioError
 from pbio_spark.wire import MAGIC

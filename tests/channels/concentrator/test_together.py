@@ -23,7 +23,7 @@ from pbio_spark.channels.concentrator.parcel import (
     prepared_to_message,
 )
 from pbio_spark.channels.publish.prepare import Preparer
-from pbio_spark.channels.publish.submission import stored_format
+from pbio_spark.channels.types import stored_format
 from pbio_spark.channels.upkeep.check import problems
 from pbio_spark.errors import PbioError
 from tests.channels.concentrator.test_hostile import answer, connected, lie, message

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pbio_spark.channels.footers import making, skipping
+from pbio_spark.channels.datafiles import making
+from pbio_spark.channels.subscribe import skipping
 
 
 @pytest.fixture

@@ -24,9 +24,9 @@ from pbio_spark.channels import (
     Submission,
     problems,
 )
-from pbio_spark.channels.footers import footer as module
-from pbio_spark.channels.footers import making
-from pbio_spark.channels.footers.footer import (
+from pbio_spark.channels.datafiles import footer as module
+from pbio_spark.channels.datafiles import making
+from pbio_spark.channels.datafiles.footer import (
     MOST_BYTES,
     TAIL,
     DamagedFooterError,
@@ -34,7 +34,7 @@ from pbio_spark.channels.footers.footer import (
     footer_to_bytes,
     read_footer,
 )
-from pbio_spark.channels.footers.making import file_to_footer
+from pbio_spark.channels.datafiles.making import file_to_footer
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.errors import PbioError
 from pbio_spark.versions import UPGRADE

@@ -12,9 +12,9 @@ import pytest
 
 from pbio_spark.channels import ChannelSpace, Event
 from pbio_spark.channels.commits.chain import digest_of
+from pbio_spark.channels.layout import commit_path
 from pbio_spark.channels.log import history
 from pbio_spark.channels.log import reader as log_reader
-from pbio_spark.channels.log.layout import commit_path
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.upkeep.check import problems
 from pbio_spark.errors import PbioError

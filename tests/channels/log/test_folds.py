@@ -17,9 +17,9 @@ from typing import Any
 import pytest
 
 from pbio_spark.channels import ChannelSpace
+from pbio_spark.channels.layout import commit_path
 from pbio_spark.channels.log import folds, history
 from pbio_spark.channels.log.folds import Fold, bytes_to_fold, fold_to_bytes
-from pbio_spark.channels.log.layout import commit_path
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.upkeep import folding
 from pbio_spark.channels.upkeep.check import problems

@@ -1,4 +1,4 @@
-"""Every name of a space's files is made and parsed in `log.layout`."""
+"""Every name of a space's files is made and parsed in `layout`."""
 
 from __future__ import annotations
 
@@ -11,8 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ecode.types import INT32, Field, record
-from pbio_spark.channels import ChannelSpace
-from pbio_spark.channels.log import layout
+from pbio_spark.channels import ChannelSpace, layout
 
 CHANNELS = Path(layout.__file__).parents[1]
 versions = st.integers(1, 10**20 - 1)
@@ -81,4 +80,4 @@ def test_no_other_module_of_channels_spells_a_name() -> None:
         for path in CHANNELS.rglob("*.py")
         if spelled.search(path.read_text(encoding="utf-8"))
     }
-    assert found == {"log/layout.py"}
+    assert found == {"layout.py"}

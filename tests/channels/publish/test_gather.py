@@ -15,9 +15,9 @@ from hypothesis import strategies as st
 from pbio_spark.channels import ChannelSpace, Columns, Gatherer, Preparer, StraightWriter, Submission, is_straight
 from pbio_spark.channels.commits.contents import Contents
 from pbio_spark.channels.commits.groups import groups_to_json
+from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.publish.packed import contents_of_all, unpack
-from pbio_spark.channels.publish.prepare import Prepared
 from pbio_spark.columns import checksum_kernel
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.written import columns_to_record

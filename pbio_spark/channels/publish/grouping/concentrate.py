@@ -16,7 +16,8 @@ import pyarrow.compute as pc
 from ecode.suggest import did_you_mean
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.commits.groups import NO_NUMBER, NO_TIME, ROW, Groups, Int64s, are_dates
-from pbio_spark.channels.publish.submission import SEQUENCES, Columns, Submission, to_microseconds
+from pbio_spark.channels.publish.submission import SEQUENCES, Columns, Submission
+from pbio_spark.channels.times import to_microseconds
 from pbio_spark.errors import PbioError
 
 

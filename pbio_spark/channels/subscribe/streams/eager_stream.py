@@ -6,6 +6,7 @@ import logging
 import time
 from dataclasses import replace
 from datetime import timedelta
+from typing import TYPE_CHECKING
 
 from pbio_spark.channels.derive.modulator import Modulator
 from pbio_spark.channels.log.history import has_events
@@ -14,9 +15,11 @@ from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, EXPIRE_AFTER
 from pbio_spark.channels.presence.watch import release
-from pbio_spark.channels.space import ChannelSpace
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.errors import PbioError
+
+if TYPE_CHECKING:
+    from pbio_spark.channels.space import ChannelSpace
 
 log = logging.getLogger("pbio_spark.channels")
 

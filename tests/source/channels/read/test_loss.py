@@ -13,8 +13,8 @@ import pyarrow as pa
 import pytest
 
 from pbio_spark.channels import ChannelSpace, Columns
+from pbio_spark.channels.layout import DATA
 from pbio_spark.channels.log import history
-from pbio_spark.channels.log.layout import DATA
 from pbio_spark.errors import PbioError
 from tests.channels.spaces import COUNT
 from tests.source.channels.query import Query

@@ -12,7 +12,7 @@ import numpy as np
 import numpy.typing as npt
 
 from pbio_spark.channels.commits.groups import Int64s
-from pbio_spark.channels.footers.footer import DamagedFooterError, Footer, footer_to_bytes, read_footer
+from pbio_spark.channels.datafiles.footer import DamagedFooterError, Footer, footer_to_bytes, read_footer
 from pbio_spark.columns import ITEM_HEAD, BatchLimits, Chunker, Encoded, RangeFinder, RangeMaker, limited
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format

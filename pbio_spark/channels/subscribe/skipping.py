@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 import numpy.typing as npt
 
-from pbio_spark.channels.footers.footer import DamagedFooterError, Footer, read_footer
+from pbio_spark.channels.datafiles.footer import DamagedFooterError, Footer, read_footer
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.subscribe.reading import Extent, Piece
 from pbio_spark.errors import PbioError

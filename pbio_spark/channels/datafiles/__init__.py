@@ -1,0 +1,6 @@
+"""Data files: encoded events, and a footer with ranges of values, by which readers with a filter skip blocks.
+
+prepared   `Prepared`: encoded events with their groups
+footer     `Footer`, and its bytes
+making     events being published, or an existing file -> a footer
+"""

@@ -1,0 +1,37 @@
+"""Times as the log has them, in microseconds since 1970 UTC, and as users give and get them."""
+
+from __future__ import annotations
+
+import time
+from datetime import UTC, datetime, timedelta
+
+from pbio_spark.channels.commits.checked import EARLIEST, LATEST
+from pbio_spark.errors import PbioError
+
+EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+
+
+def to_microseconds(when: datetime) -> int:
+    """Microseconds since 1970 UTC. Raises PBIO_BAD_OPTION for a time without a zone, or without a date in UTC."""
+    if not isinstance(when, datetime):
+        raise PbioError("PBIO_BAD_OPTION", f"not a datetime: {str(when)[:80]!r}", hint="example: datetime.now(UTC)")
+    if when.tzinfo is None:
+        raise PbioError("PBIO_BAD_OPTION", f"{when} has no time zone", hint="example: datetime.now(UTC)")
+    made = (when - EPOCH) // timedelta(microseconds=1)
+    if not EARLIEST <= made <= LATEST:
+        raise PbioError(
+            "PBIO_BAD_OPTION",
+            f"{when} is before the year 1 or after 9999 in UTC",
+            hint="give a datetime with its time zone",
+        )
+    return made
+
+
+def to_datetime(microseconds: int) -> datetime:
+    """The time, in UTC."""
+    return EPOCH + timedelta(microseconds=microseconds)
+
+
+def now() -> int:
+    """The time by this machine's clock, in microseconds since 1970 UTC."""
+    return time.time_ns() // 1000

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from ecode.types import INT32, Field, record
 from pbio_spark.channels import ChannelSpace, layout
 
-CHANNELS = Path(layout.__file__).parents[1]
+CHANNELS = Path(layout.__file__).parent
 versions = st.integers(1, 10**20 - 1)
 
 

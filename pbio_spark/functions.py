@@ -25,9 +25,8 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
 from pbio_spark.options.from_python import options_to_strings
-from pbio_spark.options.options import Options
+from pbio_spark.options.options import Options, Scope
 from pbio_spark.options.parse import parse_options
-from pbio_spark.options.scopes import Scope
 from pbio_spark.output.write_format import formats_to_write
 from pbio_spark.scan.query.plan import Coming, QueryPlanner
 from pbio_spark.scan.query.schema import check_names, infer_schema, is_wanted, several_formats

@@ -32,10 +32,8 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.format import check_format
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
-from pbio_spark.options.derived import machine_of
 from pbio_spark.options.from_python import options_of, options_to_strings
-from pbio_spark.options.options import Options
-from pbio_spark.options.scopes import Scope, option_name
+from pbio_spark.options.options import Options, Scope, machine_of, option_name
 from pbio_spark.output.write_format import formats_to_write
 from pbio_spark.scan.outlines import paths_to_formats
 from pbio_spark.scan.planning import plan_partitions, scan_files, scan_to_schema

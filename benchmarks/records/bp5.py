@@ -15,7 +15,7 @@ import pyarrow as pa
 from benchmarks import Row, side_by_side
 from benchmarks.spark.spark_scan import Ready, scan, session
 from pbio_spark.bp5.rows.read import read_part
-from pbio_spark.options.scopes import Scope
+from pbio_spark.options.options import Scope
 from pbio_spark.scan.bp5.options import parse_bp5_options
 from pbio_spark.scan.bp5.plan import plan_parts, scan_to_schema, scan_to_wanted
 from pbio_spark.scan.bp5.scan import scan_datasets

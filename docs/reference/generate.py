@@ -47,8 +47,7 @@ from pbio_spark.formats.arrow.schema import DEFAULT, MAX_NESTING, TABLE, Present
 from pbio_spark.formats.body.type_string import type_to_type_string
 from pbio_spark.formats.layout import LARGEST_STRUCT, record_to_format
 from pbio_spark.formats.spark_names import BINARY, SPARK_NAMES
-from pbio_spark.options.options import Options
-from pbio_spark.options.scopes import READS, Scope, option_name
+from pbio_spark.options.options import READS, Options, Scope, option_name
 from pbio_spark.scan.bp5.options import Bp5Options
 from pbio_spark.values.inference import MOST_FIELDS
 

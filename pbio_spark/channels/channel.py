@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from datetime import datetime, timedelta
+from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal, Unpack, overload
 
 from pbio_spark.channels.commits.checked import check_name
@@ -26,6 +26,7 @@ from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.keywords import suggesting
+from pbio_spark.quantities import Duration
 
 if TYPE_CHECKING:
     from pbio_spark.channels.derive.modulator import Modulator
@@ -104,7 +105,7 @@ class Channel:
         event_time: datetime | None = None,
         columns: Columns = Columns(),  # noqa: B008 - it never changes
         delivery: Literal["async", "sync"] = "async",
-        sync_timeout: float | timedelta = SYNC_TIMEOUT,
+        sync_timeout: Duration = SYNC_TIMEOUT,
     ) -> Published:
         """Publish events: when this returns, they are durable, and subscribers see all of them.
 
@@ -154,7 +155,7 @@ class Channel:
         on_reject: Literal["fail", "drop"] = "fail",
         on_unfilled: Literal["fail", "warn", "ignore"] | None = None,
         fail_on_loss: bool = True,
-        expire_after: timedelta = EXPIRE_AFTER,
+        expire_after: Duration = EXPIRE_AFTER,
         skip_blocks: bool = True,
         modulator: Modulator | None = None,
         demodulator: Demodulator | None = None,

@@ -39,6 +39,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.keywords import suggesting
+from pbio_spark.quantities import Duration, Size
 
 
 class ChannelSpace:
@@ -61,7 +62,7 @@ class ChannelSpace:
         formats: FolderStore,
         source: Source | None = None,
         concentrator: Use = "auto",
-        concentrator_timeout: float | timedelta = TIMEOUT,
+        concentrator_timeout: Duration = TIMEOUT,
     ) -> None:
         """Use `create` or `open`."""
         self.root = folder.root
@@ -84,7 +85,7 @@ class ChannelSpace:
         exist_ok: bool = False,
         source: Source | None = None,
         concentrator: Use = "auto",
-        concentrator_timeout: float | timedelta = TIMEOUT,
+        concentrator_timeout: Duration = TIMEOUT,
         **storage_options: Any,
     ) -> Self:
         """Create a channel space in a folder; the other arguments are as for `open`.
@@ -105,7 +106,7 @@ class ChannelSpace:
         *,
         source: Source | None = None,
         concentrator: Use = "auto",
-        concentrator_timeout: float | timedelta = TIMEOUT,
+        concentrator_timeout: Duration = TIMEOUT,
         **storage_options: Any,
     ) -> Self:
         """Open a channel space.
@@ -137,14 +138,14 @@ class ChannelSpace:
         name: str,
         type: AnyType,  # noqa: A002
         *,
-        keep: Literal["always", "subscribed"] | timedelta = "always",
+        keep: Literal["always", "subscribed"] | Duration = "always",
         exist_ok: bool = False,
     ) -> Channel:
         """Create a channel for events that have at least the fields of a type.
 
         Args:
             keep: which events `vacuum` may remove: none (`always`); those that every named subscriber has acknowledged,
-                once there is one (`subscribed`); those older than a timedelta.
+                once there is one (`subscribed`); those older than a duration.
             exist_ok: open an existing channel of this name and type; its own `keep` does not change.
 
         Raises:
@@ -160,7 +161,7 @@ class ChannelSpace:
         parent: AnyChannel,
         modulator: Modulator | None = None,
         *,
-        keep: Literal["always", "subscribed"] | timedelta = "always",
+        keep: Literal["always", "subscribed"] | Duration = "always",
         exist_ok: bool = False,
         **options: Unpack[ModulatorOptions],
     ) -> Channel:
@@ -207,7 +208,7 @@ class ChannelSpace:
         name: str,
         type_: AnyType,
         derivation: Derivation | None,
-        keep: Literal["always", "subscribed"] | timedelta,
+        keep: Literal["always", "subscribed"] | Duration,
         exist_ok: bool = False,
     ) -> Channel:
         form, kept = type_to_format(type_), keep_to_value(keep)
@@ -285,9 +286,7 @@ class ChannelSpace:
 
         self.history.commit(drop)
 
-    def set_parameters(
-        self, name: AnyChannel, values: Mapping[str, Any], *, lazy: timedelta | float | None = None
-    ) -> int:
+    def set_parameters(self, name: AnyChannel, values: Mapping[str, Any], *, lazy: Duration | None = None) -> int:
         """Set parameters of a derived channel, or of a block that channels share.
 
         Args:
@@ -308,7 +307,7 @@ class ChannelSpace:
         return self._control.derivation(parent, modulator)[0]
 
     def attach(
-        self, parent: ChannelInfo, modulator: Modulator, subscriber: str | None, expire_after: timedelta
+        self, parent: ChannelInfo, modulator: Modulator, subscriber: str | None, expire_after: Duration
     ) -> tuple[ChannelInfo, str, bool]:
         """The channel that sources derive for a subscriber, the name that marks the subscriber as present, and whether
         that name is new; see `Channel.subscribe`."""
@@ -344,7 +343,7 @@ class ChannelSpace:
         *,
         transaction: tuple[str, int] | None = None,
         delivery: Literal["async", "sync"] = "async",
-        sync_timeout: float | timedelta = SYNC_TIMEOUT,
+        sync_timeout: Duration = SYNC_TIMEOUT,
     ) -> Published:
         """Publish events to any number of channels: all in one commit, or none.
 
@@ -366,7 +365,7 @@ class ChannelSpace:
         find: Find,
         transaction: tuple[str, int] | None = None,
         delivery: Literal["async", "sync"] = "async",
-        sync_timeout: float | timedelta = SYNC_TIMEOUT,
+        sync_timeout: Duration = SYNC_TIMEOUT,
     ) -> Published:
         """Like `publish`, for the channels that `find` returns."""
         seconds = seconds_to_wait(delivery, sync_timeout)
@@ -402,11 +401,11 @@ class ChannelSpace:
             return self._info(name, self.history.state)
 
     @suggesting
-    def vacuum(self, *, grace: timedelta = timedelta(days=1), linger: timedelta = timedelta(days=1)) -> Removed:
+    def vacuum(self, *, grace: Duration = timedelta(days=1), linger: Duration = timedelta(days=1)) -> Removed:
         """Remove events beyond the `keep` of their channels, and files that nothing needs; see `retention.vacuum`."""
         return vacuum(self.history, self.folder, grace, linger)
 
-    def compact(self, *, small: int = 1 << 20, target: int = 64 << 20) -> int:
+    def compact(self, *, small: Size = 1 << 20, target: Size = 64 << 20) -> int:
         """Merge small data files; returns how many were merged. See `retention.compact`."""
         return compact(self.history, self.folder, small, target)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import math
 import sys
 import tempfile
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -17,6 +18,7 @@ import typer
 
 from ecode.errors import valid_text
 from pbio_spark.errors import PbioError, after_record
+from pbio_spark.quantities import parse_duration, parse_size
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import opened as open_path
 from pbio_spark.storage.files import saved_text
@@ -181,6 +183,31 @@ def said_text(text: str) -> str:
         return text
     with open(text[1:], "rb") as file:
         return saved_text(file, text[1:])
+
+
+def duration(*names: str, doc: str, unit: str = "s", least: float = -math.inf, most: float = math.inf) -> Any:
+    """An option that takes a duration, and gives it in `unit`, which is also the unit of a bare number."""
+    metavar = {"ms": "MS", "s": "SECONDS", "h": "HOURS"}[unit]
+    parser = _parser(lambda text: parse_duration(text, unit), least, most)
+    return typer.Option(*names, metavar=metavar, help=doc, parser=parser)
+
+
+def size(*names: str, doc: str, least: float = -math.inf) -> Any:
+    """An option that takes a size, and gives it in bytes."""
+    return typer.Option(*names, metavar="BYTES", help=doc, parser=_parser(parse_size, least, math.inf))
+
+
+def _parser(parse: Callable[[str], float], least: float, most: float) -> Callable[[str], float]:
+    def parsed(text: str) -> float:
+        try:
+            number = parse(text)
+        except ValueError as error:
+            raise typer.BadParameter(f"{text!r}: {error}") from None
+        if not least <= number <= most:
+            raise typer.BadParameter(f"{text} is not in the range from {least:g} to {most:g}")
+        return number
+
+    return parsed
 
 
 def e_code(option: str, doc: str) -> Any:

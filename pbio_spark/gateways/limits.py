@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from pbio_spark.gateways.tables import positive
+from pbio_spark.quantities import Bytes, Seconds
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,9 +25,9 @@ class GatewayLimits:
 
     connections: int = positive(1000)
     per_peer: int = positive(100)
-    frame: int = positive(16 << 20)
-    memory: int = positive(256 << 20)
-    unread: int = positive(4 << 20)
-    idle: float = positive(300.0)
-    slow: float = positive(30.0)
-    grace: float = 10.0
+    frame: Bytes = positive(16 << 20)
+    memory: Bytes = positive(256 << 20)
+    unread: Bytes = positive(4 << 20)
+    idle: Seconds = positive(300.0)
+    slow: Seconds = positive(30.0)
+    grace: Seconds = 10.0

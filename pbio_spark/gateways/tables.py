@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import MISSING, field, fields
-from typing import Any, TypeVar, get_type_hints
+from typing import Any, TypeVar, get_args, get_type_hints
 
 from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError
+from pbio_spark.quantities import Bytes, Seconds
 
 Settings = TypeVar("Settings")
 
@@ -28,8 +30,8 @@ def table_to_settings(
     """An object of a dataclass, from a table that has some of its attributes.
 
     Args:
-        cls: a dataclass whose attributes are int, float, str, bool or tuples of str; numbers are not negative, and
-            not 0 where they are `positive`.
+        cls: a dataclass whose attributes are int, float, `Seconds`, `Bytes`, str, bool or tuples of str; numbers are
+            not negative, and not 0 where they are `positive`.
         where: the name of the table, such as `limits`.
         beside: more keys that exist, for the hint; `made` is what they became.
         made: attributes that the table does not have.
@@ -38,11 +40,15 @@ def table_to_settings(
     """
     own = [one for one in fields(cls) if one.name not in made]  # type: ignore[arg-type]
     check_keys(table, [*(one.name for one in own), *beside], f"[{where}]")
-    types = get_type_hints(cls)
+    types, table = get_type_hints(cls, include_extras=True), dict(table)
     for one in own:
         if one.name in table:
-            is_positive = _IS_POSITIVE in one.metadata
-            check_value(table[one.name], types[one.name], f"[{where}] {one.name}", is_positive=is_positive)
+            type_, is_positive = types[one.name], _IS_POSITIVE in one.metadata
+            if type_ in (Seconds, Bytes):
+                type_, parse = get_args(type_)
+                with suppress(ValueError):  # reported below
+                    table[one.name] = parse(table[one.name])
+            check_value(table[one.name], type_, f"[{where}] {one.name}", is_positive=is_positive)
         elif one.default is MISSING and one.default_factory is MISSING:
             raise PbioError("PBIO_BAD_OPTION", f"[{where}] lacks {one.name!r}", hint=f"add a line: {one.name} = ...")
     return cls(**{key: tuple(value) if isinstance(value, list) else value for key, value in table.items()}, **made)

@@ -36,6 +36,7 @@ from pbio_spark.kafka.address import Address
 from pbio_spark.kafka.client import READ_ONLY, Client, log
 from pbio_spark.kafka.outward import FORMATS
 from pbio_spark.kafka.stores import format_missing, open_store, put_with_priors, refuse_own
+from pbio_spark.quantities import Duration
 from pbio_spark.wire import ItemKind
 from pbio_spark.wire.container import legible_id
 
@@ -71,7 +72,7 @@ class InwardOptions:
 
     formats: str | None = None
     settings: Mapping[str, str] = field(default_factory=dict)
-    wait: float = 0.0
+    wait: Duration = 0.0
     on_bad: Literal["fail", "skip"] = "fail"
 
 

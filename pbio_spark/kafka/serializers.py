@@ -30,6 +30,7 @@ from pbio_spark.formats.store import FormatStore
 from pbio_spark.kafka.settings import NO_SETTINGS
 from pbio_spark.kafka.stores import format_missing, to_store
 from pbio_spark.keywords import suggesting_class
+from pbio_spark.quantities import Duration
 from pbio_spark.values.python_rows import sound_rows
 from pbio_spark.values.shown import Shown
 from pbio_spark.wire import decode, encode
@@ -114,7 +115,7 @@ class PbioDeserializer:
         type: Format | Record | None = None,  # noqa: A002
         *,
         settings: Mapping[str, str] = NO_SETTINGS,
-        wait: float = 0.0,
+        wait: Duration = 0.0,
     ) -> None:
         if type is not None:
             _check(type)

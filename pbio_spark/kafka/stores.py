@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import os
 from collections.abc import Iterable, Iterator, Mapping
 from typing import cast
@@ -12,6 +11,7 @@ from pbio_spark.formats.format import Format
 from pbio_spark.formats.store import FolderStore, FormatStore, missing_hint
 from pbio_spark.kafka.address import Address, is_kafka, parse_address
 from pbio_spark.kafka.settings import NO_SETTINGS
+from pbio_spark.quantities import Duration, to_seconds
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.wire.foreign import unknown_format
 
@@ -21,16 +21,17 @@ MOST_IN_VAIN = 10_000
 _PAUSE = 0.2
 
 
-def open_store(address: str, settings: Mapping[str, str] = NO_SETTINGS, wait: float = 0.0) -> FormatStore:
+def open_store(address: str, settings: Mapping[str, str] = NO_SETTINGS, wait: Duration = 0.0) -> FormatStore:
     """The store that an option `formatStore` names.
 
     Args:
         address: the root of a folder store, or `kafka://host:port/topic`.
         settings: for Kafka, see `KafkaStore`.
-        wait: seconds that `find` waits for formats that the store lacks.
+        wait: how long `find` waits for formats that the store lacks.
 
     Raises PBIO_BAD_OPTION, PBIO_BAD_PATH, and PBIO_MISSING_EXTRA for Kafka without its client.
     """
+    wait = to_seconds(wait, "wait")
     store: FormatStore
     if is_kafka(address):
         # Imported here: the client is needed only where a topic is named.
@@ -45,12 +46,9 @@ def open_store(address: str, settings: Mapping[str, str] = NO_SETTINGS, wait: fl
     return PatientStore(store, wait) if wait else store
 
 
-def to_store(store: object, settings: Mapping[str, str] = NO_SETTINGS, wait: float = 0.0) -> FormatStore:
+def to_store(store: object, settings: Mapping[str, str] = NO_SETTINGS, wait: Duration = 0.0) -> FormatStore:
     """A store, or that of an address. Args and errors as for `open_store`; PBIO_BAD_TYPE for anything else."""
-    is_time = isinstance(wait, int | float) and not isinstance(wait, bool) and 0 <= wait < math.inf
-    if not is_time:
-        hint = "give a number of seconds from 0"
-        raise PbioError("PBIO_BAD_OPTION", f"wait cannot be {str(wait)[:80]!r}", hint=hint)
+    wait = to_seconds(wait, "wait")
     if isinstance(store, str | os.PathLike):
         return open_store(os.fspath(store), settings, wait)
     if not all(callable(getattr(store, name, None)) for name in ("get", "find", "put")):

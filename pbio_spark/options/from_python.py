@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Iterable, Mapping
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any
 
 from ecode.suggest import did_you_mean
@@ -14,9 +14,8 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.record_json import record_to_json
 from pbio_spark.formats.store import FolderStore
-from pbio_spark.options.options import Options
+from pbio_spark.options.options import Options, Scope
 from pbio_spark.options.parse import check_known, parse_options
-from pbio_spark.options.scopes import Scope
 
 
 def options_of(options: Mapping[str, Any], scope: Scope, own: Iterable[str]) -> Options:
@@ -61,6 +60,8 @@ def _option_to_string(name: str, value: Any) -> str:
             return value.hex()
         case datetime():
             return value.isoformat()
+        case timedelta():
+            return f"{value.total_seconds()}s"
         case Record():
             return record_to_json(value)
         case Format():

@@ -25,9 +25,7 @@ from ecode.suggest import did_you_mean
 from ecode.text import TextError
 from pbio_spark.errors import PbioError
 from pbio_spark.kafka.address import is_kafka, parse_address
-from pbio_spark.options.of_formats import KAFKA_PREFIX
-from pbio_spark.options.options import Options
-from pbio_spark.options.scopes import READS, WRITES, Scope, option_name
+from pbio_spark.options.options import KAFKA_PREFIX, READS, WRITES, Options, Scope, option_name
 from pbio_spark.options.values import NotAValue
 
 TOLERATED = frozenset(

@@ -21,6 +21,7 @@ from ecode.suggest import did_you_mean
 from ecode.types import Default, Record
 from pbio_spark.formats.body.lookup3 import id_length
 from pbio_spark.formats.record_json import json_to_record
+from pbio_spark.quantities import parse_duration, parse_size
 from pbio_spark.storage.files import opened, saved_text
 from pbio_spark.storage.globs import compile_glob
 from pbio_spark.storage.listing import find_entry, folder_entries
@@ -35,7 +36,6 @@ class NotAValue(ValueError):  # noqa: N818 - what it says
     """A string is not a valid value of its option; the message is the reason, if known."""
 
 
-_UNITS = {"": 1, "b": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40}
 _MODULATOR = {
     name: re.sub("[A-Z]", lambda found: "_" + found[0].lower(), name)
     for name in (
@@ -43,7 +43,6 @@ _MODULATOR = {
         *("maxCost", "maxTraps", "frozen"),
     )
 }
-_SECONDS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800}
 
 
 def text(value: str) -> str:
@@ -180,18 +179,23 @@ def depth(value: str) -> int:
 
 def size(value: str) -> int:
     """a positive number of bytes, `67108864`, `64m` or `64 MB`"""
-    match = re.fullmatch(r"(\d+)\s*([kmgt]?)i?b?", value.strip().lower())
-    if match is None:
-        raise NotAValue("")
-    return positive(str(int(match[1]) * _UNITS[match[2]]))
+    if (number := parse_size(value)) < 1:
+        raise NotAValue(f"{number} is not positive")
+    return number
 
 
 def seconds(value: str) -> float:
-    """a time, `30s`, `15m`, `12h`, `7d` or `1w`"""
-    match = re.fullmatch(r"(\d+)\s*(ms|[smhdw])", value.strip().lower())
-    if match is None:
-        raise NotAValue("")
-    return int(match[1]) * _SECONDS[match[2]]
+    """a duration, `30s`, `15m`, `12h`, `7d` or `1w`, or a number of seconds"""
+    if not 0 <= (number := parse_duration(value)) < math.inf:
+        raise NotAValue("it is negative, or infinite")
+    return number
+
+
+def age(value: str) -> float:
+    """a duration with its unit, `30s`, `15m`, `12h`, `7d` or `1w`"""
+    if not value.strip()[-1].isalpha():
+        raise NotAValue("it lacks a unit, and Spark's own sources would take it for milliseconds")
+    return seconds(value)
 
 
 def instant(value: str) -> float:

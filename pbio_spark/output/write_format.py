@@ -14,9 +14,7 @@ from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.chosen import chosen_format, split_choice
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.options.derived import machine_of, name_of, nulls_of
-from pbio_spark.options.options import Options
-from pbio_spark.options.scopes import option_name
+from pbio_spark.options.options import Options, machine_of, name_of, nulls_of, option_name
 from pbio_spark.scan.listing import ListedFile, list_files
 from pbio_spark.scan.outlines import outline_files, paths_to_formats
 from pbio_spark.scan.query.naming import find_format

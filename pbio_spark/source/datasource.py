@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 from pyspark.sql.datasource import DataSource, DataSourceStreamReader
 
 from pbio_spark.errors import PbioError
+from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import parse_options, paths_of, space_of
-from pbio_spark.options.scopes import Scope
 from pbio_spark.source.reason_first import RefusedStream, says_reason_first
 from pbio_spark.source.settled import in_worker
 
@@ -88,7 +88,7 @@ class PbioDataSource(DataSource):
             return RefusedStream(error)
 
     def _stream_reader(self, schema: StructType) -> PbioStreamReader | ChannelStreamReader:
-        from pbio_spark.options.derived import refuse_inference
+        from pbio_spark.options.options import refuse_inference
         from pbio_spark.source.arrow import spark_to_arrow
         from pbio_spark.source.stream import PbioStreamReader
 

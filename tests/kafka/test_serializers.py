@@ -173,7 +173,7 @@ def test_a_wrong_record_or_store_is_refused() -> None:
     for place in (store, "a/folder"):
         with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION.*settings"):
             PbioDeserializer(place, settings={"security.protocol": "SSL"})
-    for wait in (-1, float("nan"), "5", None, True):
+    for wait in (-1, float("nan"), "soon", None, True):
         with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION.*wait"):
             PbioDeserializer(store, wait=wait)  # type: ignore[arg-type]
 

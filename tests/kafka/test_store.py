@@ -20,8 +20,8 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.kafka.store import KafkaStore, shared_store
 from pbio_spark.kafka.stores import open_store
+from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import parse_options
-from pbio_spark.options.scopes import Scope
 from pbio_spark.scan.query.store import store_of
 from tests.conftest import ROOT
 from tests.kafka.broker import Broker

@@ -9,13 +9,13 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Sequence
-from datetime import timedelta
 from typing import Any, Literal, NoReturn, TypeAlias
 
 from ecode.suggest import did_you_mean
 from pbio_spark.channels.layout import FORMAT_NAME, is_data_path, is_groups_path, is_numbers_path, is_states_path
 from pbio_spark.channels.position import Position
 from pbio_spark.errors import PbioError
+from pbio_spark.quantities import Duration, span_to_microseconds
 from pbio_spark.versions import StoredFormat
 
 MOST = 2**63 - 1
@@ -174,30 +174,15 @@ def check_transaction(transaction: tuple[str, int]) -> None:
         raise PbioError("PBIO_BAD_OPTION", f"{shown} is not a transaction", hint="a name, and a whole number from 0")
 
 
-def span_to_microseconds(
-    span: timedelta | float, what: str, *, takes_seconds: bool = False, is_positive: bool = False
-) -> int:
-    """A span of time, which may be a number of seconds if `takes_seconds`. Raises PBIO_BAD_OPTION for anything else,
-    and for spans that are negative, longer than `MOST` microseconds, or zero if they must be positive."""
-    try:
-        exact = span if isinstance(span, timedelta) or not takes_seconds else timedelta(seconds=span)
-        made = exact // timedelta(microseconds=1) if isinstance(exact, timedelta) else -1
-    except (TypeError, ValueError, OverflowError):
-        made = -1
-    if not is_positive <= made <= MOST:
-        hint = f"give a timedelta{', or seconds,' if takes_seconds else ''} {'over' if is_positive else 'from'} 0"
-        hint += ", such as timedelta(hours=1)"
-        raise PbioError("PBIO_BAD_OPTION", f"{what} cannot be {str(span)[:80]!r}", hint=hint)
-    return made
-
-
-def keep_to_value(keep: str | timedelta) -> Keep:
+def keep_to_value(keep: Duration) -> Keep:
     """How long events are kept, as commits store it. Raises PBIO_BAD_OPTION."""
     if isinstance(keep, str) and keep in ("always", "subscribed"):
         return keep  # type: ignore[return-value]
-    if not isinstance(keep, timedelta) or not 0 <= (kept := keep // timedelta(microseconds=1)) <= MOST:
-        raise PbioError("PBIO_BAD_OPTION", f"events cannot be kept {keep!r}", hint="always, subscribed or a timedelta")
-    return kept
+    try:
+        return span_to_microseconds(keep, "keep")
+    except PbioError as error:
+        error.hint = "give always, subscribed, or a duration: seconds, a timedelta, or text such as '7d'"
+        raise
 
 
 def bad(reason: str, hint: str = VERIFY) -> NoReturn:

@@ -14,7 +14,6 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from datetime import timedelta
 from typing import Literal
 
 import numpy as np
@@ -30,12 +29,12 @@ from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.log import SAFE_TO_RETRY
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.publish.batch import Published
-from pbio_spark.channels.publish.delivery import to_seconds
 from pbio_spark.channels.publish.grouping.types import Find
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Publisher
 from pbio_spark.channels.publish.submission import Submission
 from pbio_spark.errors import PbioError
+from pbio_spark.quantities import Duration, to_seconds
 from pbio_spark.storage.errors import PASSING, UNKNOWN
 
 log = logging.getLogger("pbio_spark.channels")
@@ -50,7 +49,7 @@ class Through:
     """Publishes for a process in one space."""
 
     def __init__(
-        self, publisher: Publisher, preparer: Preparer, space: str, use: Use, timeout: float | timedelta = TIMEOUT
+        self, publisher: Publisher, preparer: Preparer, space: str, use: Use, timeout: Duration = TIMEOUT
     ) -> None:
         """
         Args:
@@ -59,10 +58,7 @@ class Through:
         Raises PBIO_BAD_OPTION; PBIO_CONCENTRATOR if one is required but none is there.
         """
         check_word(use, ("auto", "off", "required"), "concentrator")
-        seconds = to_seconds(timeout, "a concentrator")
-        if not seconds:
-            hint = "give a timedelta, or seconds; concentrator='off' publishes without one"
-            raise PbioError("PBIO_BAD_OPTION", "concentrator_timeout must be more than 0", hint=hint)
+        seconds = to_seconds(timeout, "concentrator_timeout", is_positive=True)
         self._publisher = publisher
         self._preparer = preparer
         self._history: History = publisher.history

@@ -7,11 +7,10 @@ import json
 import logging
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
-from datetime import timedelta
 from typing import Any
 
 from ecode.suggest import did_you_mean
-from pbio_spark.channels.commits.checked import check_name, span_to_microseconds
+from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.commits.commit import Change, Create, Drop, Replace, Share
 from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, When
 from pbio_spark.channels.commits.derivation_json import derivation_to_json
@@ -31,6 +30,7 @@ from pbio_spark.channels.types import channel_format
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.quantities import Duration, span_to_microseconds
 
 _LONGEST_PARENT = 150
 
@@ -129,9 +129,9 @@ class Control:
         except PbioError:
             return None
 
-    def set_parameters(self, name: AnyChannel, values: Mapping[str, Any], lazy: timedelta | float | None) -> int:
+    def set_parameters(self, name: AnyChannel, values: Mapping[str, Any], lazy: Duration | None) -> int:
         """Set parameters; returns the version of the commit."""
-        microseconds = 0 if lazy is None else span_to_microseconds(lazy, "lazy=", takes_seconds=True)
+        microseconds = 0 if lazy is None else span_to_microseconds(lazy, "lazy=")
         if isinstance(values, Mapping) and not values:
             raise PbioError("PBIO_BAD_OPTION", "no parameters are given", hint="name at least one, with its new value")
 
@@ -201,7 +201,7 @@ class Control:
             return self._derivation(info).parameters.values
 
     def attach(
-        self, folder: Folder, parent: ChannelInfo, modulator: Modulator, subscriber: str | None, expire_after: timedelta
+        self, folder: Folder, parent: ChannelInfo, modulator: Modulator, subscriber: str | None, expire_after: Duration
     ) -> tuple[ChannelInfo, str, bool]:
         """A channel derived for one subscriber, or shared by several that want the same; the name that marks this
         subscriber as present; and whether that name is new.

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from datetime import timedelta
 from typing import Any, TypedDict
 
 from ecode.limits import SOURCE_WORK
-from pbio_spark.channels.commits.checked import check_word, is_text, span_to_microseconds
+from pbio_spark.channels.commits.checked import check_word, is_text
 from pbio_spark.channels.commits.derivation import MOST_TRAPS, Derivation, ParameterBlock, When
 from pbio_spark.channels.derive.parameters import values_to_block
 from pbio_spark.channels.derive.source import declared
@@ -16,6 +15,7 @@ from pbio_spark.channels.types import AnyType, type_to_format
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.keywords import suggesting_class, unknown_argument
+from pbio_spark.quantities import Duration, span_to_microseconds
 
 _MOST_COST = 1 << 62
 
@@ -57,7 +57,7 @@ class Modulator:
     state: Mapping[str, Any] | None = None
     dequeue: str | None = None
     period: str | None = None
-    every: timedelta | float | None = None
+    every: Duration | None = None
     services: Sequence[str] = ()
     max_cost: int = SOURCE_WORK
     max_traps: int = MOST_TRAPS
@@ -153,7 +153,7 @@ class Modulator:
             )
         if self.every is None:
             return 0
-        return span_to_microseconds(self.every, "every=", takes_seconds=True, is_positive=True)
+        return span_to_microseconds(self.every, "every=", is_positive=True)
 
 
 class ModulatorOptions(TypedDict, total=False):
@@ -166,7 +166,7 @@ class ModulatorOptions(TypedDict, total=False):
     state: Mapping[str, Any] | None
     dequeue: str | None
     period: str | None
-    every: timedelta | float | None
+    every: Duration | None
     services: Sequence[str]
     max_cost: int
     max_traps: int

@@ -17,7 +17,6 @@ from pbio_spark.channels.commits.checked import (
     bad,
     check_name,
     parse,
-    span_to_microseconds,
 )
 from pbio_spark.channels.commits.commit import Data
 from pbio_spark.channels.layout import SUBSCRIBERS, is_subscriber_named, missing_path, name_to_channel, subscriber_path
@@ -25,6 +24,7 @@ from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
 from pbio_spark.channels.position import Position
 from pbio_spark.errors import PbioError
+from pbio_spark.quantities import Duration, span_to_microseconds
 from pbio_spark.versions import SUBSCRIBER
 
 EXPIRE_AFTER = timedelta(days=7)
@@ -84,7 +84,7 @@ def read(folder: Folder, channel: int, name: str) -> Subscriber | None:
 
 
 def acknowledge(
-    folder: Folder, channel: int, name: str, position: Position, expire_after: timedelta = EXPIRE_AFTER
+    folder: Folder, channel: int, name: str, position: Position, expire_after: Duration = EXPIRE_AFTER
 ) -> Subscriber:
     """Record durably that a subscriber has finished all events before a position, and that it is present.
 

@@ -11,12 +11,13 @@ from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
+from pbio_spark.quantities import Duration
 
 PRESENCE = timedelta(hours=1)
 """How long an idle subscriber without a name counts as present."""
 
 
-def watch(history: History, folder: Folder, info: ChannelInfo, name: str, expire_after: timedelta = PRESENCE) -> bool:
+def watch(history: History, folder: Folder, info: ChannelInfo, name: str, expire_after: Duration = PRESENCE) -> bool:
     """Note that a subscriber is present; False if the channel was dropped meanwhile."""
     known = subscribers.read(folder, info.id, name)
     if known is not None and not subscribers.is_due(known, time.time_ns() // 1000):

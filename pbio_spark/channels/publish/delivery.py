@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import math
 import time
 from collections.abc import Iterable, Mapping
-from datetime import timedelta
 
 from pbio_spark.channels.commits.checked import bad, check_word
 from pbio_spark.channels.commits.commit import Data
@@ -16,6 +14,7 @@ from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.expiry import expired
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.errors import PbioError
+from pbio_spark.quantities import Duration, to_seconds
 from pbio_spark.storage.backoff import Backoff
 
 SYNC_TIMEOUT = 60.0
@@ -37,34 +36,17 @@ class NotDeliveredError(PbioError):
     version: int | None
 
 
-def seconds_to_wait(delivery: str, timeout: float | timedelta) -> float | None:
+def seconds_to_wait(delivery: str, timeout: Duration) -> float | None:
     """How long a publication waits for its subscribers; None, not at all, for `async`.
 
     Raises PBIO_BAD_OPTION for anything but `async` and `sync`, and for an impossible time.
 
-    >>> seconds_to_wait("sync", timedelta(minutes=1))
+    >>> seconds_to_wait("sync", "1m")
     60.0
     """
     check_word(delivery, ("async", "sync"), "delivery")
-    seconds = to_seconds(timeout, "subscribers")
+    seconds = to_seconds(timeout, "sync_timeout")
     return seconds if delivery == "sync" else None
-
-
-def to_seconds(timeout: float | timedelta, whom: str) -> float:
-    """How long to wait, in seconds. Raises PBIO_BAD_OPTION for an impossible time.
-
-    Args:
-        whom: what the program waits for, for the error.
-    """
-    try:
-        seconds = timeout.total_seconds() if isinstance(timeout, timedelta) else float(timeout)
-    except (OverflowError, TypeError, ValueError):
-        seconds = math.nan
-    if not (0 <= seconds < math.inf):
-        raise PbioError(
-            "PBIO_BAD_OPTION", f"cannot wait {str(timeout)[:40]} for {whom}", hint="give a timedelta, or seconds"
-        )
-    return seconds
 
 
 def wait_for_subscribers(

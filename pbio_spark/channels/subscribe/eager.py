@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Mapping
-from datetime import timedelta
 from typing import TYPE_CHECKING, Any, TypeAlias, Unpack
 
 from pbio_spark.channels.log.state import ChannelInfo
@@ -18,6 +17,7 @@ from pbio_spark.channels.types import channel_format
 from pbio_spark.columns import records_to_targets
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.quantities import Duration
 
 if TYPE_CHECKING:
     from pbio_spark.channels.derive.modulator import Modulator, ModulatorOptions
@@ -84,7 +84,7 @@ class EagerSubscription(Subscription):
             self._also_take(channel_format(now, self._formats))
         return version
 
-    def set_parameters(self, values: Mapping[str, Any], *, lazy: timedelta | float | None = None) -> int:
+    def set_parameters(self, values: Mapping[str, Any], *, lazy: Duration | None = None) -> int:
         """Set parameters of the code; see `ChannelSpace.set_parameters`."""
         return self._space.set_parameters(self.channel.name, values, lazy=lazy)
 

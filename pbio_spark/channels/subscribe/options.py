@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import datetime, timedelta
-from numbers import Real
+from datetime import datetime
 from typing import Any, Literal, TypeAlias, TypedDict
 
 from ecode.types import Record
@@ -16,6 +14,7 @@ from pbio_spark.channels.position import Position
 from pbio_spark.channels.times import to_microseconds
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.quantities import Duration, parse_duration
 
 Start: TypeAlias = "str | Position | datetime"
 """`earliest`, `latest`, a position as such or as text like `12.0.7`, or a time of publication."""
@@ -36,7 +35,7 @@ class SubscriptionOptions:
     on_reject: Literal["fail", "drop"]
     on_unfilled: Literal["fail", "warn", "ignore"] | None
     fail_on_loss: bool
-    expire_after: timedelta
+    expire_after: Duration
     skip_blocks: bool = True
     is_new: bool = False
 
@@ -90,16 +89,14 @@ class Subscribing(TypedDict, total=False):
     on_reject: Literal["fail", "drop"]
     on_unfilled: Literal["fail", "warn", "ignore"] | None
     fail_on_loss: bool
-    expire_after: timedelta
+    expire_after: Duration
     skip_blocks: bool
 
 
-def seconds_of(timeout: float | timedelta | None) -> float | None:
-    """How long to wait; None is for ever. Raises PBIO_BAD_OPTION for anything but a number, a timedelta, or None."""
-    if isinstance(timeout, timedelta):
-        return timeout.total_seconds()
-    is_number = isinstance(timeout, Real) and not isinstance(timeout, bool) and not math.isnan(timeout)
-    if timeout is not None and not is_number:
-        reason = f"timeout cannot be {str(timeout)[:80]!r}"
-        raise PbioError("PBIO_BAD_OPTION", reason, hint="give seconds, a timedelta, or None to wait forever")
-    return timeout
+def seconds_of(timeout: Duration | None) -> float | None:
+    """How long to wait; None is for ever. Raises PBIO_BAD_OPTION for anything but a duration or None."""
+    try:
+        return None if timeout is None else parse_duration(timeout)
+    except ValueError:
+        hint = "give seconds, a timedelta, text such as '15m', or None to wait forever"
+        raise PbioError("PBIO_BAD_OPTION", f"timeout cannot be {str(timeout)[:80]!r}", hint=hint) from None

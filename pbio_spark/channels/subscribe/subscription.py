@@ -6,7 +6,6 @@ import logging
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from datetime import timedelta
 from itertools import pairwise
 from typing import Any, Self, TypeAlias
 
@@ -48,6 +47,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.quantities import Duration
 from pbio_spark.storage.backoff import Backoff
 
 log = logging.getLogger("pbio_spark.channels")
@@ -116,11 +116,11 @@ class Subscription:
         self._given = self._passed = self.position  # after the last event delivered, and the last one examined
         self.acknowledge()
 
-    def deliveries(self, timeout: float | timedelta | None = 0) -> Iterator[Delivery]:
+    def deliveries(self, timeout: Duration | None = 0) -> Iterator[Delivery]:
         """The events from `position` on, in batches; `position` is after each batch when it is delivered.
 
         Args:
-            timeout: how long to wait at the end for another commit, in seconds or a timedelta; None waits forever.
+            timeout: how long to wait at the end for another commit, as a duration; None waits forever.
 
         Raises:
             PbioError: PBIO_UNKNOWN_CHANNEL when the channel has been dropped and all its events were delivered;
@@ -148,7 +148,7 @@ class Subscription:
                     return
                 waited += backoff.sleep()
 
-    def events(self, timeout: float | timedelta | None = 0) -> Iterator[Event]:
+    def events(self, timeout: Duration | None = 0) -> Iterator[Event]:
         """The events from `position` on, one by one."""
         for delivery in self.deliveries(timeout):
             self.position = delivery.start  # Python may not be able to represent the first one: PBIO_BAD_VALUE
@@ -157,7 +157,7 @@ class Subscription:
                 yield event
             self.position = delivery.end
 
-    def run(self, timeout: float | timedelta | None = 0) -> int:
+    def run(self, timeout: Duration | None = 0) -> int:
         """Pass the events to the handlers and acknowledge each batch; returns the number of events.
 
         An event whose handler raises is not acknowledged; those before it are. Raises what `events` raises.

@@ -10,12 +10,11 @@ import logging
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from datetime import timedelta
 from typing import NamedTuple
 
 import numpy as np
 
-from pbio_spark.channels.commits.checked import bad, span_to_microseconds
+from pbio_spark.channels.commits.checked import bad
 from pbio_spark.channels.commits.commit import Commit, Compact, Data, DataFile, Drop, Trim, Trims
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.datafiles.making import merged_footer, points_in
@@ -30,7 +29,7 @@ from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.presence.watch import release
 from pbio_spark.channels.times import to_datetime
 from pbio_spark.channels.upkeep.folding import folded_files, make_folds
-from pbio_spark.errors import PbioError
+from pbio_spark.quantities import Duration, Size, span_to_microseconds, to_bytes
 from pbio_spark.wire import MAGIC
 
 log = logging.getLogger("pbio_spark.channels")
@@ -56,7 +55,7 @@ class Removed:
     subscribers: tuple[Subscriber, ...] = ()
 
 
-def vacuum(history: History, folder: Folder, grace: timedelta, linger: timedelta) -> Removed:
+def vacuum(history: History, folder: Folder, grace: Duration, linger: Duration) -> Removed:
     """Forget expired subscribers, expire events by the `keep` of channels, fold old commits, then remove files without
     kept events and files that were folded.
 
@@ -116,17 +115,13 @@ def _unneeded(history: History, folder: Folder, grace: int, linger: int) -> list
     return old + [path for path in unnamed if _age(folder, path, store_time) >= grace / 1e6]
 
 
-def compact(history: History, folder: Folder, small: int, target: int) -> int:
+def compact(history: History, folder: Folder, small: Size, target: Size) -> int:
     """Merge data files of less than `small` bytes into files of about `target` bytes; returns how many.
 
     The old files stay until the next vacuum. Merged files are not merged again. Old commits are folded as well, so that
     they can be read together. Raises PBIO_BAD_OPTION for an invalid number of bytes.
     """
-    for what, size in (("small", small), ("target", target)):
-        if not isinstance(size, int) or isinstance(size, bool) or size < 0:
-            raise PbioError(
-                "PBIO_BAD_OPTION", f"{what} cannot be {str(size)[:80]!r}", hint="a number of bytes, 1 << 20"
-            )
+    small, target = to_bytes(small, "small"), to_bytes(target, "target")
     batch: list[_Small] = []
     size = count = 0
     moved = {

@@ -24,7 +24,7 @@ Variables: TypeAlias = Annotated[
 
 
 def _scan(folders: list[str], **options: str) -> DatasetScan:
-    from pbio_spark.options.scopes import Scope
+    from pbio_spark.options.options import Scope
     from pbio_spark.scan.bp5.options import parse_bp5_options
     from pbio_spark.scan.bp5.scan import scan_datasets
 

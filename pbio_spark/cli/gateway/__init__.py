@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from pbio_spark.cli.console import e_code, printable, takes
+from pbio_spark.cli.console import duration, e_code, printable, takes
 from pbio_spark.cli.gateway import grid as grid_verbs
 from pbio_spark.cli.gateway.encryption import Encryption
 from pbio_spark.cli.space.derive import Name, Root, open_space
@@ -45,9 +45,7 @@ class Changed:
     create: Annotated[
         bool, typer.Option("--create", help="Make channels for stones, and for events of [grid] archive, without one.")
     ] = False
-    linger: Annotated[
-        float | None, typer.Option("--linger", metavar="SECONDS", help="How long an event may wait for its commit.")
-    ] = None
+    linger: Annotated[float | None, duration("--linger", doc="How long an event may wait for its commit.")] = None
     advertise: Annotated[
         str | None,
         typer.Option(
@@ -109,7 +107,7 @@ def serve(
         typer.Option("--config", metavar="FILE", help="What peers may do, and which stone is which channel."),
     ] = None,
     seconds: Annotated[
-        float | None, typer.Option("--for", metavar="SECONDS", min=0, help="Stop after so long, instead of at SIGTERM.")
+        float | None, duration("--for", least=0, doc="Stop after so long, instead of at SIGTERM.")
     ] = None,
 ) -> None:
     """Publish what other programs send, and let them subscribe, until SIGINT, SIGTERM or SIGHUP. Without HOST,

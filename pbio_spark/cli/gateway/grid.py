@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from pbio_spark.cli.console import Files, TypeText, assignments, printable, said_type, table, takes
+from pbio_spark.cli.console import Files, TypeText, assignments, duration, printable, said_type, table, takes
 from pbio_spark.cli.gateway.encryption import Encryption
 
 if TYPE_CHECKING:
@@ -84,7 +84,7 @@ def subscribe(
     set_: Settings = None,
     type_: TypeText = None,
     seconds: Annotated[
-        float | None, typer.Option("--for", metavar="SECONDS", min=0, help="Stop after so long, instead of at SIGINT.")
+        float | None, duration("--for", least=0, doc="Stop after so long, instead of at SIGINT.")
     ] = None,
 ) -> None:
     """Show a producer's events as lines of JSON, until it ends the subscription; standard error says so unless Count is

@@ -5,12 +5,22 @@ from __future__ import annotations
 import time
 from collections import Counter, deque
 from collections.abc import Iterator
-from datetime import timedelta
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from pbio_spark.cli.console import Files, TypeText, e_code, printable, printable_lines, report, said_type, table
+from pbio_spark.cli.console import (
+    Files,
+    TypeText,
+    duration,
+    e_code,
+    printable,
+    printable_lines,
+    report,
+    said_type,
+    size,
+    table,
+)
 from pbio_spark.cli.formats import struct_to_text
 from pbio_spark.cli.matching import one_format
 from pbio_spark.cli.space import derive, relay
@@ -94,7 +104,7 @@ def publish(
     ] = None,
     wait: Annotated[
         float | None,
-        typer.Option(metavar="SECONDS", min=0, help="How long to wait until all named subscribers have the events."),
+        duration(least=0, doc="How long to wait until all named subscribers have the events."),
     ] = None,
 ) -> None:
     """Publish the rows of JSON lines, or the records of PBIO files, in one commit. - means JSON lines on standard
@@ -266,8 +276,8 @@ def tail(
 @app.command()
 def compact(
     root: Root,
-    small: Annotated[int, typer.Option(metavar="BYTES", help="Files below this size are small.")] = 1 << 20,
-    target: Annotated[int, typer.Option(metavar="BYTES", help="The size of the new files.")] = 64 << 20,
+    small: Annotated[int, size(doc="Files below this size are small.")] = 1 << 20,
+    target: Annotated[int, size(doc="The size of the new files.")] = 64 << 20,
 ) -> None:
     """Combine small data files; a later vacuum removes the old ones.
 
@@ -282,7 +292,7 @@ def compact(
 @app.command()
 def vacuum(
     root: Root,
-    grace: Annotated[float, typer.Option(metavar="HOURS", help="Files younger than this stay.")] = 24,
+    grace: Annotated[float, duration(unit="h", doc="Files younger than this stay.")] = 24,
 ) -> None:
     """Remove expired subscribers, events beyond retention, and files that nothing needs.
 
@@ -290,7 +300,7 @@ def vacuum(
     Example:
       pbio space vacuum space --grace 48
     """
-    removed = open_space(root).vacuum(grace=timedelta(hours=grace), linger=timedelta(hours=grace))
+    removed = open_space(root).vacuum(grace=f"{grace}h", linger=f"{grace}h")
     for name in removed.channels:
         print(f"{printable(name)}: old events removed")
     for subscriber in removed.subscribers:

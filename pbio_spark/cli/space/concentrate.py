@@ -6,9 +6,7 @@ import signal
 import time
 from typing import TYPE_CHECKING, Annotated
 
-import typer
-
-from pbio_spark.cli.console import printable
+from pbio_spark.cli.console import duration, printable, size
 from pbio_spark.cli.space.derive import Root
 
 if TYPE_CHECKING:
@@ -22,16 +20,12 @@ _LOOK = 0.1
 def concentrate(
     root: Root,
     linger: Annotated[
-        float, typer.Option(metavar="MS", min=0, max=10_000, help="How long a publication may wait for others.")
+        float, duration(least=0, most=10_000, unit="ms", doc="How long a publication may wait for others.")
     ] = 3,
-    waiting: Annotated[
-        int, typer.Option(metavar="BYTES", min=1, help="The most that waits for a commit; further senders wait.")
-    ] = 64 << 20,
-    publication: Annotated[
-        int, typer.Option(metavar="BYTES", min=1, help="Writers commit larger publications themselves.")
-    ] = 4 << 20,
+    waiting: Annotated[int, size(least=1, doc="The most that waits for a commit; further senders wait.")] = 64 << 20,
+    publication: Annotated[int, size(least=1, doc="Writers commit larger publications themselves.")] = 4 << 20,
     seconds: Annotated[
-        float | None, typer.Option("--for", metavar="SECONDS", min=0, help="Stop after so long, instead of at SIGTERM.")
+        float | None, duration("--for", least=0, doc="Stop after so long, instead of at SIGTERM.")
     ] = None,
 ) -> None:
     """Commit for the writers of this machine and user, many publications at once, until SIGINT or SIGTERM. They find

@@ -10,7 +10,17 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from ecode.json_text import DuplicateKeyError, parse_json
-from pbio_spark.cli.console import TypeText, assignments, e_code, printable, printable_lines, said_type, table, takes
+from pbio_spark.cli.console import (
+    TypeText,
+    assignments,
+    duration,
+    e_code,
+    printable,
+    printable_lines,
+    said_type,
+    table,
+    takes,
+)
 
 if TYPE_CHECKING:
     from pbio_spark.channels import Channel, ChannelSpace, DerivationVersion, Modulator
@@ -48,9 +58,7 @@ class CodeOptions:
         str | None, e_code("--dequeue", "Runs on each event before it goes into the log: 0 drops it.")
     ] = None
     period: Annotated[str | None, e_code("--period", "Makes additional events; needs --every.")] = None
-    every: Annotated[
-        float | None, typer.Option("--every", metavar="SECONDS", help="How long --period waits at least.")
-    ] = None
+    every: Annotated[float | None, duration("--every", doc="How long --period waits at least.")] = None
     service: Annotated[
         list[str] | None,
         typer.Option("--service", metavar="NAME", help="A function that sources must grant; may be repeated."),
@@ -125,7 +133,7 @@ def set_(
     values: Values,
     lazy: Annotated[
         float | None,
-        typer.Option("--lazy", metavar="SECONDS", help="How long sources may use the old values."),
+        duration("--lazy", doc="How long sources may use the old values."),
     ] = None,
 ) -> None:
     """Change parameters of a derived channel, or of a block that channels share.

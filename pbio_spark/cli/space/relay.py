@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from pbio_spark.cli.console import assignments, printable, takes
+from pbio_spark.cli.console import assignments, duration, printable, takes
 from pbio_spark.cli.space.derive import Name, Root, open_space
 
 if TYPE_CHECKING:
@@ -74,9 +74,7 @@ def archive(
     ],
     said: RelayOptions,
     skip_bad: Annotated[bool, typer.Option("--skip-bad", help="Leave out and log what cannot be an event.")] = False,
-    wait: Annotated[
-        float, typer.Option(metavar="SECONDS", min=0, help="How long to wait for a format that the store lacks.")
-    ] = 0,
+    wait: Annotated[float, duration(least=0, doc="How long to wait for a format that the store lacks.")] = 0,
 ) -> None:
     """Publish each record of a topic of Kafka to a channel, once.
 

@@ -9,6 +9,7 @@ from typing import Any
 from pbio_spark.channels import check_name
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.tables import positive, table_to_settings
+from pbio_spark.quantities import Bytes, Seconds
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,9 +55,9 @@ class ThinSettings:
     """
 
     create: bool = False
-    linger: float = 0.2
+    linger: Seconds = 0.2
     batch_events: int = 50_000
-    batch_bytes: int = 8 << 20
+    batch_bytes: Bytes = 8 << 20
     formats: int = positive(1000)
     stones: Mapping[int, Stone] = field(default_factory=dict)
 

@@ -13,6 +13,7 @@ from pbio_spark.gateways.grid.protocol.messages import EVENTS, EventName
 from pbio_spark.gateways.grid.protocol.nodes import is_name
 from pbio_spark.gateways.tables import table_to_settings
 from pbio_spark.gateways.text import address_to_text, is_wildcard, to_address
+from pbio_spark.quantities import Bytes, Seconds
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,10 +45,10 @@ class GridSettings:
     subscribers: int = 100
     filter_cost: int = SOURCE_WORK
     set_parameters: bool = True
-    linger: float = 0.05
-    batch: int = 1 << 20
-    wait: float = 1.0
-    entry: float = 60.0
+    linger: Seconds = 0.05
+    batch: Bytes = 1 << 20
+    wait: Seconds = 1.0
+    entry: Seconds = 60.0
     advertise: str = ""
     only_names: bool = False
     names: Mapping[str, Mapping[str, str]] = field(default_factory=dict)

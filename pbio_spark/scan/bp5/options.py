@@ -8,9 +8,8 @@ from typing import Any, Literal
 
 from pbio_spark.errors import PbioError
 from pbio_spark.options import values
-from pbio_spark.options.options import Options
+from pbio_spark.options.options import READS, Options, Scope, option, option_name
 from pbio_spark.options.parse import parse_table
-from pbio_spark.options.scopes import READS, Scope, option, option_name
 
 _SHARED = {entry.name: entry for entry in fields(Options)}
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, NoReturn
 from pyspark.sql.datasource import DataSource, DataSourceStreamReader
 
 from pbio_spark.errors import PbioError
+from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import paths_of
-from pbio_spark.options.scopes import Scope
 from pbio_spark.source.reason_first import RefusedStream, says_reason_first
 from pbio_spark.source.settled import in_worker
 
@@ -64,7 +64,7 @@ class Bp5DataSource(DataSource):
         raise _only_read()
 
     def streamReader(self, schema: StructType) -> DataSourceStreamReader:  # noqa: N802 - Spark's name
-        from pbio_spark.options.derived import refuse_inference
+        from pbio_spark.options.options import refuse_inference
         from pbio_spark.scan.bp5.options import parse_bp5_options
         from pbio_spark.source.arrow import spark_to_arrow
         from pbio_spark.source.bp5.stream import Bp5StreamReader

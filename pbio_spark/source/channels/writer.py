@@ -40,8 +40,7 @@ from pbio_spark.channels import (
 from pbio_spark.columns import checksum_kernel, ranges_kernel
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.options.derived import machine_of, nulls_of, options_to_key
-from pbio_spark.options.options import Options
+from pbio_spark.options.options import Options, machine_of, nulls_of, options_to_key
 from pbio_spark.scan.query.naming import find_format
 from pbio_spark.source.channels.task import EventTask
 from pbio_spark.source.reason_first import says_reason_first

@@ -61,7 +61,7 @@ def test_what_events_cannot_say_of_themselves(counts: Channel, said: dict[str, A
     assert values(again(counts.space).channel("counts")) == []
 
 
-@pytest.mark.parametrize("keep", ["foo", timedelta.max, timedelta(-1), 5])
+@pytest.mark.parametrize("keep", ["foo", timedelta.max, timedelta(-1), -5])
 def test_how_events_cannot_be_kept(counts: Channel, keep: Any) -> None:
     with refusal("PBIO_BAD_OPTION"):
         counts.space.create_channel("more", COUNT, keep=keep)

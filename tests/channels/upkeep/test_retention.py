@@ -376,14 +376,14 @@ def test_old_and_new_readers_a_format_that_joins_and_compaction_at_once(space: C
     assert list(problems(space)) == []
 
 
-@pytest.mark.parametrize("odd", [timedelta(-1), None, 5, "1d"])
+@pytest.mark.parametrize("odd", [timedelta(-1), None, -5, "1y"])
 def test_spans_that_are_none_are_refused(space: ChannelSpace, odd: Any) -> None:
     for name in ("grace", "linger"):
         with pytest.raises(PbioError, match=f"PBIO_BAD_OPTION.*{name} cannot be"):
             space.vacuum(**{name: odd})
 
 
-@pytest.mark.parametrize("odd", [-1, None, "1m", 1.5, True])
+@pytest.mark.parametrize("odd", [-1, None, "1x", 1.5, True])
 def test_sizes_that_are_none_are_refused(space: ChannelSpace, odd: Any) -> None:
     for name in ("small", "target"):
         with pytest.raises(PbioError, match=f"PBIO_BAD_OPTION.*{name} cannot be"):

@@ -10,7 +10,7 @@ from chispa import assert_df_equality
 from pyspark.errors import PySparkException
 
 from pbio_spark.errors import PbioError
-from pbio_spark.options.scopes import Scope
+from pbio_spark.options.options import Scope
 from pbio_spark.scan.bp5.options import parse_bp5_options
 from pbio_spark.scan.bp5.plan import scan_to_wanted
 from pbio_spark.scan.bp5.scan import scan_datasets

@@ -10,7 +10,7 @@ import pytest
 
 from pbio_spark.bp5.data import flat
 from pbio_spark.bp5.folder import DatasetFolder
-from pbio_spark.options.scopes import Scope
+from pbio_spark.options.options import Scope
 from pbio_spark.scan.bp5.options import parse_bp5_options
 from pbio_spark.scan.bp5.plan import scan_to_schema
 from pbio_spark.scan.bp5.scan import scan_datasets

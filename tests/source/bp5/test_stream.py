@@ -12,7 +12,7 @@ import pytest
 from pyspark.sql.streaming.datasource import ReadAllAvailable, ReadMaxRows
 
 from pbio_spark.errors import PbioError
-from pbio_spark.options.scopes import Scope
+from pbio_spark.options.options import Scope
 from pbio_spark.scan.bp5.options import parse_bp5_options
 from pbio_spark.source.bp5.stream import Bp5StreamReader
 from tests.bp5.made import Maker, make

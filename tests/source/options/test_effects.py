@@ -12,8 +12,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pb
-from pbio_spark.options.options import Options
-from pbio_spark.options.scopes import option_name
+from pbio_spark.options.options import Options, option_name
 from pbio_spark.scan.bp5.options import Bp5Options
 from pbio_spark.source.bp5.datasource import Bp5DataSource
 from tests.bp5.made import Maker, make

@@ -9,11 +9,9 @@ import pytest
 
 from docs.reference.generate import PAGES
 from pbio_spark.errors import PbioError
-from pbio_spark.options.derived import options_to_key
 from pbio_spark.options.from_python import options_of, options_to_strings
-from pbio_spark.options.options import Options
+from pbio_spark.options.options import Options, Scope, option_name, options_to_key
 from pbio_spark.options.parse import MAY_BE_EMPTY, OF_KAFKA, parse_options, parse_table, paths_of
-from pbio_spark.options.scopes import Scope, option_name
 from pbio_spark.scan.bp5.options import Bp5Options
 
 

@@ -17,8 +17,8 @@ from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record, record_to_json
 from pbio_spark.formats.store import FolderStore
+from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import parse_options
-from pbio_spark.options.scopes import Scope
 from pbio_spark.scan.query.request import options_to_request
 from pbio_spark.wire import FileWriter
 from tests.source.local import load

@@ -18,8 +18,8 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FolderStore
+from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import parse_options
-from pbio_spark.options.scopes import Scope
 from pbio_spark.output.write_format import formats_to_write
 from pbio_spark.wire import FileWriter, encode
 from tests.plans import plan_of

@@ -9,10 +9,11 @@ from __future__ import annotations
 
 import hashlib
 import time
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
-from itertools import groupby
+from itertools import chain, groupby
 from typing import Any, Literal, NamedTuple
 
 import numpy as np
@@ -21,6 +22,7 @@ import pyarrow as pa
 from pbio_spark.channels import (
     EARLIEST,
     LATEST,
+    Batcher,
     Channel,
     ChannelInfo,
     Columns,
@@ -41,7 +43,7 @@ from pbio_spark.wire import ItemKind
 from pbio_spark.wire.container import legible_id
 
 MOST_MESSAGES = 10_000
-"""The most messages of a partition in one commit."""
+"""How many messages are fetched at once, and how many may wait for their commit before fetching pauses."""
 
 LOOK_AGAIN = 30.0
 """Seconds between two searches for new partitions of a followed topic."""
@@ -78,12 +80,10 @@ class InwardOptions:
 
 @dataclass(slots=True)
 class _Partition:
-    """A partition: its name in the space, the last offsets published and read, and whether its end was reached."""
+    """A partition: its name in the space, the last offset published, and whether its end was reached."""
 
     application: str
     last: int
-    read: int = -1
-    waiting: list[Any] = field(default_factory=list)
     is_at_end: bool = False
 
 
@@ -114,12 +114,14 @@ class RelayIn:
         self._store = open_store(address, options.settings, options.wait)
         self._preparer = RecordPreparer(space.formats)
         self._publisher = Publisher(space.folder, space.history, space.formats, Deriver(space.formats, space.source))
+        self._events = 0
         self._formats: dict[bytes, Format] = {}
         self._parts = self._places()
         config = {**READ_ONLY, "isolation.level": "read_committed", "auto.offset.reset": "error"}
         self._consumer = self._client.consumer(config)
-        with self._client.trouble(f"read topic {source.topic!r}"):
-            self._consumer.assign([self._start(number, one) for number, one in self._parts.items()])
+        self._is_ahead = False
+        """Whether a run has failed, so that messages may be fetched but not committed."""
+        self._assign()
 
     def run(self, *, follow: bool = False) -> int:
         """Relay available messages and, with `follow`, later ones; returns the number of events.
@@ -128,24 +130,35 @@ class RelayIn:
             PbioError: PBIO_KAFKA; with `on_bad=fail` what is wrong with a message, and its place; PBIO_OTHER_BATCH if
                 another relay reads the same topic; what publishing raises.
         """
-        count, silent, looked = 0, 0.0, time.monotonic()
-        while follow or not all(one.is_at_end and not one.waiting for one in self._parts.values()):
-            began = time.monotonic()
-            silent = 0.0 if self._fetch() else silent + time.monotonic() - began
-            if silent > self._client.timeout and not follow:
-                # The client searches for lost brokers forever, and does not report it here.
-                raise self._client.failed(f"read topic {self._source.topic!r}", "no answer in time")
-            for number, one in self._parts.items():
-                if one.read > one.last:
-                    count += self._publish(number, one)
-            if follow and time.monotonic() - looked > LOOK_AGAIN:
-                self._look_for_partitions()
-                looked = time.monotonic()
-        return count
+        if self._is_ahead:
+            self._assign()
+        self._is_ahead = True
+        before, silent, looked = self._events, 0.0, time.monotonic()
+        with closing(Batcher(self._commit, linger=0, capacity=MOST_MESSAGES)) as batcher:
+            while follow or not all(one.is_at_end for one in self._parts.values()):
+                batcher.check()
+                began = time.monotonic()
+                silent = 0.0 if self._fetch(batcher) else silent + time.monotonic() - began
+                if silent > self._client.timeout and not follow:
+                    # The client searches for lost brokers forever, and does not report it here.
+                    raise self._client.failed(f"read topic {self._source.topic!r}", "no answer in time")
+                if follow and time.monotonic() - looked > LOOK_AGAIN:
+                    self._look_for_partitions()
+                    looked = time.monotonic()
+            batcher.flush().result()
+        self._is_ahead = False
+        return self._events - before
 
     def close(self) -> None:
         """End it."""
         self._consumer.close()
+
+    def _assign(self) -> None:
+        """Read each partition from its last commit on."""
+        for one in self._parts.values():
+            one.is_at_end = False
+        with self._client.trouble(f"read topic {self._source.topic!r}"):
+            self._consumer.assign([self._start(number, one) for number, one in self._parts.items()])
 
     def _places(self) -> dict[int, _Partition]:
         """The partitions, each with its last offset in the space."""
@@ -198,37 +211,49 @@ class RelayIn:
         place.offset = max(first, one.last + 1)
         return place
 
-    def _fetch(self) -> bool:
+    def _fetch(self, batcher: Batcher[Sequence[Any]]) -> bool:
         """Get some messages or ends of partitions; returns whether there were any."""
         kafka = self._client.kafka
         with self._client.trouble(f"read topic {self._source.topic!r}"):
             messages = self._consumer.consume(MOST_MESSAGES, 0.2)
         for message in messages:
             error = message.error()
-            if error is None:
-                one = self._parts[message.partition()]
-                one.waiting.append(message)
-                one.read, one.is_at_end = message.offset(), False
-            elif error.code() == kafka.KafkaError._PARTITION_EOF:
-                # The markers of transactions, and aborted messages, have offsets but are not delivered.
-                one = self._parts[message.partition()]
-                one.read, one.is_at_end = max(one.read, message.offset() - 1), True
+            if error is None or error.code() == kafka.KafkaError._PARTITION_EOF:
+                self._parts[message.partition()].is_at_end = error is not None
             elif self._client.stops_reading(error):
                 raise self._client.failed(f"read topic {self._source.topic!r}", error)
+        if messages:
+            batcher.put(messages, len(messages))
         return bool(messages)
 
-    def _publish(self, number: int, one: _Partition) -> int:
-        """Publish the waiting messages of a partition in one commit; returns the number of events."""
+    def _commit(self, batch: Sequence[Sequence[Any]]) -> None:
+        """Publish what was fetched, in one commit for each partition."""
+        waiting: dict[int, list[Any]] = defaultdict(list)
+        read: dict[int, int] = {}
+        for message in chain.from_iterable(batch):
+            number, error = message.partition(), message.error()
+            if error is None:
+                waiting[number].append(message)
+                read[number] = message.offset()
+            elif error.code() == self._client.kafka.KafkaError._PARTITION_EOF:
+                # The markers of transactions, and aborted messages, have offsets but are not delivered.
+                read[number] = max(read.get(number, -1), message.offset() - 1)
+        for number, last in sorted(read.items()):
+            if last > self._parts[number].last:
+                self._publish(number, waiting[number], last)
+
+    def _publish(self, number: int, messages: Sequence[Any], last: int) -> None:
+        """Publish messages of a partition that was read up to an offset."""
         self._channel.space.history.catch_up()
-        prepared = self._prepare([message for message in one.waiting if message.value() is not None])
-        last, place = one.read, f"{self._source}, partition {number}"
+        prepared = self._prepare([message for message in messages if message.value() is not None])
+        one, place = self._parts[number], f"{self._source}, partition {number}"
         try:
             published = self._publisher.publish([prepared], (one.application, last), after=one.last)
         except PbioError as error:
             raise error.at(file=place) from None
         log.debug("%s: %d events archived, up to offset %d", place, published.events, last)
-        one.last, one.waiting = last, []
-        return published.events
+        one.last = last
+        self._events += published.events
 
     def _prepare(self, messages: Sequence[Any]) -> list[Prepared]:
         """The events of messages; those of bad ones are left out, if they may be."""

@@ -192,14 +192,7 @@ def test_two_relays_into_one_channel_double_nothing(
     say(broker, topic, *((b"p", serialize(old(n))) for n in range(6)))
     loads, source = space.channel("loads"), Address(broker, topic)
     one, two = RelayIn(loads, source), RelayIn(ChannelSpace.open(space.root).channel("loads"), source)
-    monkeypatch.setattr("pbio_spark.kafka.inward.MOST_MESSAGES", 4)
-    one._fetch()
-    monkeypatch.setattr("pbio_spark.kafka.inward.MOST_MESSAGES", 10_000)
-    part = one._parts[0]
-    while not part.waiting:
-        one._fetch()
-    part.waiting = part.waiting[:4]
-    assert one._publish(0, part) == 4
+    one._commit([[one._consumer.poll() for _ in range(4)]])
     with pytest.raises(PbioError, match=r"\[PBIO_OTHER_BATCH\](.|\n)*partition 0"):
         two.run()
     assert archived(space) == [0, 1, 2, 3]

@@ -2,8 +2,7 @@
 
 settings    the settings of a gateway for them
 stream      bytes -> stone, formats, records
-entries     records of several connections -> one commit
-committer   decides when to commit
+committer   records of several connections -> one commit
 room        limits the memory of all connections
 inward      `ThinGateway`: connections -> events of channels
 outward     `ThinSender`: events of a channel -> a connection

@@ -6,6 +6,8 @@ import asyncio
 import logging
 from collections.abc import Sequence
 
+from cachetools import LRUCache
+
 from pbio_spark.channels import Channel, ChannelSpace, RecordPreparer
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -20,7 +22,6 @@ from pbio_spark.gateways.text import one_line
 log = logging.getLogger("pbio_spark.gateways")
 
 _CHUNK = 1 << 18
-_MOST_KNOWN = 10_000
 
 
 class ThinGateway:
@@ -35,24 +36,26 @@ class ThinGateway:
         self._space = space
         self._settings = settings or ThinSettings()
         self._room = None if limits is None else ByteBudget(limits.memory)
-        self._committer = Committer(space, self._settings)
+        self._committer: Committer | None = None
         self._compiling = asyncio.Lock()
-        self._compiled: set[tuple[str, bytes]] = set()
+        self._compiled: LRUCache[tuple[str, bytes], bool] = LRUCache(10_000)
 
     async def start(self, address: str) -> None:
         """Start committing. Errors of stones are logged now, since senders only see closed connections."""
-        self._committer.start(address)
+        self._committer = Committer(self._space, self._settings, address)
         await asyncio.to_thread(self._warn)
 
     async def stop(self) -> None:
         """Commit what has arrived."""
-        await self._committer.stop()
+        if self._committer is not None:
+            await self._committer.stop()
 
     async def serve(self, peer: Peer) -> None:
         """Publish the events of a connection until it ends or fails, or the gateway stops."""
         peer.require("publish")
         stream = ThinStream(str(peer), most_bytes=peer.limits.frame, most_formats=self._settings.formats)
-        connection = _Connection(self, peer, stream)
+        assert self._committer is not None
+        connection = _Connection(self, self._committer, peer, stream)
         try:
             await connection.run()
         finally:
@@ -83,9 +86,7 @@ class ThinGateway:
             return
         async with self._compiling:  # one at a time: a peer may bring a thousand formats
             await asyncio.to_thread(self._compile, channel, form)
-        if len(self._compiled) >= _MOST_KNOWN:
-            self._compiled.clear()
-        self._compiled.add(key)
+        self._compiled[key] = True
 
     def _compile(self, channel: str, form: Format) -> None:
         try:
@@ -127,7 +128,8 @@ class ThinGateway:
 class _Connection:
     """One thin stream, and its pending records."""
 
-    def __init__(self, gateway: ThinGateway, peer: Peer, stream: ThinStream) -> None:
+    def __init__(self, gateway: ThinGateway, committer: Committer, peer: Peer, stream: ThinStream) -> None:
+        self._committer = committer
         self._gateway = gateway
         self._peer = peer
         self._stream = stream
@@ -145,7 +147,7 @@ class _Connection:
         finally:
             stopping.cancel()
             if self._source is not None:
-                await self._gateway._committer.finish(self._source)
+                await self._committer.finish(self._source)
 
     async def end(self) -> None:
         """Release the memory, and log the outcome."""
@@ -189,7 +191,7 @@ class _Connection:
                 await gateway.compile(self._source.stone.channel, stream.formats[self._compiled])
                 self._compiled += 1
             if len(taken):
-                gateway._committer.put(self._source, taken)
+                await self._committer.put(self._source, taken)
         if stream.error is not None:
             raise stream.error
         await self._hold()
@@ -197,12 +199,12 @@ class _Connection:
     async def _hold(self) -> None:
         """Reserve memory, and wait while there is too little."""
         source, room = self._source, self._room
-        if source is not None:
-            await source.until(2 * self._gateway._settings.batch_bytes)
+        if source is not None and source.error is not None:
+            raise source.error
         more = self._wanted() - self._held
         if more > 0 and not room.take_now(more):
             if source is not None:
-                await self._gateway._committer.finish(source)
+                await self._committer.finish(source)
             more = self._wanted() - self._held
             if more > 0:
                 await room.take(more, self._peer.limits.slow)
@@ -211,4 +213,4 @@ class _Connection:
         self._held += more
 
     def _wanted(self) -> int:
-        return max(0, self._stream.waiting + (0 if self._source is None else self._source.bytes) - OWN)
+        return max(0, self._stream.waiting + (0 if self._source is None else self._source.waiting) - OWN)

@@ -15,8 +15,8 @@ from ecode.types import FLOAT64, INT64, STRING, Field, record
 from pbio_spark.channels import ChannelSpace, Columns, Records
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.gateways.evpath import entries
-from pbio_spark.gateways.evpath.entries import CommitPart, EntryPublisher
+from pbio_spark.gateways.evpath import committer
+from pbio_spark.gateways.evpath.committer import CommitPart, EntryPublisher
 from pbio_spark.gateways.evpath.stream import ThinStream
 from tests.channels.spaces import COUNT, again, values
 from tests.gateways.evpath.streams import thin_stream
@@ -26,7 +26,7 @@ KIND = record("load", [Field("host", STRING), Field("no", INT64), Field("load", 
 
 @pytest.fixture
 def space(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ChannelSpace:
-    monkeypatch.setattr(entries, "_PAUSE", 0.001)
+    monkeypatch.setattr(committer, "_PAUSE", 0.001)
     made = ChannelSpace.create(str(tmp_path / "space"))
     made.create_channel("counts", COUNT)
     made.create_channel("load", KIND)

@@ -168,7 +168,7 @@ def test_what_has_come_is_published_when_the_gateway_stops(
     settings = ThinSettings(stones=COUNTS, linger=3600)
     with caplog.at_level(logging.INFO), running(space, settings) as gateway, gateway.connect() as connection:
         connection.sendall(numbers(1, 2, 3))
-        gateway.wait_for(lambda: gateway.half._committer._events == 3)
+        gateway.wait_for(lambda: gateway.half._committer._batcher._batch.count == 3)
         gateway.stop()
         assert counted(space) == [1, 2, 3]
     assert "3 events are in 'counts'; the gateway stops" in caplog.text

@@ -10,13 +10,12 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
 from itertools import groupby
 from typing import Any, NamedTuple
 
-from pbio_spark.channels import Channel, ChannelSpace, Columns, Submission
+from pbio_spark.channels import Batcher, Channel, ChannelSpace, Columns, Submission
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.bindings.news import News
 from pbio_spark.gateways.grid.peers.events import node_to_event
@@ -28,12 +27,13 @@ from pbio_spark.gateways.grid.settings import GridSettings
 from pbio_spark.gateways.grid.values.shapes import ReceivedEvent
 from pbio_spark.gateways.monitoring import EVENTS, Refusals
 from pbio_spark.gateways.text import unpublished
+from pbio_spark.storage.errors import UNKNOWN
 
 log = logging.getLogger("pbio_spark.gateways")
 
 _SEQUENCE, _TIME = "\0sequence", "\0time"
-_MOST_WAITING = 16
-"""How many batches may wait before the gateway stops reading from producers."""
+_MOST_WAITING = 8
+"""How many times `batch` bytes may wait for a commit to begin before the gateway stops reading from producers."""
 _RISING = "number the events of a subscription upwards, or leave Sequence out of all"
 _TRIES, _PAUSE = 5, 0.2
 
@@ -59,7 +59,7 @@ class Inflow:
         last: the last sequence number received.
         error: why no more events are accepted.
         failed: called once, when that happens.
-        waiting: how many events are not yet committed.
+        queued, settled: how many events were queued, and how many of them are published or given up.
     """
 
     channel: Channel
@@ -68,14 +68,11 @@ class Inflow:
     reason: str = ""
     dropped: int = 0
     known: int = 0
-    published: int = 0
     last: int = -1
     error: PbioError | None = None
     failed: Callable[[], None] | None = None
-    waiting: int = 0
-    rows: list[PendingEvent] = field(default_factory=list)
-    bytes: int = 0
-    changed: asyncio.Event = field(default_factory=asyncio.Event)
+    queued: int = 0
+    settled: int = 0
     refusals: Refusals = field(default_factory=lambda: Refusals("grid"))
 
     def refuse(self, error: PbioError) -> None:
@@ -102,25 +99,19 @@ class Archive:
 
     def __init__(self, space: ChannelSpace, settings: GridSettings, news: News) -> None:
         self._space = space
-        self._settings = settings
         self._news = news
-        self._waiting: dict[Inflow, None] = {}
-        self._bytes = 0
-        self._came, self._hurry, self._room = asyncio.Event(), asyncio.Event(), asyncio.Event()
-        self._task: asyncio.Task[None] | None = None
-        self._is_ending = False
+        self._batcher = Batcher(
+            self._commit, linger=settings.linger, size=settings.batch, capacity=_MOST_WAITING * settings.batch
+        )
+        self._loop: asyncio.AbstractEventLoop | None = None
 
     def start(self) -> None:
         """Start."""
-        self._task = asyncio.create_task(self._run())
+        self._loop = asyncio.get_running_loop()
 
     async def stop(self) -> None:
         """Commit pending events, and end."""
-        self._is_ending = True
-        self._came.set()
-        self._hurry.set()
-        if self._task is not None:
-            await asyncio.wait([self._task])
+        await asyncio.to_thread(self._batcher.close)
 
     async def take(self, inflow: Inflow, subscription: Incoming, item: Item, size: int) -> None:
         """Add an event; waits while too much is uncommitted."""
@@ -137,140 +128,81 @@ class Archive:
             inflow.refuse(error)
             return
         inflow.dropped += item.dropped if isinstance(item, ReceivedEvent) else 0
-        inflow.rows.append(row)
-        inflow.waiting += 1
-        inflow.bytes += size
-        self._bytes += size
-        self._waiting[inflow] = None
-        self._came.set()
-        if self._bytes >= self._settings.batch:
-            self._hurry.set()
-            while self._bytes >= _MOST_WAITING * self._settings.batch and not self._is_ending:
-                self._room.clear()
-                await self._room.wait()
+        try:
+            room = self._batcher.add((inflow, row), size)
+        except PbioError:
+            hint = "send them again when it has restarted; with sequence numbers, none is published twice"
+            reason = "the gateway stops, and the last events are not durable"
+            inflow.error = PbioError("PBIO_DISCONNECTED", reason, hint=hint)
+            return
+        inflow.queued += 1
+        if room is not None:
+            await asyncio.wrap_future(room)
 
     async def settle(self, inflow: Inflow) -> str | None:
         """Commit the inflow's pending events; returns what to tell its producer. Raises PbioError for lost events."""
-        while inflow.waiting and inflow.error is None:
-            if self._task is None or self._task.done():
-                hint = "send them again when it has restarted; with sequence numbers, none is published twice"
-                raise PbioError(
-                    "PBIO_DISCONNECTED", "the gateway stops, and the last events are not durable", hint=hint
-                )
-            self._hurry.set()
-            inflow.changed.clear()
-            await inflow.changed.wait()
+        if inflow.settled < inflow.queued and inflow.error is None:
+            await asyncio.wrap_future(self._batcher.flush())
         if inflow.error is not None:
             raise inflow.error
         return inflow.said()
 
-    async def _run(self) -> None:
-        while True:
-            await self._came.wait()
-            self._came.clear()
-            if not self._waiting:
-                if self._is_ending:
-                    return
-                continue
-            if not self._is_ending:
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(self._settings.linger):
-                        await self._hurry.wait()
-            self._hurry.clear()
-            await self._commit()
-            if self._waiting or self._is_ending:
-                self._came.set()
-
-    async def _commit(self) -> None:
-        taken = [(inflow, inflow.rows) for inflow in self._waiting]
-        size, self._waiting = self._bytes, {}
-        for inflow, _ in taken:
-            inflow.rows, inflow.bytes = [], 0
+    def _commit(self, batch: Sequence[tuple[Inflow, PendingEvent]]) -> None:
+        taken: dict[Inflow, list[PendingEvent]] = {}
+        for inflow, row in batch:
+            taken.setdefault(inflow, []).append(row)
         try:
-            await asyncio.to_thread(self._publish, taken)
+            self._publish([*taken.items()])
         except Exception as error:
             log.exception("grid: the gateway has a defect; %d producers are dismissed", len(taken))
-            for inflow, _ in taken:
+            for inflow in taken:
                 inflow.error = unpublished(error)
-        self._bytes -= size
-        self._room.set()
-        for inflow, rows in taken:
-            inflow.waiting -= len(rows)
-            inflow.changed.set()
-            inflow.tell()
+        for inflow, rows in taken.items():
+            inflow.settled += len(rows)
+            if inflow.error is not None and self._loop is not None:
+                self._loop.call_soon_threadsafe(inflow.tell)
 
     def _publish(self, taken: Sequence[tuple[Inflow, list[PendingEvent]]]) -> None:
-        """Publish all in one commit; if that fails, each inflow separately, so that none blocks another."""
-        made: list[tuple[Inflow, list[Submission], int]] = []
-        for inflow, rows in taken:
-            try:
-                made.append((inflow, rows_to_submissions(inflow, rows), len(rows)))
-            except PbioError as error:
-                self._one_by_one(inflow, rows, error)
+        """Publish all in one commit; if that fails, each inflow separately, so that none blocks another.
+
+        Of events that do not suit their channel, halves are tried until the bad ones are found.
+        """
         try:
-            self._try([one for _, submissions, _ in made for one in submissions], made)
-            return
+            self._try(taken)
         except PbioError as error:
-            if len(made) == 1 and error.code not in _OF_EVENTS:
-                made[0][0].error = error
-                return
-            unknown = error if error.code == "PBIO_OUTCOME_UNKNOWN" else None
-        by_inflow = dict(taken)
-        for alone in made:
-            if unknown is not None and not _are_numbered(alone[1]):
-                alone[0].error = unknown  # publishing again could duplicate them
-                continue
-            try:
-                self._try(alone[1], [alone])
-            except PbioError as error:
-                if error.code in _OF_EVENTS:
-                    self._one_by_one(alone[0], by_inflow[alone[0]], error)
-                else:
-                    alone[0].error = error
+            inflow, rows = taken[0]
+            if len(taken) > 1:
+                for inflow, rows in taken:
+                    if error.code == UNKNOWN and not _are_numbered(rows):
+                        inflow.error = error  # publishing again could duplicate them
+                    else:
+                        self._publish([(inflow, rows)])
+            elif error.code not in _OF_EVENTS:
+                inflow.error = error
+            elif len(rows) == 1:
+                inflow.refuse(error)
+            else:
+                before, middle = inflow.error, len(rows) // 2
+                for half in (rows[:middle], rows[middle:]):
+                    if inflow.error is before:
+                        self._publish([(inflow, half)])
 
-    def _one_by_one(self, inflow: Inflow, rows: Sequence[PendingEvent], error: PbioError) -> None:
-        """Publish those events that suit the channel."""
-        if len(rows) == 1:
-            inflow.refuse(error)
-            return
-        middle = len(rows) // 2
-        for half in (rows[:middle], rows[middle:]):
-            try:
-                self._try(rows_to_submissions(inflow, half), [(inflow, [], len(half))])
-            except PbioError as again:
-                if again.code not in _OF_EVENTS:
-                    inflow.error = again
-                    return
-                self._one_by_one(inflow, half, again)
-
-    def _try(self, submissions: list[Submission], made: Sequence[tuple[Inflow, list[Submission], int]]) -> None:
+    def _try(self, taken: Sequence[tuple[Inflow, list[PendingEvent]]]) -> None:
         """Publish; if the outcome is unknown, retry, provided that the events have numbers."""
+        submissions = [one for inflow, rows in taken for one in rows_to_submissions(inflow, rows)]
         for left in reversed(range(_TRIES)):
             try:
-                published = self._space.publish(submissions) if submissions else None
+                published = self._space.publish(submissions)
                 break
             except PbioError as error:
-                if error.code != "PBIO_OUTCOME_UNKNOWN" or not _are_numbered(submissions) or not left:
+                if error.code != UNKNOWN or not left or not all(_are_numbered(rows) for _, rows in taken):
                     raise
                 time.sleep(_PAUSE)
-        if published is None:
-            return
         EVENTS.labels("grid", "in").inc(published.events)
-        for inflow, _, count in made:
-            inflow.published += count
-            if len(made) == 1:
-                inflow.known += published.known
-        if published.version is not None:
-            self._news_came(published.version)
-
-    def _news_came(self, version: int) -> None:
-        loop = self._loop
-        if loop is not None:
-            loop.call_soon_threadsafe(self._news.tell, version)
-
-    @property
-    def _loop(self) -> asyncio.AbstractEventLoop | None:
-        return None if self._task is None or self._task.done() else self._task.get_loop()
+        if len(taken) == 1:
+            taken[0][0].known += published.known
+        if published.version is not None and self._loop is not None:
+            self._loop.call_soon_threadsafe(self._news.tell, published.version)
 
 
 _OF_EVENTS = {
@@ -298,8 +230,8 @@ def other_to_error(event: XmlElement, subscription: Incoming) -> PbioError:
     return PbioError("PBIO_BAD_VALUE", f"the subscription is for {own.name!r}, but the event is {name!r}{where}")
 
 
-def _are_numbered(submissions: Sequence[Submission]) -> bool:
-    return all(one.columns.sequence is not None for one in submissions)
+def _are_numbered(rows: Sequence[PendingEvent]) -> bool:
+    return all(row.sequence is not None for row in rows)
 
 
 def _to_row(item: Item, subscription: Incoming) -> PendingEvent:

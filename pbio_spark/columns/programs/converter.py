@@ -346,7 +346,7 @@ class ProgramConverter:
     def decoded(self, result: BatchResult) -> Decoded:
         """What the programs made of records, as columns. Raises OverflowError if that is too much for them."""
         (filled,) = result.filled.values()
-        batch, bad = self.output.filled_to_batch(filled)
+        batch, bad = self.output.to_batch(filled.column())
         status = np.zeros(filled.lengths[0], np.int32)
         if len(bad):
             status[bad] = 1

@@ -15,7 +15,6 @@ from hypothesis import strategies as st
 import ecode
 from ecode.columns import Column
 from ecode.columns.column import ITEMS
-from ecode.columns.layout import FilledBuffers
 from ecode.types import (
     CHAR,
     FLOAT64,
@@ -112,12 +111,7 @@ def made_of(
     except (ecode.NotCompilable, ecode.ParameterError):
         return None
     output = ProgramOutput(form.record, ColumnSpec(schema, presentation))
-    batch, bad = output.filled_to_batch(result.filled["input"])
-    # Columns that are cut from the program's buffers are those that would be made value by value.
-    made, bad_as_made = output.to_batch(result.outputs["input"])
-    assert bad.tolist() == bad_as_made.tolist()
-    assert batch.schema == made.schema
-    assert same(batch.to_pylist(), made.to_pylist())
+    batch, bad = output.to_batch(result.filled["input"].column())
     return batch, result.passed.astype(bool), bad
 
 
@@ -223,22 +217,20 @@ def test_columns_that_a_program_wrote_as_they_are_share_its_memory(host: bytes) 
         filled = run(patch, form, form.record, [encode(form, one) for one in rows], program).filled["input"]
     own = record_to_arrow(form.record)
     names = own.names if host.isascii() else ["n", "v", "f"]
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(FilledBuffers, "column", None)
-        batch, _ = ProgramOutput(form.record, ColumnSpec(pa.schema([own.field(n) for n in names]))).filled_to_batch(
-            filled
-        )
+    batch, _ = ProgramOutput(form.record, ColumnSpec(pa.schema([own.field(n) for n in names]))).to_batch(
+        filled.column()
+    )
     memory = {one.address for one in filled.memory.values() if isinstance(one, pa.Buffer)}
     assert {one.buffers()[1].address for one in (batch["n"], batch["v"], batch["v"].values, batch["f"])} <= memory
     if host.isascii():
         assert {one.address for one in batch["in"].field("host").buffers()[1:]} <= memory
     schema = pa.schema([*own, pa.field("none", pa.int8())])
     output = ProgramOutput(form.record, ColumnSpec(schema))
-    batch, bad = output.filled_to_batch(filled)
+    batch, bad = output.to_batch(filled.column())
     assert bad.tolist() == ([0] if host == b"ad\xe9" else [])
     text = host.decode() if not len(bad) else None
     assert batch.to_pylist() == [
         {"n": 2, "v": [0.5, 1.5], "in": {"host": text, "k": -255}, "f": 2.5, "none": None},
         {"n": 0, "v": [], "in": {"host": None, "k": 7}, "f": 0.0, "none": None},
     ]
-    assert pickle.loads(pickle.dumps(output)).filled_to_batch(filled)[0].equals(batch)
+    assert pickle.loads(pickle.dumps(output)).to_batch(filled.column())[0].equals(batch)

@@ -17,12 +17,10 @@ import pyarrow as pa
 
 from ecode.columns import Column
 from ecode.columns.column import ITEMS, TARGET
-from ecode.columns.layout import FilledBuffers, OutputBuffers
 from ecode.types import INT64, Array, Basic, Default, Field, Kind, Record, Ref, Struct
 from pbio_spark.columns.decode.assemble import bitmap, nested_lists
 from pbio_spark.columns.defaults import default_of
 from pbio_spark.columns.numbers import INT128, Conversion, field_to_conversion
-from pbio_spark.columns.programs.output.cut import Cut, Cutter
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.mapping import ColumnSpec, FieldRule, Mapped, map_columns, refuse_type
 from pbio_spark.formats.arrow.schema import BINARY
@@ -34,9 +32,6 @@ Rows: TypeAlias = Callable[[], npt.NDArray[np.int64]]
 
 _MOST_LISTS = 1 << 22
 """How many lists of a batch may belong to arrays without elements: no element bounds them."""
-
-_MOST_CONVERSIONS = 4096
-"""How many columns' conversions an output remembers."""
 
 _NO_ROWS = np.empty(0, np.int64)
 
@@ -87,55 +82,21 @@ class ProgramOutput:
         self._structs = {struct.name: struct for struct in flattened.structs}
         self._null_bits = {struct.name: struct.null_bits for struct in flattened.structs}
         self._bad: list[npt.NDArray[np.int64]] = []
-        self._conversions: dict[int, tuple[Mapped, Basic, Conversion, np.dtype[Any] | None]] = {}
-        self._cuts: tuple[OutputBuffers | None, list[Cut | None]] = None, []
-
-    def __getstate__(self) -> dict[str, Any]:
-        # Closures do not pickle; the next batch makes them again.
-        return self.__dict__ | {"_cuts": (None, []), "_conversions": {}}
 
     def to_batch(self, column: Column) -> tuple[pa.RecordBatch, npt.NDArray[np.int64]]:
         """The batch of an output, and the rows whose values do not fit their columns.
 
         Raises OverflowError if it is more than one batch should hold.
         """
-        return self._batch([None] * len(self._mapped), lambda: column, column.length)
-
-    def filled_to_batch(self, filled: FilledBuffers) -> tuple[pa.RecordBatch, npt.NDArray[np.int64]]:
-        """As `to_batch`, from buffers of Arrow's. A column that needs no conversion is not copied."""
-        layout, cuts = self._cuts
-        if layout is not filled.layout:
-            cuts = self._cuts_of(filled.layout)
-        return self._batch([cut and cut(filled) for cut in cuts], filled.column, filled.lengths[0])
-
-    def _batch(
-        self, arrays: list[pa.Array | None], column: Callable[[], Column], rows: int
-    ) -> tuple[pa.RecordBatch, npt.NDArray[np.int64]]:
-        """The batch of an output with so many rows, of which some columns are made."""
         self._bad = []
-        if any(array is None for array in arrays):
-            struct = self._structs[self.record.name]
-            place = _Place(column(), struct, None, lambda: np.arange(rows, dtype=np.int64))
-            try:
-                made = zip(self._mapped, arrays, strict=True)
-                arrays = [self._column(one, place) if array is None else array for one, array in made]
-            except PbioError as error:
-                raise error.at(format=self.record.name) from None
-        bad = np.unique(np.concatenate(self._bad)) if self._bad else _NO_ROWS
-        return columns_to_batch(arrays, self.schema, rows), bad
-
-    def _cuts_of(self, layout: OutputBuffers) -> list[Cut | None]:
-        """How to cut each column; None where a column must be made."""
-
-        def stored(basic: Basic, mapped: Mapped) -> np.dtype[Any] | None:
-            return self._conversion(basic, mapped)[1]
-
-        struct, cutter = self._structs[self.record.name], Cutter(layout, self._structs, stored)
+        rows = column.length
+        place = _Place(column, self._structs[self.record.name], None, lambda: np.arange(rows, dtype=np.int64))
         try:
-            self._cuts = layout, [cutter.column(one, struct, 0) for one in self._mapped]
+            arrays = [self._column(one, place) for one in self._mapped]
         except PbioError as error:
             raise error.at(format=self.record.name) from None
-        return self._cuts[1]
+        bad = np.unique(np.concatenate(self._bad)) if self._bad else _NO_ROWS
+        return columns_to_batch(arrays, self.schema, rows), bad
 
     def _column(self, mapped: Mapped, place: _Place) -> pa.Array:
         """The array of a column whose field lies in the structure of a place."""
@@ -230,18 +191,11 @@ class ProgramOutput:
 
     def _conversion(self, basic: Basic, mapped: Mapped) -> tuple[Conversion, np.dtype[Any] | None]:
         """How numbers become the values of a column, and their numpy type there if they are only stored."""
-        # By identity, since to hash a field and its notes takes longer than to make its column.
-        known = self._conversions.get(id(mapped))
-        if known is not None and known[0] is mapped and known[1] is basic:
-            return known[2], known[3]
         conversion = field_to_conversion(basic, mapped.notes, mapped.arrow, self.choice.unsigned_long_as)
         if isinstance(conversion, str):
             refuse_type(mapped.where, conversion)
         is_stored = not (conversion.is_checked or conversion.store in _CONVERTED or pa.types.is_boolean(mapped.arrow))
-        stored = np.dtype(conversion.store) if is_stored else None
-        if len(self._conversions) < _MOST_CONVERSIONS:
-            self._conversions[id(mapped)] = mapped, basic, conversion, stored
-        return conversion, stored
+        return conversion, np.dtype(conversion.store) if is_stored else None
 
     def _converted(self, conversion: Conversion, numbers: Any, place: _Place) -> pa.Array:
         array, bad = conversion.to_array(numbers, bitmap(place.present))

@@ -10,6 +10,7 @@ splits       splits -> batches
 earlier      formats that an outline lacks
 changed      files that are not the planned ones any more
 python_rows  records as rows of Python values
+follower     what a stream needs of its input
 follow       a growing folder, from one offset of a stream to the next
 channels     the same steps for the log of a channel space
 bp5          the same steps for BP5 folders

@@ -4,12 +4,11 @@ session       a Spark that finds this package
 datasource    `PbioDataSource`, which Spark calls
 reader        reading files as a batch
 being_read    the files that a query reads, so that it cannot overwrite them
-stream        reading a growing folder as a stream
+stream        reading files, channels or BP5 folders as a stream
 writer        writing a folder: complete files or none
 channels      reading and writing channels
 bp5           the data source "bp5", for ADIOS2's BP5 folders
 arrow         Spark's schemas -> Arrow's
-limits        limits of a micro-batch
 dispatch      hands rows to the reader that they match best
 settled       avoids additional garbage collection in Spark's workers
 reason_first  errors whose text begins with the reason, even through Spark

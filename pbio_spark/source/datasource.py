@@ -13,18 +13,16 @@ from pyspark.sql.datasource import DataSource, DataSourceStreamReader
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import parse_options, paths_of, space_of
-from pbio_spark.source.reason_first import RefusedStream, says_reason_first
-from pbio_spark.source.settled import in_worker
+from pbio_spark.source.reason_first import says_reason_first
 
 if TYPE_CHECKING:
     from pyspark.sql.types import StructType
 
+    from pbio_spark.scan.follower import Follower
     from pbio_spark.scan.planning import FileScan
     from pbio_spark.source.channels.reader import ChannelReader
-    from pbio_spark.source.channels.stream import ChannelStreamReader
     from pbio_spark.source.channels.writer import ChannelStreamWriter, ChannelWriter
     from pbio_spark.source.reader import PbioReader
-    from pbio_spark.source.stream import PbioStreamReader
     from pbio_spark.source.writer import PbioWriter
 
 
@@ -80,28 +78,26 @@ class PbioDataSource(DataSource):
         return PbioReader(scan, spark_to_arrow(schema), is_projection=self._scan is None)
 
     def streamReader(self, schema: StructType) -> DataSourceStreamReader:  # noqa: N802 - Spark's name
-        try:
-            return self._stream_reader(schema)
-        except PbioError as error:
-            if not in_worker():
-                raise
-            return RefusedStream(error)
+        from pbio_spark.source.stream import stream_reader
 
-    def _stream_reader(self, schema: StructType) -> PbioStreamReader | ChannelStreamReader:
+        return stream_reader(lambda: self._follower(schema))
+
+    def _follower(self, schema: StructType) -> Follower:
         from pbio_spark.options.options import refuse_inference
         from pbio_spark.source.arrow import spark_to_arrow
-        from pbio_spark.source.stream import PbioStreamReader
 
         options = parse_options(self.options, Scope.STREAM)
         if options.reads_channels:
-            from pbio_spark.source.channels.stream import ChannelStreamReader
+            from pbio_spark.scan.channels.follower import ChannelFollower
+            from pbio_spark.source.stream import stop_in_order
 
-            return ChannelStreamReader(
-                space_of(self.options), options, spark_to_arrow(schema), is_projection=not self._is_inferred
-            )
+            root, columns = space_of(self.options), spark_to_arrow(schema)
+            return ChannelFollower(root, options, columns, is_projection=not self._is_inferred, attached=stop_in_order)
+        from pbio_spark.scan.follow.stream import FileStream
+
         if self._scan is not None:
             refuse_inference(options.schema_inference)
-        return PbioStreamReader(paths_of(self.options), options, spark_to_arrow(schema))
+        return FileStream(paths_of(self.options), options, spark_to_arrow(schema))
 
     def writer(self, schema: StructType, overwrite: bool) -> PbioWriter | ChannelWriter:
         from pbio_spark.source.arrow import spark_to_arrow

@@ -15,9 +15,7 @@ import traceback
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from types import TracebackType
-from typing import Any, NoReturn, TypeVar
-
-from pyspark.sql.datasource import DataSourceStreamReader
+from typing import Any, TypeVar
 
 from ecode.errors import EcodeError
 from morph.errors import MorphError
@@ -95,27 +93,3 @@ def _lines(trace: TracebackType | None) -> str:
         if module.partition(".")[0] in ("pbio_spark", "morph", "ecode") and module != __name__:
             places[f"{module}:{number}"] = None
     return ", ".join(list(places)[:FRAMES])
-
-
-@says_reason_first
-class RefusedStream(DataSourceStreamReader):
-    """A reader that raises an error as soon as it is used.
-
-    Spark's planner of streams stops the reader after every error. If `streamReader()` itself raised it, there would be
-    no reader, and the query would end with an `UnboundLocalError` instead.
-    """
-
-    def __init__(self, error: PbioError) -> None:
-        self._error = error
-
-    def initialOffset(self) -> NoReturn:  # noqa: N802 - Spark's name
-        raise self._error
-
-    def latestOffset(self, *_: object) -> NoReturn:  # noqa: N802 - Spark passes a limit too
-        raise self._error
-
-    def partitions(self, start: object, end: object) -> NoReturn:
-        raise self._error
-
-    def read(self, partition: object) -> NoReturn:
-        raise self._error

@@ -1,174 +1,128 @@
-"""Reading a growing folder as a stream: the class that Spark calls."""
+"""Reading a stream: the class that Spark calls, for every kind of input."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import dataclass, replace
-from typing import Any, BinaryIO
+import signal
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, NoReturn
 
-import pyarrow as pa
 from pyspark.sql.datasource import DataSourceStreamReader, InputPartition
 from pyspark.sql.streaming.datasource import (
+    ReadAllAvailable,
     ReadLimit,
+    ReadMaxBytes,
     ReadMaxFiles,
+    ReadMaxRows,
     SupportsTriggerAvailableNow,
 )
 
-from pbio_spark.columns import ReadPlan
-from pbio_spark.options.options import Options
-from pbio_spark.scan.follow.follower import FileFollower
-from pbio_spark.scan.follow.loss import refuse_loss
-from pbio_spark.scan.follow.matching import Comparer, match
-from pbio_spark.scan.follow.migration import migrate
-from pbio_spark.scan.follow.progress import FileProgress, Progress, parsing, progress_from_json, progress_to_json
-from pbio_spark.scan.follow.sight import Sight, look, look_at, open_sight
-from pbio_spark.scan.listing import ListedFile, list_files
-from pbio_spark.scan.planning import Split, pack
-from pbio_spark.scan.query.plan import Coming, QueryPlanner
-from pbio_spark.scan.query.schema import is_wanted
-from pbio_spark.scan.splits import read_splits
-from pbio_spark.source.limits import TriggerLimits
+from pbio_spark.errors import PbioError
+from pbio_spark.scan.follower import Follower, Offset, TriggerLimits
 from pbio_spark.source.reason_first import says_reason_first
-from pbio_spark.versions import FILE_OFFSET
+from pbio_spark.source.settled import in_worker
+from pbio_spark.storage.backoff import Backoff
 
-ATTEMPTS = 5
-"""How often to search for a file that is repeatedly renamed."""
+if TYPE_CHECKING:
+    import pyarrow as pa
 
+_GRACE = 30
+"""How many seconds a process outlives the signal, or the socket."""
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class FollowedSplit(Split):
-    """A part of a file that may have another name by the time it is read.
-
-    `file` has the name at planning, which rows show however often they are read.
-
-    Attributes:
-        progress: what identifies the file.
-        sight: the file as it was when the task was planned.
-    """
-
-    progress: FileProgress
-    sight: Sight
+_ended = threading.Event()
+"""Whether Spark has ended this process; if not, but `stop` is called, the driver has died."""
 
 
-class PbioStreamPartition(InputPartition):
-    """What one task of a micro-batch reads, with everything that it needs."""
-
-    def __init__(self, plan: ReadPlan, splits: tuple[Split, ...]) -> None:
-        super().__init__(None)
-        self.plan = plan
-        self.splits = splits
+def stream_reader(follower: Callable[[], Follower]) -> DataSourceStreamReader:
+    """The reader for a follower, or one that raises the error of making it."""
+    try:
+        return StreamReader(follower())
+    except PbioError as error:
+        if not in_worker():
+            raise
+        return RefusedStream(error)
 
 
 @says_reason_first
-class PbioStreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
+class StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
     """Spark makes two: one plans all batches in a process of its own, the other is copied to the tasks and reads.
 
     So a partition carries everything that its task needs.
     """
 
-    def __init__(self, paths: Sequence[str], options: Options, schema: pa.Schema) -> None:
-        self._options = options
-        self._paths = paths
-        self._follower = FileFollower(paths, options)
-        self._limits = TriggerLimits(options.max_files_per_trigger, options.max_bytes_per_trigger, ReadMaxFiles)
-        self._planner = QueryPlanner(options, schema, is_projection=True, is_stream=True, is_open=True)
-        self._latest: dict[str, Any] | None = None
-        """The most recent offset that this reader planned."""
-        self._migrated: tuple[object, Progress] | None = None
+    def __init__(self, follower: Follower) -> None:
+        self._follower = follower
+        self._first: Offset | None = None
 
-    def initialOffset(self) -> dict[str, Any]:  # noqa: N802 - Spark's name
-        return progress_to_json(Progress())
+    def initialOffset(self) -> Offset:  # noqa: N802 - Spark's name
+        if self._first is None:  # Spark asks twice, and the end of the input moves
+            self._first = self._follower.initial_offset()
+        return self._first
 
     def getDefaultReadLimit(self) -> ReadLimit:  # noqa: N802
-        return self._limits.default()
+        """Spark takes one limit, and passes it back unless everything available is wanted; then both apply."""
+        items, size, unit = self._follower.limits
+        if items is not None:
+            return ReadMaxFiles(items) if unit == "files" else ReadMaxRows(items)
+        return ReadAllAvailable() if size is None else ReadMaxBytes(size)
 
     def prepareForTriggerAvailableNow(self) -> None:  # noqa: N802
         self._follower.stop_growing()
 
-    def latestOffset(self, start: dict[str, Any], limit: ReadLimit) -> dict[str, Any]:  # noqa: N802
-        before = self._progress(start, start)
-        latest = self._follower.latest(before, *self._limits.under(limit))
-        if latest is before:
-            return start
-        self._latest = progress_to_json(replace(latest, units=self._planner.units(self._follower.coming)))
-        return self._latest
+    def latestOffset(self, start: Offset, limit: ReadLimit) -> Offset:  # noqa: N802
+        limits = TriggerLimits() if isinstance(limit, ReadAllAvailable) else self._follower.limits
+        return self._follower.latest_offset(start, limits)
 
-    def partitions(self, start: dict[str, Any], end: dict[str, Any]) -> list[InputPartition]:
-        if start == end:
-            return []
-        progress = self._progress(end, start)
-        is_latest = end == self._latest
-        if is_latest:
-            self._follower.refuse_new_formats()
-        splits = [self._split(*place) for place in self._follower.places(progress, is_latest=is_latest)]
-        return [PbioStreamPartition(self._plan_for(group, progress), group) for group in pack(splits, self._options)]
-
-    def _progress(self, offset: dict[str, Any], before: dict[str, Any]) -> Progress:
-        with parsing(offset):
-            version = FILE_OFFSET.version_of(offset)
-        if version > 1:
-            return progress_from_json(offset)
-        if self._migrated is None or self._migrated[0] != (offset, before):  # it reads files, and idle streams ask
-            self._migrated = (offset, before), migrate(offset, before, self._follower.folders)
-        return self._migrated[1]
-
-    def _split(self, file: FileProgress, sight: Sight) -> FollowedSplit:
-        assert file.start is not None
-        formats = tuple(self._follower.formats_of(file.to, sight).values())
-        is_damaged = file.damaged is not None and self._follower.has_damage(sight, file)
-        stop = file.damaged if is_damaged and file.damaged is not None else file.to.offset
-        return FollowedSplit(
-            ListedFile(file.path, stop, file.modified, file.folders),
-            file.start.offset,
-            stop,
-            file.start.ordinal,
-            formats,
-            file.to.ordinal - file.start.ordinal,
-            progress=file,
-            sight=sight,
-        )
-
-    def _plan_for(self, splits: Sequence[Split], progress: Progress) -> ReadPlan:
-        """The plan for these splits. A file is never divided, so that its records stay in order."""
-        folders = [name for name, _ in splits[0].file.partition]
-        known = dict.fromkeys(f for split in splits for f in split.formats)
-        formats = [f for f in known if is_wanted(f, self._options)]
-        size = sum(split.end - split.start for split in splits)
-        plan = self._planner.plan(Coming(formats, known, size, units=progress.units), folders)
-        if progress.names and plan.selection.request is None:
-            return replace(plan, selection=replace(plan.selection, only_name=progress.names[0]))
-        return plan
+    def partitions(self, start: Offset, end: Offset) -> list[InputPartition]:
+        return [InputPartition(task) for task in self._follower.tasks(start, end)]
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
-        if isinstance(partition, PbioStreamPartition):
-            yield from read_splits(partition.plan, partition.splits, self._options, self._open, is_stream=True)
+        yield from partition.value()
 
-    @contextmanager
-    def _open(self, split: Split) -> Iterator[BinaryIO]:
-        """The file of a split, wherever it is now. Raises PBIO_ROWS_GONE, or FileNotFoundError if tolerated."""
-        assert isinstance(split, FollowedSplit)
-        with ExitStack() as stack:
-            yield self._found(split, stack)
+    def stop(self) -> None:
+        self._follower.close(lambda: not in_worker() or _is_ended())
 
-    def _found(self, split: FollowedSplit, stack: ExitStack) -> BinaryIO:
-        for _ in range(ATTEMPTS):
-            sight = self._find(split)
-            if sight is None:
-                break
-            with suppress(FileNotFoundError):  # renamed again
-                return stack.enter_context(open_sight(sight))
-        refuse_loss(split.progress, self._options)
-        raise FileNotFoundError(split.file.path)
 
-    def _find(self, split: FollowedSplit) -> Sight | None:
-        file, before = split.progress, split.sight
-        sight = look(before.file)
-        if sight is not None and sight.stamp == before.stamp:
-            return sight
-        comparer = Comparer(lambda mark: split.formats)
-        if sight is not None and comparer.is_same(sight, file, file.to, whole=False):
-            return sight
-        sights = look_at(list_files(self._paths, self._options, lambda path: True))
-        origins = match([file], sights, comparer, lambda file: False).origins
-        return next((s for s in sights if s.path in origins and origins[s.path].start is not None), None)
+@says_reason_first
+class RefusedStream(DataSourceStreamReader):
+    """A reader that raises an error as soon as it is used.
+
+    Spark's planner of streams stops the reader after every error. If `streamReader()` itself raised it, there would be
+    no reader, and the query would end with an `UnboundLocalError` instead.
+    """
+
+    def __init__(self, error: PbioError) -> None:
+        self._error = error
+
+    def initialOffset(self) -> NoReturn:  # noqa: N802 - Spark's name
+        raise self._error
+
+    def latestOffset(self, *_: object) -> NoReturn:  # noqa: N802 - Spark passes a limit too
+        raise self._error
+
+    def partitions(self, start: object, end: object) -> NoReturn:
+        raise self._error
+
+    def read(self, partition: object) -> NoReturn:
+        raise self._error
+
+
+def stop_in_order() -> None:
+    """Have `stop` called when Spark ends this process: it sends a signal and closes the socket, in either order."""
+    is_main = threading.current_thread() is threading.main_thread()
+    if in_worker() and is_main and signal.getsignal(signal.SIGTERM) is signal.SIG_DFL:
+        signal.signal(signal.SIGTERM, _end)
+
+
+def _end(number: int, _: object) -> None:
+    """The closed socket leads to `stop`, which an exception from here could interrupt."""
+    signal.signal(number, signal.SIG_IGN)  # it comes twice
+    signal.alarm(_GRACE)  # which ends the process if the socket stays open
+    _ended.set()
+
+
+def _is_ended() -> bool:
+    """Whether Spark has ended this process. After the socket was closed, the signal may still be on its way."""
+    is_closed = isinstance(sys.exception(), EOFError | ConnectionError)
+    return any(_ended.is_set() for _ in Backoff(0.01).attempts(_GRACE if is_closed else 0))

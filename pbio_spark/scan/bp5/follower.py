@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
+
+import pyarrow as pa
 
 from pbio_spark.bp5.data.places import place_blocks, subfile_name
 from pbio_spark.bp5.dataset import Dataset
@@ -12,26 +16,33 @@ from pbio_spark.bp5.meta.blocks import read_blocks
 from pbio_spark.bp5.meta.index import HEADER, NAME, Step, parse_index
 from pbio_spark.errors import PbioError
 from pbio_spark.scan.bp5.options import Bp5Options
-from pbio_spark.scan.bp5.progress import FolderProgress, Progress, digest_of
-from pbio_spark.scan.bp5.scan import Scanned, list_datasets, scan_dataset
+from pbio_spark.scan.bp5.plan import looked_at, plan_parts, read_parts, scan_to_wanted
+from pbio_spark.scan.bp5.progress import FolderProgress, Progress, digest_of, json_to_progress, progress_to_json
+from pbio_spark.scan.bp5.scan import DatasetScan, Scanned, list_datasets, scan_dataset
+from pbio_spark.scan.follower import Follower, Offset, Task, TriggerLimits
 from pbio_spark.scan.listing import ListedFile
 from pbio_spark.storage.globs import is_glob
 
+PAUSE = 0.1
+"""How long an idle stream waits between checks, since Spark asks all the time."""
 
-class FolderFollower:
-    """Looks at the folders of a stream."""
 
-    def __init__(self, paths: Sequence[str], options: Bp5Options) -> None:
+class FolderFollower(Follower):
+    """Plans the batches of a stream of BP5 folders: new steps become rows exactly once."""
+
+    def __init__(self, paths: Sequence[str], options: Bp5Options, schema: pa.Schema) -> None:
+        self.limits = TriggerLimits(options.max_steps_per_trigger, options.max_bytes_per_trigger)
+        self._schema = schema
+        self._pause = 0.0
         self._paths = paths
         self._options = options
         self._fixed: dict[str, int] | None = None
         """The final numbers of steps, once folders are considered complete."""
 
-    def start(self) -> dict[str, FolderProgress]:
-        """Where a new stream begins."""
+    def initial_offset(self) -> Offset:
         at = self._options.starting_step
         if at == "earliest":
-            return {}
+            return progress_to_json({})
         found = {}
         for file in self._files({}):
             known = self._whole(file)
@@ -40,14 +51,28 @@ class FolderFollower:
                 found[file.path] = self._place(
                     file, dataset, len(steps) if at == "latest" else min(int(at), len(steps))
                 )
-        return found
+        return progress_to_json(found)
 
     def stop_growing(self) -> None:
-        """Consider folders complete: take the current steps as final."""
         files = list_datasets(self._paths, self._options, lambda path: True)
         self._fixed = {file.path: len(known[1]) for file in files if (known := self._whole(file)) is not None}
 
-    def latest(self, start: Progress, max_steps: int | None, max_bytes: int | None) -> dict[str, FolderProgress]:
+    def latest_offset(self, start: Offset, limits: TriggerLimits) -> Offset:
+        time.sleep(self._pause)
+        before = json_to_progress(start)
+        latest = self._latest(before, limits.items, limits.size)
+        self._pause = PAUSE if latest == before else 0.0
+        return start if latest == before else progress_to_json(latest)
+
+    def tasks(self, start: Offset, end: Offset) -> list[Task]:
+        found = self._scanned(json_to_progress(start), json_to_progress(end))
+        if not found:
+            return []
+        scan = looked_at(DatasetScan(self._options, tuple(found)), is_stream=True)
+        wanted = scan_to_wanted(scan, self._schema, is_stream=True)
+        return [partial(read_parts, wanted, parts, self._options) for parts in plan_parts(scan, wanted)]
+
+    def _latest(self, start: Progress, max_steps: int | None, max_bytes: int | None) -> dict[str, FolderProgress]:
         """The offset up to which a batch can read. Raises PBIO_ROWS_GONE for a folder that was truncated or
         replaced."""
         after = dict(start)
@@ -71,7 +96,7 @@ class FolderFollower:
                 steps_left = None if steps_left is None else steps_left - max(0, end - before.steps)
         return after
 
-    def scanned(self, start: Progress, end: Progress) -> list[Scanned]:
+    def _scanned(self, start: Progress, end: Progress) -> list[Scanned]:
         """The datasets with steps between two offsets, and these steps. Raises PBIO_ROWS_GONE."""
         found = []
         for path, place in end.items():

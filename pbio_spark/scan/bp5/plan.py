@@ -13,6 +13,7 @@ from pbio_spark.bp5.meta.variables import Variable
 from pbio_spark.bp5.rows.arrow.leaves import wider
 from pbio_spark.bp5.rows.blocks import VALUES, block_fields
 from pbio_spark.bp5.rows.catalogue import ATTRIBUTES, VARIABLES
+from pbio_spark.bp5.rows.read import read_part
 from pbio_spark.bp5.rows.survey import Survey, columns_of, element_type, scales_of
 from pbio_spark.bp5.rows.wanted import CORRUPT_TYPE, METADATA_TYPE, ColumnOf, DatasetPart, Wanted
 from pbio_spark.errors import PbioError
@@ -20,7 +21,7 @@ from pbio_spark.scan.bp5.elements import check_shapes, element_fields, plan_elem
 from pbio_spark.scan.bp5.fitting import check_blocks, check_fixed, check_variables
 from pbio_spark.scan.bp5.options import Bp5Options
 from pbio_spark.scan.bp5.resolve import resolve
-from pbio_spark.scan.bp5.scan import DatasetScan, Scanned
+from pbio_spark.scan.bp5.scan import DatasetScan, Scanned, is_ignored
 from pbio_spark.scan.bp5.selection import scan_to_where
 from pbio_spark.scan.partitions import partition_schema, partition_value
 from pbio_spark.scan.query.plan import check_special
@@ -309,3 +310,10 @@ def _ranges(one: Scanned, wanted: Wanted, most: int) -> Iterator[tuple[tuple[Ste
     for begin in range(0, len(one.steps), count):
         steps = one.steps[begin : begin + count]
         yield steps, each * len(steps)
+
+
+def read_parts(wanted: Wanted, parts: tuple[DatasetPart, ...], options: Bp5Options) -> Iterator[pa.RecordBatch]:
+    """The rows of parts, in order."""
+    for part in parts:
+        if not is_ignored(part.dataset.path, options):
+            yield from read_part(part, wanted)

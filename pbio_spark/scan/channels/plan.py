@@ -3,14 +3,24 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Iterable, Iterator, Sequence
+import time
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
 import pyarrow as pa
 
 from morph import Rejection
-from pbio_spark.channels import EVENT_TYPE, ChannelInfo, Footers, Piece, Stretch, channel_format, stored_format
+from pbio_spark.channels import (
+    EVENT_TYPE,
+    ChannelInfo,
+    DataFiles,
+    Footers,
+    Piece,
+    Stretch,
+    channel_format,
+    stored_format,
+)
 from pbio_spark.columns import (
     Excluding,
     ReadPlan,
@@ -29,6 +39,7 @@ from pbio_spark.scan.query.plan import options_to_selection, selection_to_plan, 
 from pbio_spark.scan.query.request import options_to_request
 from pbio_spark.scan.query.schema import announce, infer_schema, new_format
 from pbio_spark.scan.query.unfilled import Unfilled
+from pbio_spark.scan.splits import gather
 
 NEAR = 64 << 10
 """The most bytes between two groups that are read rather than skipped."""
@@ -267,3 +278,22 @@ def _share(pieces: Sequence[Piece], most: int) -> list[list[Piece]]:
 def _owner(piece: Piece) -> tuple[object, ...]:
     """A key for events that stay together: the producer, else the file."""
     return (piece.path,) if piece.group.producer is None else (piece.group.producer, "")
+
+
+def read_stretches(
+    root: str, plans: Mapping[int, ReadPlan], reading: TaskReading, *, fail_on_loss: bool
+) -> Iterator[pa.RecordBatch]:
+    """The events of stretches, in order, as batches of the plans' schema and of a size that suits Spark.
+
+    Raises what `read_stretch` raises; PBIO_EVENTS_GONE; PBIO_UNEXPECTED_NULL.
+    """
+    began, rows = time.monotonic(), 0
+    files = DataFiles(root, fail_on_loss=fail_on_loss)
+    found = (batch for number, stretch in reading.stretches for batch in files.read(plans[number], stretch))
+    for batch in gather(found, next(iter(plans.values())).limits):
+        rows += batch.num_rows
+        yield batch
+    took = 1000 * (time.monotonic() - began)
+    logging.getLogger("pbio_spark.source").info(
+        "read %d events, %d stretches in %d ms", rows, len(reading.stretches), took
+    )

@@ -9,4 +9,5 @@ advance     how far one file can be read now
 loss        rows that are gone before they were read
 folders     the files of a stream's paths at one moment
 follower    from one offset to the next
+stream      the same in JSON, and the tasks that read between two offsets
 """

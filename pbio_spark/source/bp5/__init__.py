@@ -2,5 +2,4 @@
 
 datasource  `Bp5DataSource`, which Spark calls
 reader      reading as a batch
-stream      reading folders as a stream while they are being written
 """

@@ -10,13 +10,13 @@ from pyspark.sql.datasource import DataSource, DataSourceStreamReader
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import paths_of
-from pbio_spark.source.reason_first import RefusedStream, says_reason_first
-from pbio_spark.source.settled import in_worker
+from pbio_spark.source.reason_first import says_reason_first
 
 if TYPE_CHECKING:
     from pyspark.sql.types import StructType
 
     from pbio_spark.scan.bp5.scan import DatasetScan
+    from pbio_spark.scan.follower import Follower
     from pbio_spark.source.bp5.reader import Bp5Reader
 
 
@@ -64,20 +64,20 @@ class Bp5DataSource(DataSource):
         raise _only_read()
 
     def streamReader(self, schema: StructType) -> DataSourceStreamReader:  # noqa: N802 - Spark's name
+        from pbio_spark.source.stream import stream_reader
+
+        return stream_reader(lambda: self._follower(schema))
+
+    def _follower(self, schema: StructType) -> Follower:
         from pbio_spark.options.options import refuse_inference
+        from pbio_spark.scan.bp5.follower import FolderFollower
         from pbio_spark.scan.bp5.options import parse_bp5_options
         from pbio_spark.source.arrow import spark_to_arrow
-        from pbio_spark.source.bp5.stream import Bp5StreamReader
 
-        try:
-            options = parse_bp5_options(self.options, Scope.STREAM)
-            if self._scan is not None:
-                refuse_inference(options.schema_inference)
-            return Bp5StreamReader(paths_of(self.options), options, spark_to_arrow(schema))
-        except PbioError as error:
-            if not in_worker():
-                raise
-            return RefusedStream(error)
+        options = parse_bp5_options(self.options, Scope.STREAM)
+        if self._scan is not None:
+            refuse_inference(options.schema_inference)
+        return FolderFollower(paths_of(self.options), options, spark_to_arrow(schema))
 
 
 def _only_read() -> PbioError:

@@ -7,11 +7,9 @@ from collections.abc import Iterator
 import pyarrow as pa
 from pyspark.sql.datasource import DataSourceReader, InputPartition
 
-from pbio_spark.bp5.rows.read import read_part
-from pbio_spark.bp5.rows.wanted import DatasetPart, Wanted
-from pbio_spark.scan.bp5.options import Bp5Options
-from pbio_spark.scan.bp5.plan import looked_at, plan_parts, scan_to_wanted
-from pbio_spark.scan.bp5.scan import DatasetScan, is_ignored
+from pbio_spark.bp5.rows.wanted import DatasetPart
+from pbio_spark.scan.bp5.plan import looked_at, plan_parts, read_parts, scan_to_wanted
+from pbio_spark.scan.bp5.scan import DatasetScan
 from pbio_spark.source.being_read import note_files
 from pbio_spark.source.reason_first import says_reason_first
 
@@ -46,10 +44,3 @@ class Bp5Reader(DataSourceReader):
         parts = partition.parts if isinstance(partition, Bp5Partition) else ()
         note_files(part.dataset.path for part in parts)
         return read_parts(self._wanted, parts, self._options)
-
-
-def read_parts(wanted: Wanted, parts: tuple[DatasetPart, ...], options: Bp5Options) -> Iterator[pa.RecordBatch]:
-    """The rows of parts, in order."""
-    for part in parts:
-        if not is_ignored(part.dataset.path, options):
-            yield from read_part(part, wanted)

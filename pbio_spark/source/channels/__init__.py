@@ -1,7 +1,6 @@
 """Channels as tables and streams of Spark.
 
-reader      reading a batch, and the work of a task
-stream      reading a stream
+reader      reading a batch
 writer      tasks' files -> one commit, of a batch or of a micro-batch
 task        the data files of one task, which nothing refers to yet
 background  writes data files while a task continues

@@ -1,21 +1,18 @@
-"""Reading channels as a batch, and the work of a task."""
+"""Reading channels as a batch."""
 
 from __future__ import annotations
 
 import logging
-import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 
 import pyarrow as pa
 from pyspark.sql.datasource import DataSourceReader, InputPartition
 
-from pbio_spark.channels import OF_BATCHES, DataFiles, Position
-from pbio_spark.columns import ReadPlan
+from pbio_spark.channels import OF_BATCHES, Position
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
 from pbio_spark.scan.channels.log import ChannelLog
-from pbio_spark.scan.channels.plan import ChannelPlanner, TaskReading
-from pbio_spark.scan.splits import gather
+from pbio_spark.scan.channels.plan import ChannelPlanner, TaskReading, read_stretches
 from pbio_spark.source.reason_first import says_reason_first
 
 log = logging.getLogger("pbio_spark.source")
@@ -74,19 +71,3 @@ class ChannelReader(DataSourceReader):
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
         if isinstance(partition, ChannelPartition):
             yield from read_stretches(self._root, self._plans, partition.reading, fail_on_loss=self._fail)
-
-
-def read_stretches(
-    root: str, plans: Mapping[int, ReadPlan], reading: TaskReading, *, fail_on_loss: bool
-) -> Iterator[pa.RecordBatch]:
-    """The events of stretches, in order, as batches of the plans' schema and of a size that suits Spark.
-
-    Raises what `read_stretch` raises; PBIO_EVENTS_GONE; PBIO_UNEXPECTED_NULL.
-    """
-    began, rows = time.monotonic(), 0
-    files = DataFiles(root, fail_on_loss=fail_on_loss)
-    found = (batch for number, stretch in reading.stretches for batch in files.read(plans[number], stretch))
-    for batch in gather(found, next(iter(plans.values())).limits):
-        rows += batch.num_rows
-        yield batch
-    log.info("read %d events, %d stretches in %d ms", rows, len(reading.stretches), 1000 * (time.monotonic() - began))

@@ -13,8 +13,9 @@ from pyspark.sql.streaming.datasource import ReadAllAvailable, ReadMaxRows
 
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Scope
+from pbio_spark.scan.bp5.follower import FolderFollower
 from pbio_spark.scan.bp5.options import parse_bp5_options
-from pbio_spark.source.bp5.stream import Bp5StreamReader
+from pbio_spark.source.stream import StreamReader
 from tests.bp5.made import Maker, make
 from tests.bp5.values import read
 
@@ -28,7 +29,7 @@ class Stream:
         self, *paths: Path, offset: dict[str, Any] | None = None, schema: pa.Schema = SCHEMA, **options: str
     ) -> None:
         parsed = parse_bp5_options(options, Scope.STREAM)
-        self.reader = Bp5StreamReader([str(path) for path in paths], parsed, schema)
+        self.reader = StreamReader(FolderFollower([str(path) for path in paths], parsed, schema))
         self.offset = offset or self.reader.initialOffset()
         self.limit = ReadMaxRows(1) if "maxStepsPerTrigger" in options else ReadAllAvailable()
 

@@ -11,7 +11,7 @@ from pyspark.sql.types import StructType
 
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
-from pbio_spark.source.channels.stream import ChannelStreamReader
+from pbio_spark.source.stream import StreamReader
 from tests.source.local import source
 
 
@@ -32,8 +32,8 @@ class Query:
     ) -> None:
         given = source(space.root, **options)
         reader = given.streamReader(schema or given.schema())
-        assert isinstance(reader, ChannelStreamReader)
-        self.planner: ChannelStreamReader = pickle.loads(pickle.dumps(reader))
+        assert isinstance(reader, StreamReader)
+        self.planner: StreamReader = pickle.loads(pickle.dumps(reader))
         self.offset = json.loads(json.dumps(self.planner.initialOffset())) if offset is None else offset
 
     def end(self) -> dict[str, Any]:
@@ -55,7 +55,7 @@ class Query:
         made = []
         for partition in self.planner.partitions(self.offset, end):
             place = pickle.loads(pickle.dumps(partition))
-            batches = list(ChannelStreamReader.read(self.planner, place))
+            batches = list(StreamReader.read(self.planner, place))
             for batch in batches:
                 batch.validate(full=True)
             made.append([row for batch in batches for row in batch.to_pylist()])

@@ -15,7 +15,7 @@ from pyspark.sql.types import LongType, StructField, StructType
 
 from pbio_spark.errors import PbioError
 from pbio_spark.source.datasource import PbioDataSource
-from pbio_spark.source.stream import PbioStreamReader
+from pbio_spark.source.stream import StreamReader
 from tests.odd.permissions import bound_by_permissions
 from tests.source.samples import MIDDLE, write_readings
 
@@ -34,7 +34,7 @@ class Query:
 
     def restart(self, *, available_now: bool = False) -> None:
         reader = PbioDataSource(self.options).streamReader(SCHEMA)
-        assert isinstance(reader, PbioStreamReader)
+        assert isinstance(reader, StreamReader)
         self.reader = reader
         if available_now:
             reader.prepareForTriggerAvailableNow()

@@ -19,7 +19,7 @@ from pyspark.sql.types import LongType, StructField, StructType
 
 from pbio_spark.errors import PbioError
 from pbio_spark.source.datasource import PbioDataSource
-from pbio_spark.source.stream import PbioStreamReader
+from pbio_spark.source.stream import StreamReader
 from pbio_spark.wire import FileWriter
 from tests.selection import LONG
 from tests.source.samples import MIDDLE, formatted, reading
@@ -66,7 +66,7 @@ class World:
         if self.random.random() < 0.4:
             options["maxBytesPerTrigger"] = str(self.random.choice([1, 100, 500]))
         reader = PbioDataSource(options).streamReader(SCHEMA)
-        assert isinstance(reader, PbioStreamReader)
+        assert isinstance(reader, StreamReader)
         self.reader = reader
         self.limit: ReadLimit = reader.getDefaultReadLimit()
         if self.random.random() < 0.2:

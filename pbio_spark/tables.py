@@ -42,8 +42,8 @@ from pbio_spark.scan.query.request import is_request
 from pbio_spark.scan.query.store import store_of
 from pbio_spark.scan.splits import read_splits, scan_to_plan
 from pbio_spark.storage.errors import into_what_is_there, translated
-from pbio_spark.storage.files import written
-from pbio_spark.storage.locations import full_path, is_local, locate
+from pbio_spark.storage.files import open_to_write
+from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.wire import FileWriter
 
 log = logging.getLogger("pbio_spark")
@@ -368,8 +368,7 @@ def _open(path: Path, *, append: bool, indexed: bool) -> FileWriter:
         with translated(target, fs):
             if is_local(fs):
                 return FileWriter(target, indexed=indexed, append=append and os.path.exists(target))
-            file = written(fs.open(target, "wb"), full_path(fs, target))
-            return FileWriter(file, indexed=indexed, owned=True)
+            return FileWriter(open_to_write(fs, target), indexed=indexed, owned=True)
     except FileNotFoundError:
         reason, hint = "the folder of the file does not exist", "make it first"
         raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=os.fspath(path), hint=hint) from None

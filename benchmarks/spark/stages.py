@@ -67,7 +67,7 @@ WATCHED = {
         "pbio_spark.source.channels.background:BackgroundFiles.bring",
         "pbio_spark.source.channels.background:BackgroundFiles.wait",
     ],
-    "outline": ["pbio_spark.source.writer:write_sidecar"],
+    "outline": ["pbio_spark.output.job:write_sidecar"],
     "bytes": ["pbio_spark.columns.files.chunks:Chunker.chunks"],
     "decode": ["pbio_spark.columns.files.batches:BatchMaker.chunk_to_batches"],
 }

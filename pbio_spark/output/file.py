@@ -13,8 +13,7 @@ from ecode.native import Kernel
 from pbio_spark.columns import ITEM_HEAD, Encoded, RangeMaker
 from pbio_spark.formats import Format
 from pbio_spark.storage.errors import translated
-from pbio_spark.storage.files import make_folder, written
-from pbio_spark.storage.locations import full_path
+from pbio_spark.storage.files import make_folder, open_to_write
 from pbio_spark.wire import MAGIC, FileWriter
 from pbio_spark.wire.hints.ranges import Ranges
 from pbio_spark.wire.hints.sidecar import STEP, Point
@@ -63,7 +62,7 @@ class OutputFile:
         full = f"{folder}/{path}"
         with translated(full, fs):
             make_folder(fs, full.rpartition("/")[0])
-            self._file = written(fs.open(full, "wb"), full_path(fs, full))
+        self._file = open_to_write(fs, full)
         self.path = path
         self.records = 0
         self._format = formats[0]

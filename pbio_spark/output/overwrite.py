@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 import os
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
@@ -18,7 +18,7 @@ from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import opened
 from pbio_spark.storage.globs import is_hidden
 from pbio_spark.storage.listing import SPACE, folder_entries
-from pbio_spark.storage.locations import full_path, is_local
+from pbio_spark.storage.locations import full_path, is_local, real_path
 from pbio_spark.wire import MAGIC
 from pbio_spark.wire.hints.sidecar import sidecar_path
 
@@ -77,6 +77,24 @@ def replaced_files(fs: AbstractFileSystem, root: str, folders: Collection[str] |
         )
     here = set(found)
     return [path for one in data for path in (one, sidecar_path(one)) if path in here]
+
+
+def refuse_read_files(root: str, replaced: Iterable[str], read: Iterable[str]) -> None:
+    """Raise PBIO_OVERWRITES_ITSELF if an overwrite would remove what its own query reads.
+
+    Args:
+        replaced: paths from `full_path`.
+        read: paths from `real_path`.
+    """
+    known = set(read)
+    both = next((path for path in replaced if known and real_path(path) in known), None)
+    if both is not None:
+        raise PbioError(
+            "PBIO_OVERWRITES_ITSELF",
+            f"the query reads what it overwrites, such as {both}",
+            file=root,
+            hint="write to another folder, or cache() the rows first; nothing was removed",
+        )
 
 
 def refuse_other_columns(fs: AbstractFileSystem, root: str, names: Sequence[str]) -> None:

@@ -5,7 +5,7 @@ datasource    `PbioDataSource`, which Spark calls
 reader        reading files as a batch
 being_read    the files that a query reads, so that it cannot overwrite them
 stream        reading files, channels or BP5 folders as a stream
-writer        writing a folder: complete files or none
+writer        writing a folder
 channels      reading and writing channels
 bp5           the data source "bp5", for ADIOS2's BP5 folders
 arrow         Spark's schemas -> Arrow's

@@ -16,8 +16,7 @@ from pathlib import Path
 
 from pyspark import TaskContext
 
-from pbio_spark.errors import PbioError
-from pbio_spark.storage.locations import full_path, is_local, locate
+from pbio_spark.storage.locations import real_path
 
 EXECUTION = "spark.sql.execution.id"
 FOLDERS = "SPARK_LOCAL_DIRS"
@@ -50,30 +49,6 @@ def files_read(root: str) -> tuple[str, ...]:
             text = note.read_text(encoding="utf-8", errors="surrogateescape")
             found |= dict.fromkeys(path for path in text.split("\0") if path.startswith(above))
     return tuple(found)
-
-
-def refuse_read_files(root: str, replaced: Iterable[str], read: Iterable[str]) -> None:
-    """Raise PBIO_OVERWRITES_ITSELF if an overwrite would remove what its own query reads.
-
-    Args:
-        replaced: paths from `full_path`.
-        read: paths from `files_read`.
-    """
-    known = set(read)
-    both = next((path for path in replaced if known and real_path(path) in known), None)
-    if both is not None:
-        raise PbioError(
-            "PBIO_OVERWRITES_ITSELF",
-            f"the query reads what it overwrites, such as {both}",
-            file=root,
-            hint="write to another folder, or cache() the rows first; nothing was removed",
-        )
-
-
-def real_path(path: str) -> str:
-    """The canonical path of a file, with links resolved."""
-    fs, stripped = locate(path)
-    return os.path.realpath(stripped) if is_local(fs) else full_path(fs, stripped)
 
 
 def _notes() -> Path | None:

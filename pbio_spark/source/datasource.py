@@ -117,7 +117,7 @@ class PbioDataSource(DataSource):
         (path,) = paths_of(self.options)
         options = parse_options(self.options, Scope.WRITE_STREAM)
         if not options.writes_channels:
-            from pbio_spark.source.writer import refuse_space
+            from pbio_spark.output.job import refuse_space
 
             refuse_space(path)
             raise PbioError(

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO, cast
 from ecode.text import TextError, read_text
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.errors import translated
-from pbio_spark.storage.locations import BUCKETS, is_local, locate, protocols
+from pbio_spark.storage.locations import BUCKETS, full_path, is_local, locate, protocols
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -99,10 +99,11 @@ class _WrittenFile:
         return getattr(self._file, name)
 
 
-def written(file: BinaryIO, where: str) -> BinaryIO:
-    """A file open for writing, of which `write`, `flush` and `close` raise PBIO_NO_ROOM, PBIO_NO_PERMISSION and
-    PBIO_FILE_SYSTEM, with the path `where`, in place of OSError."""
-    return cast(BinaryIO, _WrittenFile(file, where))
+def open_to_write(fs: AbstractFileSystem, path: str, mode: str = "wb") -> BinaryIO:
+    """A file to write. Opening, `write`, `flush` and `close` raise what `translated` raises."""
+    with translated(path, fs):
+        file: Any = open(path, mode) if is_local(fs) else fs.open(path, mode)  # noqa: SIM115 - the caller closes it
+    return cast(BinaryIO, _WrittenFile(file, full_path(fs, path)))
 
 
 def make_folder(fs: AbstractFileSystem, path: str) -> None:

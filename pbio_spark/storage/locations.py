@@ -68,6 +68,12 @@ def full_path(fs: AbstractFileSystem, path: str) -> str:
     return path if is_local(fs) else str(fs.unstrip_protocol(path))
 
 
+def real_path(path: str) -> str:
+    """The canonical path of a file, with links resolved."""
+    fs, stripped = locate(path)
+    return os.path.realpath(stripped) if is_local(fs) else full_path(fs, stripped)
+
+
 def check_key(url: str) -> None:
     """Raise PBIO_BAD_PATH for the URL of an object store in which a name is empty, `.` or `..`.
 

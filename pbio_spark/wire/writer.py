@@ -9,8 +9,7 @@ from typing import BinaryIO, Self, cast
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.storage.errors import translated
-from pbio_spark.storage.files import written
+from pbio_spark.storage.files import open_to_write
 from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.wire.attributes import Attribute, attributes_to_bytes
 from pbio_spark.wire.container import MAGIC, Item, ItemKind, Scanner
@@ -29,8 +28,7 @@ def _opened(file: str | os.PathLike[str] | BinaryIO, *, append: bool) -> tuple[B
         hint = "pass fsspec.open(...).open(), or use pbio_spark.open_writer"
         raise PbioError("PBIO_BAD_PATH", "the path is not on the local disk", file=os.fsdecode(file), hint=hint)
     try:
-        with translated(path, fs):
-            return written(open(path, "r+b" if append else "wb"), path), True
+        return open_to_write(fs, path, "r+b" if append else "wb"), True
     except FileNotFoundError:
         is_there = os.path.isdir(os.path.dirname(path))
         reason, hint = "the folder of the file does not exist", "make it first"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import resource
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -22,11 +23,13 @@ ROWS = pa.RecordBatch.from_pydict({"n": list(range(5_000)), "text": ["abc"] * 5_
 def files_of_at_most(size: int) -> Iterator[None]:
     """Have the system refuse to make files longer than so many bytes."""
     before, most = resource.getrlimit(resource.RLIMIT_FSIZE)
+    was, sys.dont_write_bytecode = sys.dont_write_bytecode, True  # or an import leaves a truncated file behind
     resource.setrlimit(resource.RLIMIT_FSIZE, (size, most))
     try:
         yield
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, (before, most))
+        sys.dont_write_bytecode = was
 
 
 @pytest.mark.parametrize("index", ["sidecar", "ffs"])

@@ -19,7 +19,7 @@ from pbio_spark.options.options import Options
 from pbio_spark.output.folders import FolderColumns
 from pbio_spark.scan.planning import scan_files
 from pbio_spark.source.reader import PbioPartition, PbioReader
-from pbio_spark.source.writer import PbioWriter, TaskOutput
+from pbio_spark.source.writer import PbioWriter, TaskMessage
 from pbio_spark.wire import ItemKind, Scanner, decode, read_index
 from pbio_spark.wire.hints.sidecar import outline_from_json, sidecar_path
 from tests.channels.spaces import COUNT, again, values
@@ -258,7 +258,7 @@ def test_a_retried_task_leaves_no_duplicate(spark: SparkSession, tmp_path: Path)
 def test_a_refused_write_leaves_no_folder_that_it_made(tmp_path: Path) -> None:
     for folder in (tmp_path / "new", tmp_path):
         writer = PbioWriter(str(folder), Options(), SCHEMA, overwrite=False)
-        writer.output(fsspec.filesystem("file"), f"{folder}/{writer.staging}", "a").discard()
+        writer.job.output(fsspec.filesystem("file"), f"{folder}/{writer.job.staging}", "a").discard()
         writer.abort([])
         assert list(tmp_path.iterdir()) == []
 
@@ -266,10 +266,10 @@ def test_a_refused_write_leaves_no_folder_that_it_made(tmp_path: Path) -> None:
 def test_abort_after_a_commit_that_failed_keeps_what_is_published(tmp_path: Path) -> None:
     writer = PbioWriter(str(tmp_path), Options(), pa.schema([("n", pa.int32())]), overwrite=False)
     fs = fsspec.filesystem("file")
-    files = [writer.output(fs, f"{tmp_path}/{writer.staging}", name).close() for name in ("a", "b")]
-    (tmp_path / writer.staging / "b").unlink()
+    files = [writer.job.output(fs, f"{tmp_path}/{writer.job.staging}", name).close() for name in ("a", "b")]
+    (tmp_path / writer.job.staging / "b").unlink()
     with pytest.raises(FileNotFoundError):
-        writer.commit([TaskOutput(tuple(files))])
+        writer.commit([TaskMessage(tuple(files))])
     writer.abort([])
     assert sorted(path.name for path in tmp_path.iterdir()) == ["a"]
 
@@ -314,13 +314,13 @@ def test_an_overwrite_does_not_remove_a_channel_space(spark: SparkSession, space
 def test_a_space_that_came_while_files_were_written_is_kept(tmp_path: Path, place: str) -> None:
     folder = tmp_path / "all" / "k=1"
     writer = PbioWriter(str(folder), Options(), SCHEMA, overwrite=True)
-    staged = writer.output(fsspec.filesystem("file"), f"{folder}/{writer.staging}", "a").close()
+    staged = writer.job.output(fsspec.filesystem("file"), f"{folder}/{writer.job.staging}", "a").close()
     made = tmp_path / place / ("" if place == "all" else "inner")
     made.mkdir(exist_ok=True)
     (made / "_space.json").touch()
     (made / "events.pbio").touch()
     with pytest.raises(PbioError, match="PBIO_CHANNEL_SPACE"):
-        writer.commit([TaskOutput((staged,))])
+        writer.commit([TaskMessage((staged,))])
     writer.abort([])
     assert [path.name for path in folder.rglob("*") if path.is_file() and path.name == "a"] == []
     assert (made / "events.pbio").exists()

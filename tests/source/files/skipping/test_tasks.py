@@ -12,7 +12,7 @@ import pbio_spark as pbio
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
 from pbio_spark.scan import planning
-from pbio_spark.scan import reader as reader_module
+from pbio_spark.source import reader as reader_module
 from pbio_spark.source.reader import PbioPartition, PbioReader
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.hints.sidecar import read_sidecar, write_sidecar

@@ -178,7 +178,7 @@ def test_kinds_of_entries(tmp_path: Path) -> None:
         assert (entry.kind, entry.name) == (kind, name)
     assert find_entry(fs, f"{root}/dangling") is None
     linked = folder_entries(fs, root)["to_file"]
-    assert (linked.size, linked.identity) == (2, folder_entries(fs, root)["file"].identity)
+    assert (linked.version.size, linked.version.identity) == (2, folder_entries(fs, root)["file"].version.identity)
 
 
 @pytest.mark.parametrize(

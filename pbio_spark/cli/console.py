@@ -108,7 +108,7 @@ def expand(paths: list[str]) -> Iterator[str]:
 def _below(fs: AbstractFileSystem, folder: PathEntry, shown: str, above: tuple[str, ...]) -> Iterator[str]:
     """The files in and below a folder, as paths that begin with the given one; links to a folder above are not
     followed."""
-    if folder.identity and folder.identity in above:
+    if folder.version.identity and folder.version.identity in above:
         return
     entries = folder_entries(fs, folder.path)
     refuse_bp_folder(shown, entries)
@@ -118,7 +118,7 @@ def _below(fs: AbstractFileSystem, folder: PathEntry, shown: str, above: tuple[s
     yield from (f"{shown}/{name}" for name, entry in visible if entry.kind == "file")
     for name, entry in visible:
         if entry.kind == "folder":
-            yield from _below(fs, entry, f"{shown}/{name}", (*above, folder.identity))
+            yield from _below(fs, entry, f"{shown}/{name}", (*above, folder.version.identity))
 
 
 def _space_to_error(space: str) -> PbioError:

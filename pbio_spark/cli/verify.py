@@ -12,6 +12,7 @@ from pbio_spark.cli.console import Files, each_file, items, name_damage, name_re
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
+from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import IndexCheck, Item, ItemKind, Scanner, decode
 from pbio_spark.wire.hints.sidecar import ChecksumBlock, Outline, Point, read_sidecar
 from pbio_spark.wire.resync import damage_to_text, resume
@@ -125,7 +126,7 @@ def outline_of(path: str) -> Outline | None:
     """The file's outline, if it has one."""
     fs, plain = locate(path)
     entry = find_entry(fs, plain)
-    return None if entry is None else read_sidecar(fs, plain, entry.size, entry.modified)
+    return None if entry is None else read_sidecar(fs, plain, entry.version)
 
 
 def checksum_problems(path: str, source: BinaryIO, blocks: Sequence[ChecksumBlock]) -> Iterator[PbioError]:
@@ -144,7 +145,7 @@ def range_problems(path: str, source: BinaryIO, outline: Outline) -> Iterator[Pb
 
     if not outline.ranges:
         return
-    file = ListedFile(path, outline.size, outline.modified)
+    file = ListedFile(path, FileVersion(outline.size, outline.modified))
     found, error = file_to_outline(file, source, ranged=True, points_of=outline.points)
     if error is not None or not found.ranges:
         return

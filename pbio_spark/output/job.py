@@ -181,7 +181,7 @@ class WriteJob:
             if (file.points or file.sums or file.size >= OUTLINED) and self.options.index == "sidecar":
                 placed = find_entry(fs, target)
                 counts = (file.records, *(0 for _ in self.priors))
-                modified = placed.modified if placed is not None else 0
+                modified = placed.version.modified if placed is not None else 0
                 outline = Outline(
                     file.size,
                     modified,

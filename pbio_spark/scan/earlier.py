@@ -60,7 +60,7 @@ class EarlierFormats:
 
     def _new_walk(self) -> Chunker:
         file, plan = self._file, self._plan
-        outline = read_sidecar(*locate(file.path), file.size, file.modified)
+        outline = read_sidecar(*locate(file.path), file.version)
         self._anchors = () if outline is None else outline.points
         resumption = Resumption(self._anchors, plan.errors.resync)
         return Chunker(self._source, file.path, self._formats, None, plan.limits, plan.walk, resumption)

@@ -19,6 +19,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.storage.globs import compile_glob, expand, is_glob, is_hidden, is_literal, unescape
 from pbio_spark.storage.listing import SPACE, PathEntry, find_entry, folder_entries, space_above
 from pbio_spark.storage.locations import check_key, from_where, full_path, locate
+from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire.container import refuse_bp_folder
 from pbio_spark.wire.hints.sidecar import sidecar_path
 
@@ -35,20 +36,24 @@ class ListedFile:
     """A file to read, or a folder that is read as one.
 
     Attributes:
-        path: for `paths.opened`, with its protocol unless it is local.
-        size: in bytes, at the time of listing.
-        modified: in seconds since 1970; 0 if the file system does not tell.
+        path: for `opened`, with its protocol unless it is local.
+        version: at the time of listing.
         partition: name and value of each `k=v` folder between the root and the file; None is a null.
         has_sidecar: whether it has a sidecar, which may be outdated.
-        identity: as in `paths.PathEntry`.
     """
 
     path: str
-    size: int
-    modified: float
+    version: FileVersion
     partition: tuple[tuple[str, str | None], ...] = ()
     has_sidecar: bool = False
-    identity: str = ""
+
+    @property
+    def size(self) -> int:
+        return self.version.size
+
+    @property
+    def modified(self) -> float:
+        return self.version.modified
 
 
 class ListingOptions(Protocol):
@@ -212,10 +217,10 @@ class _Lister:
         self, folder: PathEntry, partition: tuple[tuple[str, str | None], ...], above: tuple[str, ...]
     ) -> Iterator[ListedFile]:
         """The files in a folder; `above` are the identities of the folders that lead to it."""
-        if folder.identity and folder.identity in above:
+        if folder.version.identity and folder.version.identity in above:
             log.warning("%s is a link that leads back to a folder above it: left out", folder.path)
             return
-        above = (*above, folder.identity)
+        above = (*above, folder.version.identity)
         try:
             entries = folder_entries(self.fs, folder.path)
         except FileNotFoundError:
@@ -252,9 +257,8 @@ class _Lister:
     ) -> Iterator[ListedFile]:
         """A folder that counts as a file, unless the options leave it out."""
         assert self.mark is not None
-        mark = entries[self.mark]
-        size = sum(entry.size for entry in entries.values() if entry.kind == "file")
-        file = self._file(replace(folder, size=size, modified=mark.modified, identity=mark.identity), partition, False)
+        size = sum(entry.version.size for entry in entries.values() if entry.kind == "file")
+        file = self._file(replace(folder, version=replace(entries[self.mark].version, size=size)), partition, False)
         if file is not None:
             yield file
 
@@ -262,13 +266,13 @@ class _Lister:
         self, entry: PathEntry, partition: tuple[tuple[str, str | None], ...], has_sidecar: bool
     ) -> ListedFile | None:
         """The file, unless the options leave it out."""
-        before, after = self.options.modified_before, self.options.modified_after
+        before, after, modified = self.options.modified_before, self.options.modified_after, entry.version.modified
         if self.wanted is not None and not self.wanted.fullmatch(entry.name):
             return None
-        if (before is not None and entry.modified >= before) or (after is not None and entry.modified <= after):
+        if (before is not None and modified >= before) or (after is not None and modified <= after):
             return None
         path = full_path(self.fs, entry.path)
-        return ListedFile(path, entry.size, entry.modified, partition, has_sidecar, entry.identity)
+        return ListedFile(path, entry.version, partition, has_sidecar)
 
 
 def _walk(fs: AbstractFileSystem, glob: str) -> Iterator[str]:

@@ -118,7 +118,7 @@ def _outline(
     file: ListedFile, walk: bool, options: Options, store: FormatStore | None
 ) -> tuple[Outline, PbioError | None]:
     """The outline of a file, and why it is not more complete."""
-    known = read_sidecar(*locate(file.path), file.size, file.modified) if file.has_sidecar else None
+    known = read_sidecar(*locate(file.path), file.version) if file.has_sidecar else None
     if known is None and file.size >= REMEMBERED:
         known = _recall(file)
     if known is not None and not (known.is_whole or not walk):
@@ -240,7 +240,7 @@ def _recall(file: ListedFile) -> Outline | None:
         known = outline_from_json(_memory(file).read_bytes())
     except (OSError, LaterVersionError):
         return None
-    return known if known is not None and known.is_of(file.size, file.modified) else None
+    return known if known is not None and known.is_of(file.version) else None
 
 
 def _remember(file: ListedFile, outline: Outline) -> None:

@@ -135,7 +135,7 @@ def _with_next(split: Split, after: Split) -> Split:
 def is_as_planned(split: Split, source: BinaryIO) -> bool:
     """Whether a file has the size and the time that it had, and the outline's bytes where blocks are skipped."""
     entry = find_entry(*locate(split.file.path))
-    if entry is None or (entry.size, entry.modified) != (split.file.size, split.file.modified):
+    if entry is None or (entry.version.size, entry.version.modified) != (split.file.size, split.file.modified):
         return False
     return all(sample_of(source, place, split.file.size) == sample for place, sample in split.samples)
 

@@ -14,13 +14,14 @@ import pyarrow as pa
 from pbio_spark.columns import BatchLimits, FilePart, ReadPlan, read_batches
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
-from pbio_spark.scan.changed import check_planned, check_size, check_sums, check_unchanged, look
+from pbio_spark.scan.changed import check_planned, check_size, check_sums, check_unchanged
 from pbio_spark.scan.earlier import EarlierFormats
 from pbio_spark.scan.partitions import partition_value
 from pbio_spark.scan.planning import FileScan, Split
 from pbio_spark.scan.query.plan import Coming, QueryPlanner
 from pbio_spark.scan.skipping import is_as_planned, kept_parts
 from pbio_spark.storage.files import opened
+from pbio_spark.storage.version import FileVersion
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -114,7 +115,7 @@ def _read_split(
     formats = tuple(dict.fromkeys((*split.formats, *(form for form in plan.formats if len(form.id) == HASHED))))
     try:
         with opener(split) as source:
-            before = look(source)
+            before = FileVersion.of_open(source)
             if not is_stream:
                 check_planned(split, source, before)
             if split.blocks:
@@ -132,7 +133,7 @@ def _read_split(
                 errors = plan.errors if end == split.file.size else within
                 finder = None if earlier is None else earlier.before(start)
                 yield from read_batches(replace(plan, formats=formats, errors=errors), part, source, finder)
-            after = look(source)
+            after = FileVersion.of_open(source)
             check_size(split, after)
             if not is_stream:
                 check_unchanged(split, source, before, after)

@@ -2,6 +2,7 @@
 
 locations  from a path to its file system
 errors     what a disk or a store raises, as PbioErrors
+version    which file a name leads to, and in which state
 listing    what is at a path, in a folder, and above it
 globs      globs as in Hadoop
 files      opening, moving and removing

@@ -8,13 +8,13 @@ import stat
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import datetime
 from os.path import realpath
 from typing import TYPE_CHECKING, Any
 
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.locations import full_path, is_local, protocols
+from pbio_spark.storage.version import FileVersion
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -32,16 +32,11 @@ class PathEntry:
     Attributes:
         path: in the form of the file system.
         kind: `other` is a pipe, a socket or a device.
-        size: in bytes.
-        modified: in seconds since 1970; 0 if the file system does not say.
-        identity: stays when a local file is renamed, and changes when an object is replaced; empty if unknown.
     """
 
     path: str
     kind: str
-    size: int
-    modified: float
-    identity: str
+    version: FileVersion
 
     @property
     def name(self) -> str:
@@ -122,20 +117,9 @@ def _check_listed(folder: str, info: Mapping[str, Any]) -> None:
 
 def _entry(path: str, found: os.stat_result) -> PathEntry:
     kind = "folder" if stat.S_ISDIR(found.st_mode) else "file" if stat.S_ISREG(found.st_mode) else "other"
-    return PathEntry(path, kind, found.st_size, found.st_mtime, f"{found.st_dev}:{found.st_ino}")
+    return PathEntry(path, kind, FileVersion.of_stat(found))
 
 
 def _remote_entry(info: Mapping[str, Any]) -> PathEntry:
     kind = {"directory": "folder", "file": "file"}.get(info["type"], "other")
-    identity = str(info.get("ETag") or info.get("etag") or "")
-    return PathEntry(info["name"].rstrip("/"), kind, info["size"] or 0, _modified_of(info), identity)
-
-
-def _modified_of(info: Mapping[str, Any]) -> float:
-    for key in ("mtime", "LastModified", "last_modified", "updated", "created"):
-        moment = info.get(key)
-        if isinstance(moment, datetime):
-            return moment.timestamp()
-        if isinstance(moment, int | float):
-            return float(moment)
-    return 0.0
+    return PathEntry(info["name"].rstrip("/"), kind, FileVersion.of_info(info))

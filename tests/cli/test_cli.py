@@ -16,6 +16,7 @@ from fsspec.implementations.local import LocalFileSystem
 from ecode.types import ENUMERATION, FLOAT64, INT32, INT64, Field, Notes, record
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.formats.layout import record_to_format
+from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables import read
 from pbio_spark.wire import FileWriter, ItemKind, Scanner
 from pbio_spark.wire.hints.sidecar import read_sidecar
@@ -151,7 +152,7 @@ def test_index_writes_what_spark_splits_by(pbio: Pbio, readings: Path) -> None:
     assert (ran.code, ran.err) == (0, "")
     assert ran.out == f"{readings}: formats: 2, records: 4, places: 0\n"
     state = readings.stat()
-    outline = read_sidecar(LocalFileSystem(), str(readings), state.st_size, state.st_mtime)
+    outline = read_sidecar(LocalFileSystem(), str(readings), FileVersion.of_stat(state))
     assert outline is not None
     assert outline.is_whole
     assert [(f.machine, count) for f, count in zip(outline.formats, outline.counts, strict=True)] == [

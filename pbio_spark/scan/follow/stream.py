@@ -24,6 +24,7 @@ from pbio_spark.scan.planning import Split, pack
 from pbio_spark.scan.query.plan import Coming, QueryPlanner
 from pbio_spark.scan.query.schema import is_wanted
 from pbio_spark.scan.splits import read_splits
+from pbio_spark.storage.version import FileVersion
 from pbio_spark.versions import FILE_OFFSET
 
 ATTEMPTS = 5
@@ -99,7 +100,7 @@ class FileStream(Follower):
         is_damaged = file.damaged is not None and self._follower.has_damage(sight, file)
         stop = file.damaged if is_damaged and file.damaged is not None else file.to.offset
         return FollowedSplit(
-            ListedFile(file.path, stop, file.modified, file.folders),
+            ListedFile(file.path, FileVersion(stop, file.modified), file.folders),
             file.start.offset,
             stop,
             file.start.ordinal,

@@ -21,6 +21,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.storage.files import move_file, opened
 from pbio_spark.storage.locations import full_path, is_local
+from pbio_spark.storage.version import FileVersion
 from pbio_spark.versions import SIDECAR, LaterVersionError
 from pbio_spark.wire.hints.ranges import Ranges, ranges_from_json, ranges_to_json
 
@@ -98,8 +99,8 @@ class Outline:
     sums: tuple[int, ...] = ()
     ranges: tuple[Ranges, ...] = ()
 
-    def is_of(self, size: int, modified: float) -> bool:
-        return (self.size, self.modified) == (size, modified)
+    def is_of(self, version: FileVersion) -> bool:
+        return (self.size, self.modified) == (version.size, version.modified)
 
     @property
     def blocks(self) -> tuple[ChecksumBlock, ...]:
@@ -231,7 +232,7 @@ def sidecar_path(path: str) -> str:
     return f"{folder}{slash}.{name}.outline"
 
 
-def read_sidecar(fs: AbstractFileSystem, path: str, size: int, modified: float) -> Outline | None:
+def read_sidecar(fs: AbstractFileSystem, path: str, version: FileVersion) -> Outline | None:
     """The outline in a file's sidecar; None if it is missing or does not fit the current file.
 
     Raises LaterVersionError: without the sidecar, columns may be missing and checksums would not be compared.
@@ -247,10 +248,11 @@ def read_sidecar(fs: AbstractFileSystem, path: str, size: int, modified: float) 
         raise error.at(file=full_path(fs, sidecar_path(path))) from None
     if outline is None:
         return None
+    modified = version.modified
     # A store may list milliseconds, but states the time of a single object in whole seconds.
     if not is_local(fs) and min(modified, outline.modified) == max(modified, outline.modified) // 1:
         outline = replace(outline, modified=modified)
-    return outline if outline.is_of(size, modified) else None
+    return outline if outline.is_of(version) else None
 
 
 def write_sidecar(fs: AbstractFileSystem, path: str, outline: Outline) -> None:

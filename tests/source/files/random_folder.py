@@ -12,6 +12,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.scan.listing import ListedFile
 from pbio_spark.scan.outlines import file_to_outline
 from pbio_spark.storage.locations import locate
+from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import FileWriter, ItemKind, Scanner
 from pbio_spark.wire.hints.sidecar import write_sidecar
 from tests.source.samples import MIDDLE, formatted, reading
@@ -170,7 +171,7 @@ class RandomFolder:
         if (path := self.some("")) is not None and self.files[path].rows:
             found = path.stat()
             with path.open("rb") as source:
-                outline, _ = file_to_outline(ListedFile(str(path), found.st_size, found.st_mtime), source, ranged=True)
+                outline, _ = file_to_outline(ListedFile(str(path), FileVersion.of_stat(found)), source, ranged=True)
                 write_sidecar(*locate(str(path)), outline.with_sums(source) if self.random.random() < 0.3 else outline)
 
 

@@ -15,12 +15,13 @@ import pbio_spark as pbio
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
 from pbio_spark.scan import splits
-from pbio_spark.scan.changed import OpenState, check_planned, look
+from pbio_spark.scan.changed import check_planned
 from pbio_spark.scan.listing import ListedFile
 from pbio_spark.scan.outlines import file_to_outline
 from pbio_spark.scan.planning import Split
 from pbio_spark.source.reader import PbioPartition
 from pbio_spark.storage.locations import locate
+from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.hints.sidecar import STEP, write_sidecar
 from tests.source.local import batches, plan
@@ -82,7 +83,7 @@ def test_a_file_that_became_shorter_is_an_error(file: Path, change: str, mode: s
 def test_a_file_with_checksums_that_became_shorter_is_not_taken_for_a_corrupt_one(file: Path, change: str) -> None:
     with file.open("rb") as source:
         found = file.stat()
-        outline, _ = file_to_outline(ListedFile(str(file), found.st_size, found.st_mtime), source)
+        outline, _ = file_to_outline(ListedFile(str(file), FileVersion.of_stat(found)), source)
         write_sidecar(*locate(str(file)), outline.with_sums(source))
     reader = plan(file.parent, ignoreCorruptFiles=True)
     CHANGES[change](file)
@@ -115,7 +116,7 @@ def test_appending_to_a_file_with_index_and_checksums_makes_it_not_corrupt(tmp_p
     path = write_readings(tmp_path / "a.ffs", MIDDLE, range(300), indexed=True)
     found = path.stat()
     with path.open("rb") as source:
-        outline, _ = file_to_outline(ListedFile(str(path), found.st_size, found.st_mtime), source)
+        outline, _ = file_to_outline(ListedFile(str(path), FileVersion.of_stat(found)), source)
         write_sidecar(*locate(str(path)), outline.with_sums(source))
     reader = plan(tmp_path)
     write_readings(path, MIDDLE, range(300, 310), append=True, indexed=True)
@@ -128,7 +129,7 @@ def test_checksums_of_planned_blocks_hold_though_the_file_grew(tmp_path: Path) -
     large(path, 0, indexed=True)
     found = path.stat()
     with path.open("rb") as source:
-        outline, _ = file_to_outline(ListedFile(str(path), found.st_size, found.st_mtime), source)
+        outline, _ = file_to_outline(ListedFile(str(path), FileVersion.of_stat(found)), source)
         write_sidecar(*locate(str(path)), outline.with_sums(source))
     assert outline.points
     reader = plan(tmp_path)
@@ -225,7 +226,7 @@ def test_where_files_have_no_times_or_identities_their_bytes_decide(
     divided: Path, change: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     reader = plan(divided.parent, maxPartitionBytes="5m")
-    monkeypatch.setattr(splits, "look", lambda source: OpenState(source.seek(0, os.SEEK_END), 0.0, ""))
+    monkeypatch.setattr(FileVersion, "of_open", lambda source: FileVersion(source.seek(0, os.SEEK_END), 0.0, ""))
     assert sum(batch.num_rows for batch in batches(reader)) == 100
     REWRITINGS[change](divided)
     for place in reader.partitions()[1:]:
@@ -254,10 +255,10 @@ class Stored(io.BytesIO):
     ],
 )
 def test_an_object_is_another_if_its_tag_is(divided: Path, planned: str, found: str, is_same: bool) -> None:
-    file = ListedFile(str(divided), divided.stat().st_size, 1.0, identity=planned)
+    file = ListedFile(str(divided), FileVersion(divided.stat().st_size, 1.0, planned))
     source = Stored(divided.read_bytes(), found)
-    state = look(source)
-    assert state == OpenState(file.size, 0.0, found)
+    state = FileVersion.of_open(source)
+    assert state == FileVersion(file.size, 0.0, found)
     split = Split(file, STEP, file.size, None)
     with nullcontext() if is_same else pytest.raises(PbioError, match=r"PBIO_FILE_CHANGED.*replaced"):
         check_planned(split, source, state)

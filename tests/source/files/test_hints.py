@@ -366,7 +366,7 @@ def test_a_sound_outline_is_used(tmp_path: Path, plan: ReadPlan, monkeypatch: py
     sample = Sample(tmp_path / "a", 1, indexed=False)
     sample.write_outline()
     file = sample.listed()
-    outline = read_sidecar(FS, str(sample.path), file.size, file.modified)
+    outline = read_sidecar(FS, str(sample.path), file.version)
     assert outline is not None
     assert len(outline.points) > 5
     assert len(outline_to_json(outline)) > 500

@@ -21,6 +21,7 @@ from pbio_spark.scan.listing import list_files
 from pbio_spark.scan.outlines import file_to_outline, outline_files
 from pbio_spark.scan.planning import plan_partitions
 from pbio_spark.storage.files import opened
+from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.hints.sidecar import (
     STEP,
@@ -157,7 +158,7 @@ def test_a_sidecar_of_another_file_is_ignored(large: Path) -> None:
     index(large)
     os.utime(large, (1, 1))
     fs = fsspec.filesystem("file")
-    assert read_sidecar(fs, str(large), large.stat().st_size, 1.0) is None
+    assert read_sidecar(fs, str(large), FileVersion(large.stat().st_size, 1.0)) is None
     assert read_in_parts(large, scanLimit=1) == 1
 
 

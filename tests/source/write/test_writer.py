@@ -20,6 +20,7 @@ from pbio_spark.output.folders import FolderColumns
 from pbio_spark.scan.planning import scan_files
 from pbio_spark.source.reader import PbioPartition, PbioReader
 from pbio_spark.source.writer import PbioWriter, TaskMessage
+from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import ItemKind, Scanner, decode, read_index
 from pbio_spark.wire.hints.sidecar import outline_from_json, sidecar_path
 from tests.channels.spaces import COUNT, again, values
@@ -161,7 +162,7 @@ def test_a_large_file_gets_a_sidecar(spark: SparkSession, tmp_path: Path) -> Non
     (file,) = files_in(tmp_path)
     outline = outline_from_json(Path(sidecar_path(str(file))).read_bytes())
     assert outline is not None
-    assert outline.is_of(file.stat().st_size, file.stat().st_mtime)
+    assert outline.is_of(FileVersion.of_stat(file.stat()))
     assert outline.counts == (90_000,)
     assert len(outline.points) == file.stat().st_size // (4 << 20)
     scanner = Scanner(file.read_bytes(), formats={f.id: f for f in outline.formats}, offset=outline.points[-1].offset)

@@ -20,6 +20,7 @@ from pbio_spark.options.options import Options
 from pbio_spark.scan import planning, splits
 from pbio_spark.scan.listing import list_files
 from pbio_spark.scan.outlines import file_to_outline
+from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import FileWriter, Scanner
 from pbio_spark.wire.hints.sidecar import _digest, read_sidecar, sidecar_path, write_sidecar
 from tests.source.files.skipping.made import FORMATS, FS, index
@@ -116,7 +117,7 @@ def test_the_same_time_and_size_hide_no_change_of_an_edge(ordered: Path) -> None
 def test_checksums_find_any_change(ordered: Path) -> None:
     before = ordered.stat()
     with ordered.open("rb") as source:
-        known = read_sidecar(FS, str(ordered), before.st_size, before.st_mtime)
+        known = read_sidecar(FS, str(ordered), FileVersion.of_stat(before))
         assert known is not None
         write_sidecar(FS, str(ordered), known.with_sums(source))
     assert rows(ordered) == LARGE
@@ -131,7 +132,7 @@ def test_checksums_find_any_change(ordered: Path) -> None:
 
 def test_verify_finds_a_lie(ordered: Path) -> None:
     stat = ordered.stat()
-    known = read_sidecar(FS, str(ordered), stat.st_size, stat.st_mtime)
+    known = read_sidecar(FS, str(ordered), FileVersion.of_stat(stat))
     assert known is not None
     with ordered.open("rb") as source:
         assert list(range_problems(str(ordered), source, known)) == []
@@ -153,7 +154,7 @@ def test_outlines_without_ranges_are_read_as_before(ordered: Path) -> None:
     del said["ranges"], said["digest"]
     sidecar.write_text(json.dumps({**said, "digest": _digest(said)}))
     stat = ordered.stat()
-    known = read_sidecar(FS, str(ordered), stat.st_size, stat.st_mtime)
+    known = read_sidecar(FS, str(ordered), FileVersion.of_stat(stat))
     assert known is not None
     assert known.ranges == ()
     assert rows(ordered) == LARGE

@@ -14,6 +14,7 @@ from pbio_spark.options.options import Options
 from pbio_spark.scan import planning
 from pbio_spark.source import reader as reader_module
 from pbio_spark.source.reader import PbioPartition, PbioReader
+from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.hints.sidecar import read_sidecar, write_sidecar
 from tests.source.files.skipping.made import FORMATS, FS, index
@@ -70,7 +71,7 @@ def test_where_all_files_are_spared_one_task_notes_them(ordered: Path, monkeypat
 
 def test_a_spared_file_with_checksums_is_compared_all_the_same(ordered: Path) -> None:
     stat = ordered.stat()
-    known = read_sidecar(FS, str(ordered), stat.st_size, stat.st_mtime)
+    known = read_sidecar(FS, str(ordered), FileVersion.of_stat(stat))
     assert known is not None
     with ordered.open("rb") as source:
         write_sidecar(FS, str(ordered), known.with_sums(source))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 import sys
-from collections.abc import Awaitable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -45,7 +45,7 @@ def names(address: Address, encryption: Encryption) -> None:
         async with await GridConsumer.connect(address, tls=encryption.context()) as consumer:
             return await consumer.names()
 
-    found = _run(run())
+    found = asyncio.run(run())
     print(table(("event", "name space"), [(printable(one.name), printable(one.namespace)) for one in found]))
 
 
@@ -72,7 +72,7 @@ def query(
         async with await GridConsumer.connect(address, _types(wanted, type_), tls=tls) as consumer:
             return await consumer.query(wanted, parameters)
 
-    print(_event_to_json(_run(run())))
+    print(_event_to_json(asyncio.run(run())))
 
 
 @takes(Encryption)
@@ -117,7 +117,7 @@ def subscribe(
         except TimeoutError:
             pass
 
-    _run(in_time())
+    asyncio.run(in_time())
 
 
 @dataclass(frozen=True)
@@ -185,7 +185,7 @@ def publish(
                 await producer.publish(wanted, row, sequence=None if first is None else first + number)
             return await subscription.unsubscribe()
 
-    said = _run(run())
+    said = asyncio.run(run())
     print(f"{printable(name)}: events sent: {count}" + (f"; the consumer says: {printable(said)}" if said else ""))
     _report(said, count)
 
@@ -207,13 +207,6 @@ def _report(said: str | None, sent: int) -> None:
         reason = f"the consumer refused {handed.refused} of {sent} events"
         why = ": " if handed.refused == 1 else ", the first because: "
         raise PbioError("PBIO_REFUSED", f"{reason}{why}{handed.reason}")
-
-
-def _run(work: Awaitable[Any]) -> Any:
-    async def run() -> Any:
-        return await work
-
-    return asyncio.run(run())
 
 
 def _event_name(name: str, namespace: str | None) -> EventName:

@@ -17,7 +17,6 @@ from functools import singledispatchmethod
 
 from ecode.native import Lines
 from pbio_spark.columns.decode.plan import Load, order_of
-from pbio_spark.columns.encode.counts import column_of, count_extents
 from pbio_spark.columns.encode.plan import (
     Chars,
     Count,
@@ -31,14 +30,17 @@ from pbio_spark.columns.encode.plan import (
     Preset,
     Structure,
     Text,
+    names_control,
 )
 from pbio_spark.columns.encode.text import HEADER, HELPERS, At, KernelWriter, Reason, entry
-from pbio_spark.columns.encode.wide import WIDE, write_calls
 from pbio_spark.wire.header import header_to_bytes
 from pbio_spark.wire.images import align
 
 GROUP = 8
 """How many nodes one function writes: the compiler's time grows faster than the number of nodes."""
+
+WIDE = 40
+"""A structure of more nodes than this is written in a loop. A field that can be null may be two nodes."""
 
 _BIG = "_swapped" if sys.byteorder == "little" else ""
 
@@ -112,7 +114,7 @@ class _Generator(KernelWriter):
         for i in range(0, len(nodes), step):
             calls = [self.shape(node) for node in nodes[i : i + step]]
             self.start()
-            write_calls(self, calls, in_a_loop=step > GROUP)
+            self.calls(calls, in_a_loop=step > GROUP)
             names.append(f"fill_{self.function_count}")
             self.function_count += 1
             self.define(f"{names[-1]}(table, start, image, index, end)")
@@ -384,9 +386,41 @@ class _Generator(KernelWriter):
     def _(self, node: Count, image: str, index: str) -> None:
         count = self.let("count", "0")
         for counted in node.nodes:
-            count_extents(self, self.at, counted, node.place, count, index)
-        self.refuse_if(f"{count} > {node.high}", self.at(column_of(node.nodes[0])), index, Reason.COUNT)
+            self._count_extents(counted, node.place, count, index)
+        self.refuse_if(f"{count} > {node.high}", self.at(_column_of(node.nodes[0])), index, Reason.COUNT)
         self.store(node.place, image, f"as_{node.place.type}({count})")
+
+    def _count_extents(self, node: Node, control: Load, count: str, index: str) -> None:
+        """Raise the variable `count` to the greatest extent of the arrays in a node that name the control field."""
+        body = self.body
+        match node:
+            case Chars():
+                column = self.at(node.column)
+                with body.block(f"if {column.is_valid(index)}:"):
+                    first, last = self.bounds(column, index)
+                    body.line(f"{count} = max({count}, {last} - {first})")
+            case Deref():
+                with body.block(f"if {self.at(node.column).is_valid(index)}:"):
+                    self._count_extents(node.target, control, count, index)
+            case Items():
+                self._count_items(node, control, count, index)
+            case _:
+                raise TypeError(node)
+
+    def _count_items(self, node: Items, control: Load, count: str, index: str) -> None:
+        body, deeper = self.body, names_control(node.item, control)
+        with ExitStack() as stack:
+            for d, number in enumerate(node.columns):
+                column = self.at(number)
+                stack.enter_context(body.block(f"if {column.is_valid(index)}:"))
+                first, last = self.bounds(column, index)
+                if node.extents[d] == control:
+                    body.line(f"{count} = max({count}, {last} - {first})")
+                if not deeper and control not in node.extents[d + 1 :]:
+                    return
+                index = self.variable("element")
+                stack.enter_context(body.block(f"for {index} in range({first}, {last}):"))
+            self._count_extents(node.item, control, count, index)
 
 
 def _listed(parts: Sequence[object]) -> str:
@@ -398,3 +432,13 @@ def _is_copied(node: Number) -> bool:
     return node.load == "bytes" or (
         node.load == node.place.type and not node.place.order and node.low is node.high is None
     )
+
+
+def _column_of(node: Node) -> int:
+    """The column of an array."""
+    match node:
+        case Chars(column=column) | Deref(column=column):
+            return column
+        case Items(columns=columns):
+            return columns[0]
+    raise TypeError(node)

@@ -6,6 +6,8 @@ kernel depends on the number of shapes, and its machine code still has the numbe
 
 from __future__ import annotations
 
+import struct
+from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import IntEnum
 
@@ -193,3 +195,50 @@ class KernelWriter:
     def copy_constant(self, to: str, data: bytes) -> None:
         at = self.argument(f"{entry('constants')} + {self.constant(data)}")
         self.body.line(f"copy({to}, {at}, {self.argument(len(data))})")
+
+    def calls(self, calls: Sequence[tuple[str, list[str]]], *, in_a_loop: bool) -> None:
+        """Write the text that makes some calls, in their order, and returns as soon as one of them refuses.
+
+        The compiler's time grows with the lines of a kernel. In a loop over a list, it is that of the different shapes
+        of nodes, and a thousand fields compile as fast as ten; a row takes a fifth longer.
+
+        Args:
+            calls: the name of each function, and the arguments in which nodes of its shape differ.
+        """
+        if not in_a_loop:
+            for name, arguments in calls:
+                self._call(name, arguments)
+            return
+        apart = [(name, [_base_and_number(argument) for argument in arguments]) for name, arguments in calls]
+        kinds = list(dict.fromkeys((name, tuple(base for base, _ in pairs)) for name, pairs in apart))
+        kind_numbers = {kind: number for number, kind in enumerate(kinds)}
+        width = 1 + max(len(bases) for _, bases in kinds)
+        listed = bytearray()
+        for name, pairs in apart:
+            said = [kind_numbers[name, tuple(base for base, _ in pairs)], *(number for _, number in pairs)]
+            listed += struct.pack(f"={width}q", *said, *(0 for _ in range(width - len(said))))
+        body = self.body
+        body.line(f"at = {entry('constants')} + {self.constant(bytes(listed))}")
+        with body.block(f"for _ in range({len(calls)}):"):
+            body.line("kind = load_int64(at)")
+            for number, (name, bases) in enumerate(kinds):
+                with body.block(f"{'elif' if number else 'if'} kind == {number}:"):
+                    self._call(name, [f"{base}load_int64(at + {8 * i})" for i, base in enumerate(bases, 1)])
+            body.line(f"at += {8 * width}")
+
+    def _call(self, name: str, arguments: Sequence[str]) -> None:
+        self.body.line(f"end = {name}(table, start, image, index, end{''.join(f', {one}' for one in arguments)})")
+        with self.body.block("if end < 0:"):
+            self.body.line("return end")
+
+
+def _base_and_number(argument: str) -> tuple[str, int]:
+    """What an argument adds its number to (see `KernelWriter.argument`), and the number.
+
+    >>> _base_and_number("image + 8"), _base_and_number("as_int64(-3)")
+    (('image + ', 8), ('', -3))
+    """
+    base, _, number = argument.rpartition(" + ")
+    if base:
+        return f"{base} + ", int(number)
+    return "", int(argument.removeprefix("as_int64(").removesuffix(")"))

@@ -6,7 +6,6 @@ remembered  many files -> few bytes
 progress    the offsets of a stream
 matching    files that were read <-> existing files
 advance     how far one file can be read now
-loss        rows that are gone before they were read
 folders     the files of a stream's paths at one moment
 follower    from one offset to the next
 stream      the same in JSON, and the tasks that read between two offsets

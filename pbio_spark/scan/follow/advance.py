@@ -25,7 +25,6 @@ class Advance:
         head: of the digest; empty without a record.
         formats: known formats of the file up to `to`, by ID.
         used: the formats of its records.
-        has_unknown: whether some records have an unknown format.
         is_all: whether it has all complete records.
         damage: the damage after it, if any.
         cut: the incomplete last record of the file; None if the file ends properly.
@@ -36,7 +35,6 @@ class Advance:
     head: str
     formats: Mapping[bytes, Format]
     used: tuple[Format, ...]
-    has_unknown: bool
     is_all: bool
     damage: PbioError | None
     cut: TruncatedError | None
@@ -67,22 +65,6 @@ def advance(
     Raises PBIO_NOT_FFS, or what is wrong with a format body.
     """
     before = digest.copy()
-    found = _advance(source, name, end, start, digest, known, room)
-    if found.has_unknown and start.offset:
-        known = {**known, **formats_before(source, name, start.offset)}
-        found = _advance(source, name, end, start, before, known, room)
-    return found
-
-
-def _advance(
-    source: BinaryIO,
-    name: str,
-    end: int,
-    start: Mark,
-    digest: Digest,
-    known: Mapping[bytes, Format],
-    room: int | None,
-) -> Advance:
     chunker = Chunker(source, name, tuple(known.values()), limits=CHUNKS)
     used: set[int] = set()
     to = start
@@ -110,9 +92,13 @@ def _advance(
         to = digest.mark(int(ends[count - 1]), chunk.ordinal + count)
         if not is_all:
             break
+    if UNKNOWN_FORMAT in used and start.offset:
+        earlier = formats_before(source, name, start.offset)
+        if not earlier.keys() <= known.keys():
+            return advance(source, name, end, start, before, {**known, **earlier}, room)
     formats = {form.id: form for form in chunker.formats}
     forms = tuple(form for number, form in enumerate(chunker.formats) if number in used)
-    return Advance(start, to, digest.head, formats, forms, UNKNOWN_FORMAT in used, is_all, damage, cut)
+    return Advance(start, to, digest.head, formats, forms, is_all, damage, cut)
 
 
 def formats_before(source: BinaryIO, name: str, end: int) -> dict[bytes, Format]:

@@ -17,7 +17,6 @@ from pbio_spark.options.options import Options
 from pbio_spark.scan.follow.advance import Advance, advance, formats_before
 from pbio_spark.scan.follow.digest import Digest, Mark, read_marks
 from pbio_spark.scan.follow.folders import Folders
-from pbio_spark.scan.follow.loss import refuse_loss
 from pbio_spark.scan.follow.matching import SAME_TIME, Comparer, Matched, match
 from pbio_spark.scan.follow.progress import NOWHERE, SHOWN, FileProgress, Progress
 from pbio_spark.scan.follow.sight import Sight, look_at, open_sight
@@ -354,6 +353,26 @@ class FileFollower:
         if is_renamed or time.time() - sight.file.modified > ABANDONED:
             self._told.add(key)
             log.warning("%s ends inside a record, of which %d bytes have been written", sight.path, size)
+
+
+def refuse_loss(file: FileProgress, options: Options) -> None:
+    """Raise PBIO_ROWS_GONE for lost unread rows, or log them if the options tolerate that.
+
+    Lost are the rows of the batch that reads the file, or otherwise those after the read part.
+    """
+    rows = f"rows from record {file.to.ordinal} on"
+    if file.start is not None:
+        count = file.to.ordinal - file.start.ordinal
+        rows = f"{count} rows, records {file.start.ordinal} to {file.to.ordinal - 1}," if count else "rows"
+    error = PbioError(
+        "PBIO_ROWS_GONE",
+        f"{rows} had not been read yet: the file was removed, truncated or overwritten, and no other file has them",
+        file=file.path or None,
+        hint="put the file back, under any name; or continue without these rows, with ignoreMissingFiles=true",
+    )
+    if not options.ignore_missing_files:
+        raise error
+    log.warning("%s", error)
 
 
 def _together(

@@ -19,6 +19,8 @@ import logging
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from cachetools import FIFOCache
+
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.scan.follow.digest import START, Mark, read_marks
@@ -43,7 +45,7 @@ class Comparer:
             formats_of: the known formats of the records up to a mark.
         """
         self._formats_of = formats_of
-        self._known: dict[tuple[str, int, str, bool], bool] = {}
+        self._known: FIFOCache[tuple[str, int, str, bool], bool] = FIFOCache(MEMORY)
 
     def is_same(self, sight: Sight, file: FileProgress, mark: Mark, *, whole: bool) -> bool:
         """Whether a file has the records that were read of another, up to a mark.
@@ -78,8 +80,6 @@ class Comparer:
                 known[n] = found.get(file.to.offset) == file.to.digest
                 if not sight.is_fresh:
                     self._known[keys[n]] = known[n]
-            if len(self._known) > MEMORY:
-                self._known.clear()
         return [n for n, is_same in known.items() if is_same]
 
     def _digests(self, sight: Sight, files: Sequence[FileProgress], *, whole: bool) -> dict[int, str]:

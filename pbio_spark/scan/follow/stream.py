@@ -12,8 +12,7 @@ import pyarrow as pa
 
 from pbio_spark.columns import ReadPlan
 from pbio_spark.options.options import Options
-from pbio_spark.scan.follow.follower import FileFollower
-from pbio_spark.scan.follow.loss import refuse_loss
+from pbio_spark.scan.follow.follower import FileFollower, refuse_loss
 from pbio_spark.scan.follow.matching import Comparer, match
 from pbio_spark.scan.follow.migration import migrate
 from pbio_spark.scan.follow.progress import FileProgress, Progress, parsing, progress_from_json, progress_to_json

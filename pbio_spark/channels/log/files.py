@@ -13,8 +13,6 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager, suppre
 from tempfile import SpooledTemporaryFile
 from typing import TYPE_CHECKING, Any, BinaryIO, TypeAlias, TypeVar, cast
 
-from fsspec.implementations.local import LocalFileSystem
-
 from pbio_spark.channels.layout import FOLDERS, is_own, is_temporary, name_of, new_temporary_path
 from pbio_spark.errors import PbioError
 from pbio_spark.keywords import check_storage_options
@@ -22,7 +20,7 @@ from pbio_spark.storage.atomic import NewFile, create_file, replace_file, sync_f
 from pbio_spark.storage.errors import definite, translated
 from pbio_spark.storage.files import make_folder, open_file
 from pbio_spark.storage.listing import space_above
-from pbio_spark.storage.locations import locate
+from pbio_spark.storage.locations import is_local, locate, protocols
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -53,22 +51,22 @@ class Folder:
     def __init__(self, root: Path, **storage_options: Any) -> None:
         """`storage_options` go to fsspec."""
         fs, path = locate(root, **storage_options)
-        self.is_local = isinstance(fs, LocalFileSystem)
+        self.is_local = is_local(fs)
         check_storage_options(storage_options, _OF_SPACES, is_local=self.is_local)
         self.root = root = os.fsdecode(root)
         self._path = path.rstrip("/")
-        protocols = {fs.protocol} if isinstance(fs.protocol, str) else set(fs.protocol)
-        if not (self.is_local or protocols & CONDITIONAL):
+        names = set(protocols(fs))
+        if not (self.is_local or names & CONDITIONAL):
             raise PbioError(
                 "PBIO_CANNOT_CREATE",
-                f"the file system ({' or '.join(sorted(protocols))}) cannot create a file only if it is new",
+                f"the file system ({' or '.join(sorted(names))}) cannot create a file only if it is new",
                 file=root,
                 hint="keep a channel space on a local disk or on S3",
             )
         # Changes by others must be visible at once, so this file system must not cache listings.
         self._fs: AbstractFileSystem
         self._fs, _ = locate(root, **{**storage_options, "use_listings_cache": False})
-        self._needs_probe = not self.is_local and "memory" not in protocols
+        self._needs_probe = not self.is_local and "memory" not in names
 
     def path(self, name: str) -> str:
         """The path of a file, for messages and other readers."""
@@ -79,8 +77,7 @@ class Folder:
         """Where the folder is, with links resolved; None if only this process sees it."""
         if self.is_local:
             return os.path.realpath(self._path)
-        names = (self._fs.protocol,) if isinstance(self._fs.protocol, str) else self._fs.protocol
-        if "s3" not in names:
+        if "s3" not in protocols(self._fs):
             return None
         settings = getattr(self._fs, "client_kwargs", None) or {}
         server = getattr(self._fs, "endpoint_url", None) or settings.get("endpoint_url")

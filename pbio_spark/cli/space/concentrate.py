@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import math
 import signal
 import time
 from typing import TYPE_CHECKING, Annotated
 
 from pbio_spark.cli.console import duration, printable, size
 from pbio_spark.cli.space.derive import Root
+from pbio_spark.storage.backoff import Backoff
 
 if TYPE_CHECKING:
     from pbio_spark.channels import Concentrator
@@ -46,12 +48,12 @@ def concentrate(
     limits = ConcentratorLimits(linger / 1000, publication, waiting)
     made = Concentrator(ChannelSpace.open(root, concentrator="off"), limits)
     before = {number: signal.signal(number, stop) for number in (signal.SIGINT, signal.SIGTERM)}
-    end = None if seconds is None else time.monotonic() + seconds
     with made:
         print(f"{printable(root)}: process {made.process} commits for the writers at {made.place.socket}", flush=True)
         reported, due = 0, time.monotonic() + _REPORT
-        while not signals and made.failure is None and (end is None or time.monotonic() < end):
-            time.sleep(_LOOK if end is None else max(0, min(_LOOK, end - time.monotonic())))
+        for _ in Backoff(_LOOK).attempts(math.inf if seconds is None else seconds):
+            if signals or made.failure is not None:
+                break
             if time.monotonic() >= due:
                 if made.totals.publications != reported:
                     print(f"{printable(root)}: {_said(made)}, writers: {made.writers}", flush=True)

@@ -47,27 +47,18 @@ REPEATS = 3
 WATCHED = {
     "open the space": ["pbio_spark.source.channels.writer:_opened"],
     "compile": ["pbio_spark.columns.encode.encoder:compile_kernel"],
-    "concatenate": ["pbio_spark.source.channels.task:_pieces"],
-    "group": [
-        "pbio_spark.channels.publish.prepare:concentrate",
-        "pbio_spark.channels.publish.gather:group",
-        "pbio_spark.channels.publish.straight:group",
-    ],
+    "concatenate": ["pyarrow:concat_batches"],
+    "group": ["pbio_spark.channels.publish.prepare:group"],
     "encode": ["pbio_spark.columns.encode.encoder:Encoder.encode_into"],
-    "digest": ["pbio_spark.source.channels.task:contents_of_all", "pbio_spark.channels.publish.straight:contents_of"],
+    "digest": ["pbio_spark.channels.publish.packed:contents_of_all"],
     "derive": ["pbio_spark.channels.derive.deriver:Deriver.derive"],
     "file": [
         "pbio_spark.output.file:OutputFile.__init__",
         "pbio_spark.output.file:OutputFile._write",
         "pbio_spark.output.file:OutputFile.close",
-        "pbio_spark.storage.atomic:NewFile.write",
-    ],
-    "wait for the disk": [
-        "pbio_spark.source.channels.background:BackgroundFiles.add",
-        "pbio_spark.source.channels.background:BackgroundFiles.bring",
-        "pbio_spark.source.channels.background:BackgroundFiles.wait",
     ],
     "outline": ["pbio_spark.output.job:write_sidecar"],
+    "wait for the disk": ["concurrent.futures:Future.result", "concurrent.futures:ThreadPoolExecutor.shutdown"],
     "bytes": ["pbio_spark.columns.files.chunks:Chunker.chunks"],
     "decode": ["pbio_spark.columns.files.batches:BatchMaker.chunk_to_batches"],
 }

@@ -60,15 +60,13 @@ if TYPE_CHECKING:
     from pbio_spark.channels.position import Position
     from pbio_spark.channels.presence.expiry import expired
     from pbio_spark.channels.presence.subscribers import ANONYMOUS, Subscriber
-    from pbio_spark.channels.publish.batch import Published
     from pbio_spark.channels.publish.delivery import NotDeliveredError, seconds_to_wait, wait_for_subscribers
-    from pbio_spark.channels.publish.gather import Gatherer
-    from pbio_spark.channels.publish.packed import Packed, Store, contents_of_all, pack, remove_packed
+    from pbio_spark.channels.publish.packed import Packed, remove_files
     from pbio_spark.channels.publish.prepare import Preparer
-    from pbio_spark.channels.publish.publisher import Publisher
+    from pbio_spark.channels.publish.publisher import Published, Publisher
     from pbio_spark.channels.publish.records import RecordPreparer, Records
-    from pbio_spark.channels.publish.straight import StraightWriter, is_straight
     from pbio_spark.channels.publish.submission import Columns, Submission
+    from pbio_spark.channels.publish.task import TaskWriter
     from pbio_spark.channels.space import ChannelSpace
     from pbio_spark.channels.subscribe.data_files import DataFiles
     from pbio_spark.channels.subscribe.delivered import Delivery, Event
@@ -115,12 +113,6 @@ __all__ = [
     "wait_for_subscribers",
     "Deriver",
     "Packed",
-    "contents_of_all",
-    "pack",
-    "Store",
-    "Gatherer",
-    "StraightWriter",
-    "is_straight",
     "Prepared",
     "Preparer",
     "Publisher",
@@ -148,7 +140,8 @@ __all__ = [
     "problems",
     "expired",
     "check_name",
-    "remove_packed",
+    "remove_files",
+    "TaskWriter",
     "WHOLE",
     "EARLIEST",
     "LATEST",
@@ -163,20 +156,18 @@ _HOMES = {
     "log.files": ("Folder",),
     "log.state": ("ChannelInfo", "State"),
     "position": ("Position",),
-    "publish.batch": ("Published",),
     "publish.delivery": ("NotDeliveredError", "seconds_to_wait", "wait_for_subscribers"),
     "concentrator.server": ("Concentrator", "ConcentratorLimits"),
     "derive.deriver": ("Deriver",),
     "derive.modulator": ("Modulator",),
     "derive.reports": ("DerivationReport", "DerivationVersion", "derivations_to_arrow"),
     "derive.source": ("SERVICES", "Source"),
-    "publish.gather": ("Gatherer",),
-    "publish.packed": ("remove_packed", "Packed", "Store", "contents_of_all", "pack"),
+    "publish.packed": ("Packed", "remove_files"),
+    "publish.task": ("TaskWriter",),
     "datafiles.prepared": ("Prepared",),
     "publish.prepare": ("Preparer",),
-    "publish.publisher": ("Publisher",),
+    "publish.publisher": ("Published", "Publisher"),
     "publish.records": ("RecordPreparer", "Records"),
-    "publish.straight": ("StraightWriter", "is_straight"),
     "publish.submission": ("Columns", "Submission"),
     "times": ("to_datetime",),
     "types": ("WHOLE", "channel_format", "stored_format"),

@@ -13,7 +13,7 @@ from pbio_spark.channels.commits.commit import Create, Drop
 from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.concentrator.client import TIMEOUT
 from pbio_spark.channels.concentrator.through import Through, Use
-from pbio_spark.channels.datafiles.prepared import Prepared
+from pbio_spark.channels.datafiles.prepared import Prepared, channels_of
 from pbio_spark.channels.derive.control import Control, current, making
 from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.derive.modulator import Modulator, ModulatorOptions, to_modulator
@@ -27,14 +27,15 @@ from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import Subscriber
-from pbio_spark.channels.publish.batch import Published
 from pbio_spark.channels.publish.delivery import SYNC_TIMEOUT, seconds_to_wait, wait_for_subscribers
-from pbio_spark.channels.publish.grouping.types import Find
+from pbio_spark.channels.publish.grouping import Find
+from pbio_spark.channels.publish.packed import pack_all
 from pbio_spark.channels.publish.prepare import Preparer
-from pbio_spark.channels.publish.publisher import Publisher
+from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.channels.publish.submission import Submission, in_pieces
 from pbio_spark.channels.types import AnyType, channel_format, is_format_of, type_to_format
 from pbio_spark.channels.upkeep.retention import Removed, compact, vacuum
+from pbio_spark.columns import checksum_kernel
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FolderStore
@@ -380,16 +381,20 @@ class ChannelSpace:
             published = self._through.publish(first[0], find)
             if published is not None:
                 return published
-        self.history.catch_up()
+        with self.history.lock:
+            state = self.history.catch_up()
+            if len(first) > 1:
+                state = state.outline()  # which other threads do not change
         channels: set[int] = set()
 
         def prepared(piece: list[Submission]) -> list[Prepared]:
             events = self._preparer.prepare_all(piece, find)
-            channels.update(channel for one in events for channel in one.groups.rows["channel"].tolist())
+            channels.update(channels_of(events))
             return events
 
         events = map(prepared, chain(first, pieces))
-        parts = list(events) if len(first) == 1 else self.publisher.write(events, is_numbered=transaction is not None)
+        summing = None if transaction is None else checksum_kernel()
+        parts = list(events) if len(first) == 1 else pack_all(self.folder, self._deriver, events, state, summing)
         published = self.publisher.publish(parts, transaction)
         if seconds is not None:
             wait_for_subscribers(self.folder, self.history, channels, published.version, seconds)

@@ -19,7 +19,7 @@ from pbio_spark.channels.concentrator.parcel import prepared_to_message
 from pbio_spark.channels.concentrator.place import CODE, MeetingPlace, is_own_peer, is_private
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.source import Source
-from pbio_spark.channels.publish.batch import Published
+from pbio_spark.channels.publish.publisher import Published
 from pbio_spark.errors import PbioError
 
 log = logging.getLogger("pbio_spark.channels")

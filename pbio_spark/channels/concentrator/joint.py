@@ -3,23 +3,17 @@
 from __future__ import annotations
 
 from collections import ChainMap
-from collections.abc import Callable, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TypeAlias
 
 from pbio_spark.channels.commits.commit import Transaction
 from pbio_spark.channels.commits.groups import Groups
-from pbio_spark.channels.datafiles.prepared import Prepared
+from pbio_spark.channels.datafiles.prepared import Prepared, by_channel, without
 from pbio_spark.channels.log.state import State
-from pbio_spark.channels.publish.batch import Batch, Published, Terms, known_of, without
-from pbio_spark.channels.publish.packed import Packed, pack
-from pbio_spark.channels.publish.prepare import by_channel
-from pbio_spark.channels.times import now
+from pbio_spark.channels.publish.once import known_of
+from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.errors import PbioError
-
-if TYPE_CHECKING:
-    from pbio_spark.channels.publish.publisher import Publisher
 
 Announce: TypeAlias = "Callable[[Sequence[int]], tuple[tuple[str, int], set[int]]]"
 """Takes the indexes of the publications that the next attempt will publish. Returns the application and the new number
@@ -54,109 +48,54 @@ def publish_each(
 
     Raises what `Publisher.publish` raises for all of them, such as PBIO_FILE_SYSTEM and PBIO_OUTCOME_UNKNOWN.
     """
-    batch = Joint(publisher, handed, announce)
-    return batch.results(publisher.commit(batch))
+    groups = [
+        Groups.concat(one.groups for one in own.events) if len(own.events) > 1 else own.events[0].groups
+        for own in handed
+    ]
+    withdrawn: set[int] = set()
+    drafted: dict[int, dict[int, int]] = {}
+    draft = publisher.draft(())
 
-
-class Joint(Batch):
-    """Some publications in one data file."""
-
-    def __init__(self, publisher: Publisher, handed: Sequence[Publication], announce: Announce) -> None:
-        super().__init__(publisher, (), Terms())
-        self._handed = handed
-        self._groups = [
-            own.events[0].groups if len(own.events) == 1 else Groups.concat(one.groups for one in own.events)
-            for own in handed
-        ]
-        self._events = [groups.events for groups in self._groups]
-        self._announce = announce
-        self._taken_back: set[int] = set()
-        self._new: list[int | PbioError | None] = [None] * len(handed)
-        """How many events of each publication are new, or its error."""
-        self._made: tuple[list[dict[int, int] | None], Packed] | None = None
-
-    def results(self, published: Published) -> list[Published | PbioError | None]:
-        """The outcome of each publication."""
-        return [
-            Published(published.version if new else None, new, events - new) if isinstance(new, int) else new
-            for new, events in zip(self._new, self._events, strict=True)
-        ]
-
-    def try_once(self, holder: str) -> Published | None:
-        """Implements `Batch.try_once`."""
-        state = self._history.catch_up()
-        while True:
-            packed = self._pack(state)
-            included = [i for i, new in enumerate(self._new) if isinstance(new, int) and new]
-            if not packed:
-                self._late.discard()
-                return Published(None, 0, 0)
+    def attempt(state: State, holder: str) -> list[Published | PbioError | None] | None:
+        nonlocal drafted, draft
+        current = {
+            i: groups[i] for i, own in enumerate(handed) if i not in withdrawn and own.control in (None, state.control)
+        }
+        known, errors = _known(current, state)
+        new = {i: groups[i].events - sum(own.values()) for i, own in known.items()}
+        included = {i: own for i, own in known.items() if new[i]}
+        if included != drafted:
+            draft.discard()
+            events = [one for i, own in included.items() for one in without(handed[i].events, own)]
+            drafted, draft = included, publisher.draft([by_channel(events)])
+        version = None
+        if included:
+            draft.pack(state)
             # Repeated before each attempt, after reading the log: a writer that hung up may have looked there
             # meanwhile.
-            transaction, taken_back = self._announce(included)
-            self._taken_back |= taken_back
-            if taken_back:
-                continue
-            version = self._append(packed, state, Transaction(*transaction), holder)
-            return None if version is None else Published(version, sum(one.own.events for one in packed), 0)
-
-    def _pack(self, state: State) -> list[Packed]:
-        known = [self._settle(i, one) for i, one in enumerate(self._known(state))]
-        if not any(isinstance(new, int) and new for new in self._new):
-            self._discard()
-            return []
-        if self._made is not None:
-            before, packed = self._made
-            channels = packed.own.rows["channel"].tolist()
-            is_current = state.is_current(packed.made, now())
-            if before == known and is_current and packed.descendants == state.descendants(channels):
-                return [packed]
-            self._discard_made()
-        events = [
-            one
-            for handed, own in zip(self._handed, known, strict=True)
-            if own is not None
-            for one in without(handed.events, own)
+            transaction, gone = announce(list(included))
+            withdrawn.update(gone)
+            if gone or (version := draft.append(state, Transaction(*transaction), holder)) is None:
+                return None
+        return [
+            Published(version if new[i] else None, new[i], own.events - new[i]) if i in new else errors.get(i)
+            for i, own in enumerate(groups)
         ]
-        made = pack(self._folder, self._publisher.deriver, by_channel(events), state)
-        self._made = known, made
-        return [made]
 
-    def _known(self, state: State) -> list[dict[int, int] | PbioError | None]:
-        """What is already published of each publication, given those before it; or its error."""
-        own: dict[tuple[int, str], int] = {}
-        found: list[dict[int, int] | PbioError | None] = []
-        for i, (handed, groups) in enumerate(zip(self._handed, self._groups, strict=True)):
-            if i in self._taken_back or handed.control not in (None, state.control):
-                found.append(None)
-                continue
-            lasts = [((channel, producer), last) for _, channel, producer, _, last in groups.numbered()]
-            is_repeated = any(key in own for key, _ in lasts)
-            try:
-                (known,) = known_of([groups], state, ChainMap(own, state.sequences) if is_repeated else state.sequences)
-            except PbioError as error:
-                found.append(error)
-                continue
-            for key, last in lasts:
-                own[key] = max(last, own.get(key, -1), state.sequences.get(key, -1))
-            found.append(known)
-        return found
+    return publisher.commit(attempt)
 
-    def _settle(self, index: int, known: dict[int, int] | PbioError | None) -> dict[int, int] | None:
-        """Note the outcome of a publication; returns what is already published if some events remain."""
-        if not isinstance(known, dict):
-            self._new[index] = known
-            return None
-        new = self._events[index] - sum(known.values())
-        self._new[index] = new
-        return known if new else None
 
-    def _discard_made(self) -> None:
-        if self._made is not None:
-            with suppress(PbioError):  # if it stays, it counts as a dead writer's
-                self._folder.remove(self._made[1].file.path)
-        self._made = None
-
-    def _discard(self) -> None:
-        self._late.discard()
-        self._discard_made()
+def _known(parts: Mapping[int, Groups], state: State) -> tuple[dict[int, dict[int, int]], dict[int, PbioError]]:
+    """What is already published of each publication, given those before it; and the errors of the others."""
+    own: dict[tuple[int, str], int] = {}
+    sequences = ChainMap(own, state.sequences)
+    known, errors = {}, {}
+    for i, groups in parts.items():
+        try:
+            (known[i],) = known_of([groups], state, sequences)
+        except PbioError as error:
+            errors[i] = error
+            continue
+        for _, channel, producer, _, last in groups.numbered():
+            own[channel, producer] = max(last, sequences.get((channel, producer), -1))
+    return known, errors

@@ -8,23 +8,21 @@ import socket
 import threading
 import time
 import uuid
-from collections import deque
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import partial
+from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Any, Self
 
+from pbio_spark.channels.batcher import Batcher
 from pbio_spark.channels.concentrator.frames import PROTOCOL, FrameError, error_to_json, frame
 from pbio_spark.channels.concentrator.joint import Publication, publish_each
 from pbio_spark.channels.concentrator.parcel import Part, message_to_parts, parts_to_prepared
 from pbio_spark.channels.concentrator.place import CODE, Occupied, is_own_peer, place_of
 from pbio_spark.channels.concentrator.visitor import Allowance, Visitor
-from pbio_spark.channels.publish.batch import Published
-from pbio_spark.channels.publish.publisher import Publisher
+from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.channels.types import stored_format
 from pbio_spark.errors import PbioError
-from pbio_spark.formats import Format
 from pbio_spark.storage.errors import PASSING
 
 if TYPE_CHECKING:
@@ -117,12 +115,13 @@ class Concentrator:
         self._application = f"concentrator {socket.gethostname()[:100]} {uuid.uuid4().hex}"
         self._number = 0
         self._publisher: Publisher = space.publisher
-        self._formats: dict[str, Format] = {}
+        self._format = lru_cache(_FORMATS)(partial(stored_format, formats=space.formats))
         self._room = Allowance(self._limits.waiting)
-        self._queue: deque[_Waiting] = deque()
+        self._batcher = Batcher(self._commit, linger=self._limits.linger)
         self._changed = threading.Condition()
         self._visitors: set[Visitor] = set()
         self._expected: set[Visitor] = set()
+        """The writers of the last commit that are about to publish again; a batch lingers only for them."""
         self._is_stopping = False
         self._threads: list[threading.Thread] = []
         space.history.catch_up()
@@ -134,7 +133,7 @@ class Concentrator:
         return len(self._visitors)
 
     def __enter__(self) -> Self:
-        for work in (self._listen, self._commit_all, self._look_after):
+        for work in (self._listen, self._look_after):
             thread = threading.Thread(target=work, name=f"concentrator {work.__name__}", daemon=True)
             self._threads.append(thread)
             thread.start()
@@ -151,10 +150,9 @@ class Concentrator:
         with self._changed:
             self._is_stopping = True
             self._occupied.leave()
-            while self._queue:
-                self._queue.popleft().answer({"kind": "busy"})
             self._changed.notify_all()
         self._room.close()
+        self._batcher.close()
         for thread in self._threads:
             thread.join()
         with self._changed:
@@ -196,7 +194,7 @@ class Concentrator:
             visitor.close()
             with self._changed:
                 self._visitors.discard(visitor)
-                self._expected.discard(visitor)
+                self._stop_expecting(visitor)
                 self._changed.notify_all()
 
     def _welcome(self) -> dict[str, Any]:
@@ -225,47 +223,27 @@ class Concentrator:
         waiting = _Waiting(visitor, parts, control if type(control) is int else None, size, self._room)
         with self._changed:
             if not self._is_stopping:
-                self._queue.append(waiting)
-                self._expected.discard(visitor)
-                if len(self._queue) == 1 or not self._expected:  # else no thread continues
-                    self._changed.notify_all()
+                self._batcher.add(waiting)
+                self._stop_expecting(visitor)
                 return
         waiting.answer({"kind": "busy"})
 
-    def _format(self, format_id: str) -> Format:
-        found = self._formats.get(format_id)
-        if found is None:
-            found = stored_format(format_id, self._space.formats)
-            if len(self._formats) >= _FORMATS:
-                self._formats.clear()
-            self._formats[format_id] = found
-        return found
+    def _stop_expecting(self, visitor: Visitor) -> None:
+        self._expected.discard(visitor)
+        if not self._expected:
+            self._batcher.flush()
 
-    def _commit_all(self) -> None:
-        while batch := self._gathered():
-            self._publish(batch)
-
-    def _gathered(self) -> list[_Waiting]:
-        """The publications of the next commit; none at the end."""
+    def _commit(self, batch: Sequence[_Waiting]) -> None:
         with self._changed:
-            while not self._queue:
-                if self._is_stopping:
-                    return []
-                self._changed.wait()
-            until = time.monotonic() + self._limits.linger
-            # Writers of the last commit are about to publish again.
-            while self._expected and not self._is_stopping:
-                left = until - time.monotonic()
-                if left <= 0:
-                    break
-                self._changed.wait(left)
-            batch: list[_Waiting] = []
-            size = 0
-            while self._queue and (not batch or size + self._queue[0].size <= self._limits.waiting):
-                batch.append(self._queue.popleft())
-                size += batch[-1].size
-            self._expected = ({one.visitor for one in batch} & self._visitors) - {one.visitor for one in self._queue}
-            return batch
+            is_stopping = self._is_stopping
+            self._expected = {one.visitor for one in batch} & self._visitors
+            if not self._expected:
+                self._batcher.flush()
+        if not is_stopping:
+            self._publish(batch)
+            return
+        for one in batch:
+            one.answer({"kind": "busy"})
 
     def _publish(self, batch: Sequence[_Waiting]) -> None:
         try:
@@ -307,7 +285,7 @@ class Concentrator:
             return [error] * len(batch)
 
     def _announce(self, batch: Sequence[_Waiting], included: Sequence[int]) -> tuple[tuple[str, int], set[int]]:
-        """Tell writers the name of the attempt to publish their events; see `Joint`."""
+        """Tell writers the name of the attempt to publish their events; see `Announce`."""
         self._number += 1
         (said,) = frame({"kind": "trying", "application": self._application, "number": self._number})
         gone = {i for i in included if not batch[i].visitor.announce(said)}

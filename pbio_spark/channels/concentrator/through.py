@@ -24,14 +24,13 @@ from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.concentrator.client import TIMEOUT, Attempt, ConcentratorClient, ConcentratorConnection
 from pbio_spark.channels.concentrator.parcel import size_of
 from pbio_spark.channels.concentrator.place import CODE, place_of
-from pbio_spark.channels.datafiles.prepared import Prepared
+from pbio_spark.channels.datafiles.prepared import Prepared, channels_of
 from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.log import SAFE_TO_RETRY
 from pbio_spark.channels.log.state import State
-from pbio_spark.channels.publish.batch import Published
-from pbio_spark.channels.publish.grouping.types import Find
+from pbio_spark.channels.publish.grouping import Find
 from pbio_spark.channels.publish.prepare import Preparer
-from pbio_spark.channels.publish.publisher import Publisher
+from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.channels.publish.submission import Submission
 from pbio_spark.errors import PbioError
 from pbio_spark.quantities import Duration, to_seconds
@@ -140,7 +139,7 @@ class Through:
         if self._publisher.deriver.source == connection.source:
             return False
         with self._history.lock:
-            return bool(self._history.state.descendants(_channels(prepared)))
+            return bool(self._history.state.descendants(channels_of(prepared)))
 
     def _finish(self, prepared: Sequence[Prepared], attempts: Sequence[Attempt], since: int) -> Published:
         """Find a publication in the log, or publish it.
@@ -186,7 +185,3 @@ class Through:
                 known += len(numbers) - sum(int(np.isin(numbers, values).sum()) for values in own)
         total = sum(one.groups.events for one in prepared)
         return Published(version if known < total else None, total - known, known)
-
-
-def _channels(prepared: Sequence[Prepared]) -> list[int]:
-    return sorted({channel for one in prepared for channel in one.groups.rows["channel"].tolist()})

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import pairwise
 
 import numpy as np
 
-from pbio_spark.channels.commits.groups import Groups
+from pbio_spark.channels.commits.groups import NO_NUMBER, Groups
 from pbio_spark.columns import (
     Encoded,
 )
@@ -45,3 +46,69 @@ class Prepared:
                         row[name] = known[i][0]
         groups = replace(self.groups, rows=rows, sequences=sequences, event_times=times)
         return replace(self, groups=groups.take(np.flatnonzero(rows["count"])))
+
+    def of_channels(self, channels: Sequence[int]) -> Prepared:
+        """The events of some channels, which may be none."""
+        return replace(self, groups=self.groups.take(np.flatnonzero(np.isin(self.groups.rows["channel"], channels))))
+
+
+def split(encoded: Encoded, groups: Groups, formats: Sequence[Format]) -> list[Prepared]:
+    """A batch for each run of encoded events of one format.
+
+    Args:
+        groups: with ordinals, and with the number of their run as their format; the batches take their rows over.
+        formats: of each run.
+    """
+    rows, offsets = groups.rows, encoded.offsets
+    rows["start"], rows["end"] = offsets[rows["ordinal"]], offsets[rows["ordinal"] + rows["count"]]
+    if len(formats) == 1:
+        return [Prepared(formats[0], encoded, replace(groups, formats=(formats[0].id.hex(),)))]
+    firsts = np.searchsorted(rows["format"], np.arange(len(formats) + 1))
+    ordinals = np.append(rows["ordinal"], len(offsets) - 1)[firsts]
+    before = ordinals[rows["format"]]
+    rows["start"] -= offsets[before]
+    rows["end"] -= offsets[before]
+    rows["ordinal"] -= before
+    rows["format"] = 0
+    made, is_plain = [], not groups.sequences and not groups.event_times
+    runs = zip(formats, pairwise(firsts.tolist()), pairwise(ordinals.tolist()), strict=True)
+    for form, (first, stop), (ordinal, end) in runs:
+        part = replace(groups, rows=rows[first:stop]) if is_plain else groups.take(np.arange(first, stop))
+        start = int(offsets[ordinal])
+        own = Encoded(encoded.buffer.slice(start, int(offsets[end]) - start), offsets[ordinal : end + 1] - start)
+        made.append(Prepared(form, own, replace(_with_own_producers(part), formats=(form.id.hex(),))))
+    return made
+
+
+def _with_own_producers(groups: Groups) -> Groups:
+    """The groups with only those producers that they name; changes their rows."""
+    if len(groups.producers) < 2:
+        return groups
+    used, numbers = np.unique(groups.rows["producer"], return_inverse=True)
+    absent = int(used[0] == NO_NUMBER)
+    groups.rows["producer"] = numbers - absent  # NO_NUMBER is -1
+    return replace(groups, producers=tuple(groups.producers[number] for number in used[absent:].tolist()))
+
+
+def without(events: Sequence[Prepared], known: Mapping[int, int]) -> list[Prepared]:
+    """The new events; `known` numbers the groups of all events consecutively."""
+    new, first = [], 0
+    for one in events:
+        count = len(one.groups)
+        left = one.without({i - first: known[i] for i in range(first, first + count) if i in known})
+        new += [left] if len(left.groups) else []
+        first += count
+    return new
+
+
+def by_channel(events: list[Prepared]) -> list[Prepared]:
+    """Groups events by channel, unless events of a submission with several channels require their order."""
+    of_each = [one.groups.rows["channel"] for one in events]
+    if len(events) > 1 and all((channels == channels[0]).all() for channels in of_each):
+        events.sort(key=lambda one: int(one.groups.rows["channel"][0]))
+    return events
+
+
+def channels_of(events: Iterable[Prepared]) -> set[int]:
+    """The IDs of the channels of events."""
+    return {channel for one in events for channel in one.groups.rows["channel"].tolist()}

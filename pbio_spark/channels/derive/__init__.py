@@ -10,7 +10,8 @@
     period      a program that makes events of its own
     deriver     derivations without order: in any task, as events are published
     ordered     derivations with order: by the committer, in each producer's order, with state
-    reports     reports of derivations, for a commit and as rows
+    derivatives what both make: events, and the reports for their commit
+    reports     reports of derivations, as rows
 
 Parameter values are arguments of the compiled programs, so a change costs only a commit.
 """

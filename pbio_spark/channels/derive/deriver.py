@@ -5,27 +5,28 @@ The committer derives channels that need the order of their producers: see `orde
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any, TypeAlias
 
 import numpy as np
+from cachetools import LRUCache
 
 import ecode
 from ecode.columns import loop_kernels
 from ecode.native import Kernel, adopt
-from pbio_spark.channels.commits.commit import Made
 from pbio_spark.channels.commits.derivation import NO_BLOCK, Derivation
 from pbio_spark.channels.commits.groups import NO_NUMBER, Groups, Int64s
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.check import Checked, alters, check_derivation, normal_form, with_copy
-from pbio_spark.channels.derive.reports import Ledger
+from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.source import Source
 from pbio_spark.channels.derive.step import Came, Lying, NativeStep, Stage, StageStep, Statics, Tally, compiled, select
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.types import channel_format
-from pbio_spark.columns import Encoded, gather
+from pbio_spark.columns import Encoded
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
@@ -33,23 +34,8 @@ from pbio_spark.formats.store import FormatStore
 _LEAST_KEPT = 256
 _FORMATS_KEPT = 4
 """How many formats of its parent's events each derived channel keeps compiled steps for."""
-
-
-@dataclass(frozen=True, slots=True)
-class Derivatives:
-    """The events derived from some events.
-
-    Attributes:
-        events: the events, of derived channels.
-        refused: channels whose events could not be derived, with the reasons.
-        made: reports, channel by channel.
-        traps: channels on whose events a program trapped, with the first trap's reason.
-    """
-
-    events: tuple[Prepared, ...] = ()
-    refused: tuple[tuple[int, str], ...] = ()
-    made: tuple[Made, ...] = ()
-    traps: tuple[tuple[int, str], ...] = ()
+_CACHING = threading.Lock()
+"""Held while a cache of steps is used; a lock of its own would keep a deriver from being pickled."""
 
 
 class Deriver:
@@ -62,9 +48,7 @@ class Deriver:
     def __init__(self, formats: FormatStore, source: Source | None = None) -> None:
         self.source = source or Source()
         self._formats = formats
-        self._steps: dict[tuple[Stage, Format], StageStep] = {}
-        """Compiled steps, the most recently used last."""
-        self._most = _LEAST_KEPT
+        self._steps: LRUCache[tuple[Stage, Format], StageStep] = LRUCache(_LEAST_KEPT)
         self._loops: tuple[Kernel, ...] = ()
 
     def __setstate__(self, state: dict[str, Any]) -> None:
@@ -78,9 +62,7 @@ class Deriver:
         An event on which a program traps is left out. Channels with the same events share their bytes. So does a
         channel with its parent, if it has all or none of each producer's events: positions keep their order.
         """
-        made: list[Prepared] = []
-        refused: dict[int, str] = {}
-        ledger = Ledger()
+        made = Derivatives()
         copied: set[int] = set()
         parents = state.parents
         self._make_room(state)
@@ -89,17 +71,17 @@ class Deriver:
             shared: _AllShared = {}
             for channel in sorted(parents.intersection(one.groups.rows["channel"].tolist())):
                 parent = state.channels[channel]
-                own = of_channel(one, channel)
+                own = one.of_channels([channel])
                 children = [child for child in self.children(channel, state) if not child.is_ordered]
-                for child, alike in self._alike(own, parent, children, shared, refused, copied):
-                    ledger.add(child, own, alike.made, alike.tally)
+                for child, alike in self._alike(own, parent, children, shared, made.refused, copied):
+                    made.report(child, [own], alike.made, alike.tally)
             found = [events for alike in shared.values() for events in alike.of_channels()]
             for alike in shared.values():
                 if any(events.encoded is not one.encoded for events in alike.made):
                     copied |= {child.id for child in alike.channels}
-            made += found
+            made.events += found
             waiting += found
-        return Derivatives(tuple(made), tuple(refused.items()), ledger.made, ledger.traps)
+        return made
 
     def _alike(
         self,
@@ -169,12 +151,10 @@ class Deriver:
         self._loops = loop_kernels()
         waiting = [(state.channels[channel], form)]
         for parent, met in waiting:  # grows while it is walked
-            steps = []
             for child in self.children(parent.id, state):
                 with suppress(PbioError):
-                    steps.append(self.step(stage := self.enqueue(parent, child), met))
+                    self.step(stage := self.enqueue(parent, child), met)
                     waiting.append((child, stage.output or met))
-            gather([one.gatherable for one in steps if isinstance(one, NativeStep) and one.selects])
 
     def check(self, parent: Format, own: Format, derivation: Derivation) -> Checked:
         """A checked derivation. Raises PBIO_BAD_PROGRAM, or whatever else prevents deriving a channel's events from the
@@ -203,11 +183,12 @@ class Deriver:
 
     def step(self, stage: Stage, form: Format) -> StageStep:
         """A stage, compiled for events of a format. Raises what `compiled` raises."""
-        key = stage, form
-        step = self._steps.pop(key, None) or compiled(stage, form, self._formats)
-        self._steps[key] = step
-        while len(self._steps) > self._most:
-            self._steps.pop(next(iter(self._steps)), None)
+        with _CACHING:
+            step = self._steps.get((stage, form))
+        if step is None:
+            step = compiled(stage, form, self._formats)
+            with _CACHING:
+                self._steps[stage, form] = step
         return step
 
     def format_of(self, channel: ChannelInfo) -> Format:
@@ -244,19 +225,13 @@ class Deriver:
             is_tight=most is not None and most < how.max_cost,
         )
 
-    def made_of(
-        self, events: Prepared, parent: ChannelInfo, child: ChannelInfo, lying: Lying | None = None
-    ) -> tuple[list[Prepared], Tally]:
-        """The events of a channel that needs no order, made of those of its parent, which lie together."""
-        assert child.derivation is not None
-        tally = Tally()
-        step = self.step(self.enqueue(parent, child), events.format)
-        return run_step(step, events, child, None, tally, self.format_of(child), lying), tally
-
     def _make_room(self, state: State) -> None:
         """Cache enough for all channels, with a few formats each; with a smaller cache, everything is recompiled."""
-        derived = sum(info.derivation is not None for info in state.channels.values())
-        self._most = max(_LEAST_KEPT, _FORMATS_KEPT * derived)
+        most = _FORMATS_KEPT * sum(info.derivation is not None for info in state.channels.values())
+        with _CACHING:
+            if most > self._steps.maxsize:
+                steps, self._steps = self._steps, LRUCache(2 * most)
+                self._steps.update(steps)
 
 
 class _NotGrantedError(PbioError):
@@ -344,11 +319,6 @@ def came_to_events(
         if len(groups):
             made.append(Prepared(form, encoded, groups))
     return made
-
-
-def of_channel(events: Prepared, channel: int) -> Prepared:
-    """The events of one channel."""
-    return replace(events, groups=events.groups.take(np.flatnonzero(events.groups.rows["channel"] == channel)))
 
 
 def whole_groups(parent: Groups, ordinals: Int64s, child: ChannelInfo) -> Groups | None:

@@ -13,11 +13,10 @@ The resulting state is committed with the events. Channels derived from these fo
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from heapq import heappop, heappush
 from typing import Any
 
 import numpy as np
@@ -27,11 +26,11 @@ import ecode
 from pbio_spark.channels.commits.commit import Held
 from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.commits.groups import NO_NUMBER, Group, Groups
-from pbio_spark.channels.datafiles.prepared import Prepared
+from pbio_spark.channels.datafiles.prepared import Prepared, channels_of
 from pbio_spark.channels.derive.check import period_params, shared_params
-from pbio_spark.channels.derive.deriver import Derivatives, Deriver, came_to_events, of_channel, run_step
+from pbio_spark.channels.derive.derivatives import Derivatives
+from pbio_spark.channels.derive.deriver import Deriver, came_to_events, run_step
 from pbio_spark.channels.derive.period import due, run_period
-from pbio_spark.channels.derive.reports import Ledger
 from pbio_spark.channels.derive.step import Lying, NativeStep, Stage, Statics, Tally
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.columns import STATE, Encoded
@@ -49,121 +48,75 @@ class Arrived:
     Attributes:
         events: of one format.
         task: the number of the task that wrote them, among concurrent tasks; None if there was only one.
-        is_new: whether they were derived in order, so that nothing is derived from them yet.
     """
 
     events: Prepared
     task: int | None = None
-    is_new: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class InOrder:
-    """The result of deriving in order.
-
-    Attributes:
-        derived: the events and the reports.
-        states: by channel and producer, the states afterwards.
-        basis: by channel and producer, the states before, on which the result depends.
-    """
-
-    derived: Derivatives
-    states: tuple[tuple[int, str, Held], ...] = ()
-    basis: tuple[tuple[int, str, Held], ...] = ()
-
-    def holds(self, state: State) -> bool:
-        """Whether the states on which the result depends are unchanged."""
-        return all(state.derived.held(channel, producer) == held for channel, producer, held in self.basis)
-
-
-def derive_in_order(deriver: Deriver, arrived: Sequence[Arrived], state: State, now: int) -> InOrder:
+def derive_in_order(deriver: Deriver, arrived: Sequence[Arrived], state: State, now: int) -> Derivatives:
     """The events of all channels that must be derived in order from some, and of those derived from them.
 
     Args:
         arrived: all events of a commit, including those derived without order.
         now: in microseconds since 1970 UTC.
     """
-    return _Pass(deriver, state, now).run(arrived)
+    made = Derivatives()
+    of_channels: dict[int, list[Arrived]] = {}
 
+    def arrive(some: Iterable[Arrived]) -> None:
+        for one in some:
+            for channel in channels_of([one.events]):
+                of_channels.setdefault(channel, []).append(replace(one, events=one.events.of_channels([channel])))
 
-@dataclass(slots=True)
-class _Pass:
-    deriver: Deriver
-    state: State
-    now: int
-    made: list[Prepared] = field(default_factory=list)
-    refused: dict[int, str] = field(default_factory=dict)
-    ledger: Ledger = field(default_factory=Ledger)
-    states: list[tuple[int, str, Held]] = field(default_factory=list)
-    basis: list[tuple[int, str, Held]] = field(default_factory=list)
-
-    def run(self, arrived: Sequence[Arrived]) -> InOrder:
-        of_channels: dict[int, list[Arrived]] = {}
-        for one in arrived:
-            for channel in np.unique(one.events.groups.rows["channel"]).tolist():
-                own = replace(one, events=of_channel(one.events, channel))
-                of_channels.setdefault(channel, []).append(own)
-        waiting = sorted(of_channels)
-        while waiting:
-            # A channel's ID is higher than its parent's, so all events of this channel are already present.
-            channel = heappop(waiting)
-            for child in self.deriver.children(channel, self.state):
-                events = of_channels[channel]
-                if not child.is_ordered:  # the others were derived from already
-                    events = [one for one in events if one.is_new]
-                try:
-                    found = self._child(self.state.channels[channel], child, events)
-                except PbioError as error:
-                    self.refused[child.id] = str(error)
-                    continue
-                self.made += found
-                if found and child.id not in of_channels:
-                    heappush(waiting, child.id)
-                if found:
-                    of_channels.setdefault(child.id, []).extend(Arrived(one, is_new=True) for one in found)
-        derived = Derivatives(tuple(self.made), tuple(self.refused.items()), self.ledger.made, self.ledger.traps)
-        return InOrder(derived, tuple(self.states), tuple(self.basis))
-
-    def _child(self, parent: ChannelInfo, child: ChannelInfo, arrived: Sequence[Arrived]) -> list[Prepared]:
-        """The events of one channel, made of those of its parent that were published or made here."""
-        if child.is_ordered:
-            return _Ordered(self, parent, child).run(arrived)
-        if not arrived:
-            return []
-        made: list[Prepared] = []
-        for one in arrived:
-            found, tally = self.deriver.made_of(one.events, parent, child)
-            self.ledger.add(child, one.events, found, tally)
-            made += found
-        return made
+    arrive(arrived)
+    while of_channels:
+        # A channel's ID is higher than its parent's, so all events of this channel are already present.
+        parent = state.channels[min(of_channels)]
+        events = of_channels.pop(parent.id)
+        for child in deriver.children(parent.id, state):
+            if not child.is_ordered:
+                continue
+            try:
+                found = _Ordered(deriver, state, now, parent, child).run(events, made)
+            except PbioError as error:
+                made.refused[child.id] = str(error)
+                continue
+            further = deriver.derive(found, state)
+            made.events += found
+            made.add(further)
+            arrive(map(Arrived, [*found, *further.events]))
+    return made
 
 
 class _Ordered:
     """One channel in one commit. Computes once what all producers share."""
 
-    def __init__(self, whole: _Pass, parent: ChannelInfo, child: ChannelInfo) -> None:
+    def __init__(self, deriver: Deriver, state: State, now: int, parent: ChannelInfo, child: ChannelInfo) -> None:
         assert child.derivation is not None
-        self.whole, self.child, self.how = whole, child, child.derivation
-        self.own = whole.deriver.format_of(child)
-        self.enqueue, self.dequeue = whole.deriver.enqueue(parent, child), whole.deriver.dequeue(child)
+        self.deriver, self.state, self.now = deriver, state, now
+        self.child, self.how = child, child.derivation
+        self.own = deriver.format_of(child)
+        self.enqueue, self.dequeue = deriver.enqueue(parent, child), deriver.dequeue(child)
 
     @cached_property
     def period(self) -> ecode.Program:
         """The program that makes events of its own."""
         assert self.how.period is not None
         params = [*period_params(self.own.record), *shared_params(self.how)]
-        functions, limits = self.whole.deriver.granted(self.how), ecode.Limits(budget=self.how.max_cost)
+        functions, limits = self.deriver.granted(self.how), ecode.Limits(budget=self.how.max_cost)
         return ecode.compile(self.how.period, params, functions=functions, limits=limits)
 
-    def run(self, arrived: Sequence[Arrived]) -> list[Prepared]:
+    def run(self, arrived: Sequence[Arrived], whole: Derivatives) -> list[Prepared]:
+        """The channel's events; its states and its report go to `whole`."""
         made: list[Prepared] = []
         states: list[tuple[int, str, Held]] = []
-        known = self.whole.state.derived
+        known = self.state.derived
         tally = Tally()
         of_producers = dict(_by_producer(arrived, self.child))
         before = {producer: known.held(self.child.id, producer) for producer in of_producers}
         # A refusal depends on these, too.
-        self.whole.basis += [(self.child.id, producer, held) for producer, held in before.items()]
+        whole.basis += [(self.child.id, producer, held) for producer, held in before.items()]
         steps = self._steps_apart(arrived)
         if steps is not None:
             made, afterwards = self._apart(arrived, steps, before, tally)
@@ -178,15 +131,15 @@ class _Ordered:
                 self._check_size(after)
                 states.append((self.child.id, producer, after))
         self._check_sizes(states)
-        self.whole.states += states
-        self.whole.ledger.add_all(self.child, [one.events for one in arrived], made, tally)
+        whole.states += states
+        whole.report(self.child, [one.events for one in arrived], made, tally)
         return made
 
     def _steps_apart(self, arrived: Sequence[Arrived]) -> list[NativeStep] | None:
         """The steps, if all programs can process the events of all producers in one call."""
         if self.how.period is not None or self.dequeue is not None:
             return None
-        steps = [self.whole.deriver.step(self.enqueue, one.events.format) for one in arrived]
+        steps = [self.deriver.step(self.enqueue, one.events.format) for one in arrived]
         count = sum(one.events.groups.events for one in arrived)
         apart = [step for step in steps if isinstance(step, NativeStep) and step.is_apart(count)]
         return apart if len(apart) == len(steps) else None
@@ -219,7 +172,7 @@ class _Ordered:
         queue = self._through(self.enqueue, ENQUEUE, events, kept, tally)
         ran = held.ran
         if how.period is not None:
-            is_due = due(held.ran, how.every, self.whole.now)
+            is_due = due(held.ran, how.every, self.now)
             ran = is_due.ran
             if is_due.runs:
                 queue += self._period(kept, producer, tally)
@@ -233,7 +186,7 @@ class _Ordered:
         """The results of a stage, in the order of events."""
         made: list[Prepared] = []
         for one in events:
-            step = self.whole.deriver.step(stage, one.format)
+            step = self.deriver.step(stage, one.format)
             with kept.of(place, step.statics) as statics:
                 made += run_step(step, one, self.child, statics, tally, self.own)
         return made
@@ -267,7 +220,7 @@ class _Ordered:
         return [Prepared(own, Encoded(pa.py_buffer(b"".join(items)), offsets), Groups.of([group]))]
 
     def _check_size(self, held: Held) -> None:
-        most = self.whole.deriver.source.max_state
+        most = self.deriver.source.max_state
         if len(held.text) > most:
             raise PbioError(
                 "PBIO_BAD_PROGRAM",
@@ -276,7 +229,7 @@ class _Ordered:
             )
 
     def _check_sizes(self, states: Sequence[tuple[int, str, Held]]) -> None:
-        known, most = self.whole.state.derived, self.whole.deriver.source.max_states
+        known, most = self.state.derived, self.deriver.source.max_states
         before = sum(len(known.held(channel, producer).text) for channel, producer, _ in states)
         size = known.sizes.get(self.child.id, 0) - before + sum(len(held.text) for _, _, held in states)
         if size > most:

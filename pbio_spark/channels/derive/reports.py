@@ -1,16 +1,15 @@
-"""Reports of sources on derived channels, for a commit and as rows; and the history of a channel's derivation."""
+"""Reports of sources on derived channels, as rows; and the history of a channel's derivation."""
 
 from __future__ import annotations
 
 import json
-import logging
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, fields, replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
-from pbio_spark.channels.commits.commit import Change, Create, Data, Made, Replace
+from pbio_spark.channels.commits.commit import Change, Create, Data, Replace
 from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.log.derived import Report
 from pbio_spark.channels.log.history import History
@@ -20,11 +19,6 @@ from pbio_spark.channels.times import to_datetime
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from pbio_spark.channels.commits.groups import Groups
-    from pbio_spark.channels.datafiles.prepared import Prepared
-    from pbio_spark.channels.derive.step import Tally
-
-log = logging.getLogger("pbio_spark.channels")
 
 What: TypeAlias = Literal["created", "replaced", "parameters"]
 """The kind of change: the channel was created, its code replaced, or its parameters set."""
@@ -186,46 +180,3 @@ def _row(state: State, info: ChannelInfo, source: str | None, report: Report) ->
         report.parent_bytes,
         to_datetime(report.time) if report.time else None,
     )
-
-
-class Ledger:
-    """Adds up reports, channel by channel."""
-
-    def __init__(self) -> None:
-        self._made: dict[int, Made] = {}
-        self._traps: dict[int, str] = {}
-
-    @property
-    def made(self) -> tuple[Made, ...]:
-        return tuple(self._made.values())
-
-    @property
-    def traps(self) -> tuple[tuple[int, str], ...]:
-        return tuple(self._traps.items())
-
-    def add(self, child: ChannelInfo, events: Prepared, made: Sequence[Prepared], tally: Tally) -> None:
-        """Add the results for some events."""
-        self.add_all(child, [events], made, tally)
-
-    def add_all(self, child: ChannelInfo, events: Sequence[Prepared], made: Sequence[Prepared], tally: Tally) -> None:
-        """`add` for several."""
-        seen, came = (sum(one.groups.events for one in some) for some in (events, made))
-        before, after = (sum(_bytes(one.groups) for one in some) for some in (events, made))
-        refused = seen + tally.emitted - came - (tally.trapped - tally.runs)
-        self.plus(Made(child.id, child.version, seen, came, tally.trapped, after, before, refused))
-        if tally.trapped:
-            self._traps.setdefault(child.id, tally.reason)
-            log.warning(
-                "channel %s: a program ended in a trap on %d events, which are left out; the first: %s",
-                child.name,
-                tally.trapped,
-                tally.reason,
-            )
-
-    def plus(self, one: Made) -> None:
-        known = self._made.get(one.channel)
-        self._made[one.channel] = one if known is None else known.plus(one)
-
-
-def _bytes(groups: Groups) -> int:
-    return int((groups.rows["end"] - groups.rows["start"]).sum())

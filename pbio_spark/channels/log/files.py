@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO, TypeAlias, TypeVar, cast
 from pbio_spark.channels.layout import FOLDERS, is_own, is_temporary, name_of, new_temporary_path
 from pbio_spark.errors import PbioError
 from pbio_spark.keywords import check_storage_options
-from pbio_spark.storage.atomic import NewFile, create_file, replace_file, sync_folder
+from pbio_spark.storage.atomic import create_file, replace_file, sync_folder
 from pbio_spark.storage.errors import definite, translated
 from pbio_spark.storage.files import make_folder, open_file
 from pbio_spark.storage.listing import space_above
@@ -216,22 +216,6 @@ class Folder:
     def _create(self, name: str, data: bytes | Sequence[Any]) -> bool:
         pieces: Sequence[Any] = [data] if isinstance(data, bytes) else data
         return self._written(name, lambda: create_file(self._fs, self.path(name), pieces))
-
-    def begin(self, name: str) -> NewFile:
-        """Begin a file on the local disk, as `add` does; call its methods inside `adding`."""
-        assert self.is_local
-        with definite():
-            return self._written(name, lambda: NewFile(self.path(name)))
-
-    @contextmanager
-    def adding(self, name: str) -> Iterator[None]:
-        """Raise what `add` raises, for operations on a begun file."""
-        with definite():
-            try:
-                with self._asking(name):
-                    yield
-            except FileNotFoundError:
-                raise self._gone() from None
 
     def add(self, name: str, data: bytes | Sequence[Any]) -> None:
         """Create a file that is used only once another names it: if that fails, nothing has happened."""

@@ -1,16 +1,14 @@
-"""From a producer's events to a commit.
+"""From a producer's events to a commit, in this order:
 
 submission   a producer's events, as submitted
-grouping     rows of any channels and producers -> their groups
-prepare      submissions -> encoded events
-unreached    why events do not reach their channel's type
-gather       batch after batch for one channel -> encoded events
-straight     the same, straight to the disk if no order is needed
-records      records from elsewhere -> events
-derivation   events of one channel -> those of channels derived from it
-late         derives in order, when all events of a commit are known
-packed       encoded events -> data files that wait for their commit
-batch        the content of one commit, recomputed when the log moves on
-publisher    data files -> one commit, exactly once
+task         the rows of one task among many -> submissions of a data file's size
+prepare      submissions -> batches of encoded events
+records      the same for records that others have encoded
+grouping     for both: rows of any channels and producers -> their groups
+admission    for both: whether the events reach their channel's type
+publisher    batches -> one commit, tried until it is made
+once         for each attempt: what the log already has
+draft        for each attempt: the data files and the commit
+packed       batches, and what is derived from them -> a data file
 delivery     waits until the subscribers of a publication have it
 """

@@ -4,7 +4,7 @@ The steps of a commit; it is safe to die between any two:
 
 1. Catch up with the log, and leave out events that it already has.
 2. Write the data files durably; nothing refers to them yet. On a cluster, tasks have already done this.
-   Derive what must be derived in order, see `late`, and write it to one more file.
+   Derive what must be derived in order, and write it to one more file.
 3. Append the commit at the next version. From then on all of it is published.
 
 A writer that loses the race for a version starts again. It keeps its data files if the events to publish, and those
@@ -15,21 +15,46 @@ from __future__ import annotations
 
 import time
 import uuid
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from typing import TypeAlias, TypeVar
 
-from pbio_spark.channels.commits.commit import LONGEST_TURN, Turn
+from pbio_spark.channels.commits.commit import LONGEST_TURN, Transaction, Turn
+from pbio_spark.channels.commits.contents import Contents
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History, pause
 from pbio_spark.channels.log.state import State
-from pbio_spark.channels.publish.batch import Batch, Published, Terms, Unless
-from pbio_spark.channels.publish.packed import Packed, contents_of_all, pack, remove_packed
+from pbio_spark.channels.publish.draft import Draft
+from pbio_spark.channels.publish.once import next_transaction
+from pbio_spark.channels.publish.packed import Packed, contents_of_all
+from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FormatStore
+
+T = TypeVar("T")
 
 _LOST, _PATIENCE = 3, 5.0
 """How many attempts a writer loses, and how many seconds it keeps trying, before it takes a turn."""
+
+
+@dataclass(frozen=True, slots=True)
+class Published:
+    """The result of a publication.
+
+    Attributes:
+        version: of the commit; None if there was nothing new to publish.
+        events: how many events it published.
+        known: how many had already been published, and were left out.
+    """
+
+    version: int | None
+    events: int
+    known: int
+
+
+Unless: TypeAlias = "Callable[[State], Published | None]"
+"""Tells, by the state of the log, whether a batch need not be published, and its result."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,23 +99,39 @@ class Publisher:
                 `after`; PBIO_FILE_SYSTEM and the like. PBIO_OUTCOME_UNKNOWN, if the file system failed and events may
                 have been published: publishing them again with the same numbers or transaction is safe.
         """
-        return self.commit(Batch(self, events, Terms(transaction, fail_on_loss, is_gapless, after, unless)))
+        draft, numbered = self.draft(events), None
+        if transaction is not None:
+            contents = (one.contents if isinstance(one, Packed) else contents_of_all(one) for one in events)
+            numbered = Transaction(*transaction, contents=sum(contents, Contents()))
 
-    def write(self, pieces: Iterable[Sequence[Prepared]], *, is_numbered: bool) -> list[Packed]:
-        """Write the events of one publication to data files, one by one; nothing is left if that fails."""
-        files: list[Packed] = []
-        try:
-            for events in filter(None, pieces):
-                with self.history.lock:
-                    packed = pack(self.folder, self.deriver, events, self.history.state)
-                files.append(replace(packed, events=(), contents=contents_of_all(events if is_numbered else ())))
-        except BaseException:
-            remove_packed(self.folder, files)
-            raise
-        return files
+        def attempt(state: State, holder: str) -> Published | None:
+            found = None if unless is None else unless(state)
+            due = None
+            if numbered is not None and found is None:
+                try:
+                    due = next_transaction(
+                        self.history, numbered, fail_on_loss=fail_on_loss, is_gapless=is_gapless, after=after
+                    )
+                except PbioError as error:
+                    if error.code == "PBIO_OTHER_BATCH":
+                        draft.discard()
+                    raise
+            is_known = found is not None or (numbered is not None and due is None)
+            new = 0 if is_known else draft.pack(state)
+            if is_known or (not new and after is None):
+                draft.discard()
+                return found or Published(None, 0, draft.events)
+            version = draft.append(state, due, holder)
+            return None if version is None else Published(version, new, draft.events - new)
 
-    def commit(self, batch: Batch) -> Published:
-        """Retry until a batch is committed. Raises what `publish` raises."""
+        return self.commit(attempt)
+
+    def draft(self, events: Iterable[Sequence[Prepared] | Packed]) -> Draft:
+        """The draft of a commit of events, given as for `publish`."""
+        return Draft(self.folder, self.history, self.formats, self.deriver, events)
+
+    def commit(self, attempt: Callable[[State, str], T | None]) -> T:
+        """Repeat an attempt to commit until it has a result; it takes the current state and this writer's name."""
         holder, first, lost, longest = uuid.uuid4().hex, time.monotonic(), 0, 0.0
 
         def take_turn(_: State) -> Turn:
@@ -99,7 +140,7 @@ class Publisher:
         while True:
             begun = time.monotonic()
             with self.history.lock:
-                published = batch.try_once(holder)
+                published = attempt(self.history.catch_up(), holder)
             if published is not None:
                 return published
             took = time.monotonic() - begun

@@ -22,6 +22,9 @@ SEQUENCES = range(2**62)
 PIECE = 8 << 20
 """About how many bytes of an iterator's events, with their headers, make one data file."""
 
+ITEM_BYTES = 32
+"""About how many bytes an event has before its fields."""
+
 
 @suggesting_class
 @dataclass(frozen=True, slots=True)
@@ -73,18 +76,25 @@ class Submission:
     columns: Columns = Columns()
 
 
-def in_pieces(submissions: Iterable[Submission]) -> Iterator[list[Submission]]:
-    """The submissions for one data file each, at least one list; only those of an iterator are divided."""
+def in_pieces(
+    submissions: Iterable[Submission], most: int | None = None, head: int = ITEM_BYTES
+) -> Iterator[list[Submission]]:
+    """The submissions for one data file each, at least one list; only those of an iterator are divided.
+
+    Args:
+        most: the bytes of a piece; by default PIECE.
+        head: the bytes that count for each event beside its columns.
+    """
     piece: list[Submission] = []
     size = 0
     for submission in submissions:
-        if size >= PIECE:
+        if size >= (most or PIECE):
             yield piece
             piece, size = [], 0
         piece.append(submission)
         events = getattr(submission, "events", None)
         if isinstance(submissions, Iterator) and isinstance(events, pa.RecordBatch | pa.Table):
-            size += events.nbytes + 32 * events.num_rows
+            size += events.nbytes + head * events.num_rows
     yield piece
 
 

@@ -13,11 +13,10 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import TypeVar
 
 import pyarrow as pa
+from cachetools import LRUCache
 from pyspark import TaskContext
 from pyspark.sql.datasource import DataSourceArrowWriter, DataSourceStreamArrowWriter, WriterCommitMessage
 
@@ -29,37 +28,31 @@ from pbio_spark.channels import (
     Deriver,
     Packed,
     Preparer,
-    Publisher,
     Source,
+    State,
     Submission,
-    remove_packed,
+    TaskWriter,
+    remove_files,
     seconds_to_wait,
     stored_format,
     wait_for_subscribers,
 )
-from pbio_spark.columns import checksum_kernel, ranges_kernel
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.options.options import Options, machine_of, nulls_of, options_to_key
 from pbio_spark.scan.query.naming import find_format
-from pbio_spark.source.channels.task import EventTask
+from pbio_spark.source.arrow import with_schema
 from pbio_spark.source.reason_first import says_reason_first
 
 log = logging.getLogger("pbio_spark.source")
 
-K = TypeVar("K")
-V = TypeVar("V")
-
-WARM = 4096
-"""For how many channels the driver prepares tasks, if each row names its own. Tasks prepare the others themselves."""
-
-COMPILED = 1024
-"""The most encoders that it compiles for them at once, at 2 to 3 ms each; types that differ only in their names share
-one."""
 
 _KEPT = 16
-"""How many channel spaces, sets of compiled tools and refusals a driver's process caches: Spark makes a new writer for
+"""How many channel spaces, writers for tasks and refusals a driver's process caches: Spark makes a new writer for
 every micro-batch, and another for its commit."""
+_spaces: LRUCache[str, ChannelSpace] = LRUCache(_KEPT)
+_task_writers: LRUCache[object, TaskWriter] = LRUCache(_KEPT)
+_refusals: LRUCache[tuple[str, int, str], bool] = LRUCache(_KEPT)
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,19 +68,6 @@ class TaskEvents(WriterCommitMessage):
     space: str
     query: str | None
     packed: tuple[Packed, ...]
-
-
-@dataclass(slots=True)
-class _Tools:
-    """Encoders and derivations of events, compiled.
-
-    Attributes:
-        control: the control version for which everything that tasks need is compiled.
-    """
-
-    preparer: Preparer
-    deriver: Deriver
-    control: int = -1
 
 
 class _Writer:
@@ -109,17 +89,9 @@ class _Writer:
             )
         self.root = root
         self.schema = schema
-        self._null_value = options.null_value
         self._fail_on_loss = options.fail_on_data_loss
         self._has_number = True
-        self._summing = checksum_kernel()
-        self._ranging = ranges_kernel()
         self._seconds = seconds_to_wait(options.delivery, options.sync_timeout)
-        columns = Columns(
-            options.channel_column, options.producer_column, options.sequence_column, options.event_time_column
-        )
-        empty = schema.empty_table()
-        self._submission = Submission(options.channel, empty, producer=options.producer, columns=columns)
         space = _opened(root)
         self._space = space.id
         self._folder = space.folder
@@ -129,56 +101,17 @@ class _Writer:
                 named = None if options.channel is None else state.named(options.channel)
                 fixed = named if options.channel_column is None else None
                 self._state = state.outline(None if fixed is None else fixed.id)
-            infos = self._channels() if fixed is None else [fixed]
-            self._tools = _tools(space, options, schema, infos)
-            self._warm(infos)
+            infos = _channels(self._state) if fixed is None else [fixed]
+            self._tasks = _task_writer(space, options, schema, infos)
+            self._tasks.warm(self._state, infos)
         except PbioError as error:
             raise error.at(file=root) from None
-
-    def _channels(self) -> list[ChannelInfo]:
-        """One channel of each type, and channels with derived ones, the most recently used first."""
-        latest = sorted(self._state.channels.values(), key=lambda info: info.last)
-        of_type = {info.format: info for info in latest}
-        parents = self._state.parents
-        return [info for info in reversed(latest) if info.id in parents or of_type[info.format] is info]
-
-    def _warm(self, infos: Sequence[ChannelInfo]) -> None:
-        """Compile what tasks need, and refuse what no row can fix."""
-        if self._tools.control == self._state.control:
-            return
-        preparer, deriver = self._tools.preparer, self._tools.deriver
-        preparer.check(self._submission)
-        # Only the rows tell whether one names a channel that its columns do not suit.
-        doubtful = () if self._submission.columns.channel is None else (PbioError,)
-        parents, most = self._state.parents, len(preparer.encoders) + COMPILED
-        with suppress(PbioError):  # which the channel concerned raises again
-            preparer.fetch(infos[:WARM])
-        for info in infos[:WARM]:
-            if len(preparer.encoders) >= most:
-                break
-            with suppress(*doubtful):
-                form = preparer.warm(info, self._submission, self._null_value)
-                if info.id in parents:
-                    deriver.warm(info.id, form, self._state)
-        self._tools.control = self._state.control
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> TaskEvents:
         context = TaskContext.get()
         assert context is not None
-        task = EventTask(
-            self.root,
-            context.partitionId(),
-            self._folder,
-            self.schema,
-            self._tools.preparer,
-            self._tools.deriver,
-            self._state,
-            self._submission,
-            self._null_value,
-            self._summing if self._has_number else None,
-            self._ranging,
-        )
-        packed = task.write(iterator)
+        batches = (with_schema(batch, self.schema) for batch in iterator)
+        packed = self._tasks.write(batches, self._state, context.partitionId(), is_numbered=self._has_number)
         return TaskEvents(self._space, context.getLocalProperty("sql.streaming.queryId"), tuple(packed))
 
     def _publish(self, messages: Sequence[WriterCommitMessage | None], transaction: tuple[str, int] | None) -> None:
@@ -198,8 +131,7 @@ class _Writer:
                 hint="write again: nothing was published",
             )
         _check_shared(space, packed)
-        publisher = Publisher(space.folder, space.history, space.formats, self._tools.deriver)
-        published = publisher.publish(
+        published = replace(space.publisher, deriver=self._tasks.deriver).publish(
             packed, transaction, fail_on_loss=self._fail_on_loss, is_gapless=isinstance(self, ChannelStreamWriter)
         )
         self._warn_of_refusals(space, published.version)
@@ -218,11 +150,9 @@ class _Writer:
         entry = None if version is None else space.history.entry(version)
         refused = entry.change.refused if entry is not None and isinstance(entry.change, Data) else ()
         for channel, reason in refused:
-            key = self.root, channel, reason
-            is_known = _refusals.pop(key, False)
-            _kept(_refusals, key, True)
-            if is_known:
+            if _refusals.get((self.root, channel, reason)):
                 continue
+            _refusals[self.root, channel, reason] = True
             info = space.history.state.channels.get(channel)
             name = channel if info is None else repr(info.name)
             log.warning("%s: the events of channel %s are not derived: %s", self.root, name, reason)
@@ -230,7 +160,7 @@ class _Writer:
     def _discard(self, messages: Sequence[WriterCommitMessage | None]) -> None:
         """Remove the files of a job that failed before its commit; later they may already be published."""
         if None in messages:
-            remove_packed(self._folder, _packed(messages))
+            remove_files(self._folder, [one.file for one in _packed(messages)])
 
 
 @says_reason_first
@@ -291,44 +221,47 @@ def _packed(messages: Iterable[WriterCommitMessage | None]) -> list[Packed]:
     return [one for message in messages if isinstance(message, TaskEvents) for one in message.packed]
 
 
-_spaces: dict[str, ChannelSpace] = {}
-_tools_of: dict[object, _Tools] = {}
-_refusals: dict[tuple[str, int, str], bool] = {}
-
-
 def _opened(root: str) -> ChannelSpace:
     """A channel space, which this process may already have open. Raises what `ChannelSpace.open` raises."""
-    space = _spaces.pop(root, None)
+    space = _spaces.get(root)
     if space is None or not space.is_there:
-        space = ChannelSpace.open(root)
-    return _kept(_spaces, root, space)
+        space = _spaces[root] = ChannelSpace.open(root)
+    return space
 
 
-def _tools(space: ChannelSpace, options: Options, schema: pa.Schema, infos: Sequence[ChannelInfo]) -> _Tools:
-    """The tools for some columns, possibly from the cache."""
-    key = space.id, schema, options_to_key(replace(options, txn_version=None))
-    known = _tools_of.pop(key, None)
-    if known is not None:
-        return _kept(_tools_of, key, known)
-    transforms = tuple(
-        (find_format(target, options, _targets(target, space, infos)), program)
-        for _, target, program in options.transforms
-    )
-    nulls = None if options.nulls is None else nulls_of(options)
-    preparer = Preparer(space.formats, machine=machine_of(options), transforms=transforms, nulls=nulls)
-    tools = _Tools(preparer, Deriver(space.formats, Source(services=options.services)))
-    return _kept(_tools_of, key, tools)
+def _channels(state: State) -> list[ChannelInfo]:
+    """One channel of each type, and channels with derived ones, the most recently used first."""
+    latest = sorted(state.channels.values(), key=lambda info: info.last)
+    of_type, parents = {info.format: info for info in latest}, state.parents
+    return [info for info in reversed(latest) if info.id in parents or of_type[info.format] is info]
+
+
+def _task_writer(space: ChannelSpace, options: Options, schema: pa.Schema, infos: Sequence[ChannelInfo]) -> TaskWriter:
+    """The writer for some options and columns, possibly from the cache."""
+    key = space.root, space.id, schema, options_to_key(replace(options, txn_version=None))
+    if key not in _task_writers:
+        transforms = tuple(
+            (find_format(target, options, _targets(target, space, infos)), program)
+            for _, target, program in options.transforms
+        )
+        nulls = None if options.nulls is None else nulls_of(options)
+        preparer = Preparer(
+            space.formats,
+            machine=machine_of(options),
+            transforms=transforms,
+            nulls=nulls,
+            null_value=options.null_value,
+        )
+        publisher = replace(space.publisher, deriver=Deriver(space.formats, Source(services=options.services)))
+        columns = Columns(
+            options.channel_column, options.producer_column, options.sequence_column, options.event_time_column
+        )
+        submission = Submission(options.channel, schema.empty_table(), producer=options.producer, columns=columns)
+        _task_writers[key] = TaskWriter(publisher, preparer, submission)
+    return _task_writers[key]
 
 
 def _targets(said: str, space: ChannelSpace, infos: Sequence[ChannelInfo]) -> Iterable[Format]:
     """The formats in which a transform's type is searched: first those of the channels, then all."""
     own = [stored_format(info.format, space.formats) for info in infos]
     return own if any(said in (form.name, form.id.hex()) for form in own) else space.formats
-
-
-def _kept(known: dict[K, V], key: K, value: V) -> V:
-    """Cache a value as the newest, and drop the oldest if there are too many."""
-    known[key] = value
-    if len(known) > _KEPT:
-        del known[next(iter(known))]
-    return value

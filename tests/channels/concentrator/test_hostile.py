@@ -32,6 +32,7 @@ from pbio_spark.channels.concentrator.parcel import (
 )
 from pbio_spark.channels.concentrator.place import is_own_peer
 from pbio_spark.channels.concentrator.visitor import Allowance
+from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Publisher
 from pbio_spark.channels.upkeep.check import problems
@@ -355,7 +356,7 @@ def test_an_error_of_a_whole_commit_hits_only_the_publication_whose_it_is(
 def test_a_format_that_the_space_lacks_is_an_error_of_one_writer(
     counts: Channel, concentrator: Concentrator, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(Preparer, "store", lambda *_: None)
+    monkeypatch.setattr(Admission, "store", lambda *_: None)
     rows = pa.table({"n": pa.array([1], pa.int32()), "more": [1.5]})
     with pytest.raises(PbioError) as caught:
         counts.submit(rows)

@@ -11,11 +11,11 @@ from typing import Any
 import pytest
 
 from ecode.types import INT64, STRING, Field, record
-from pbio_spark.channels import Channel, ChannelSpace, Source, Submission, problems
+from pbio_spark.channels import Channel, ChannelSpace, Source, Submission, problems, times
 from pbio_spark.channels.commits import commit_json
 from pbio_spark.channels.derive import period
 from pbio_spark.channels.log import folds, history
-from pbio_spark.channels.publish import late
+from pbio_spark.channels.publish import draft
 from pbio_spark.channels.upkeep import folding
 from pbio_spark.errors import PbioError
 from tests.channels.derive.replay import check
@@ -34,7 +34,7 @@ def base(space: ChannelSpace) -> Channel:
 def clock(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     """The clock of the sources in seconds, whose last item is the time."""
     now = [1_000_000_000]
-    monkeypatch.setattr(late, "now", lambda: now[-1] * 1_000_000)
+    monkeypatch.setattr(times, "now", lambda: now[-1] * 1_000_000)
     return now
 
 
@@ -170,17 +170,17 @@ def test_a_derivation_that_is_dropped_or_replaced_mid_publish(base: Channel, mon
     space, rival = base.space, again(base.space)
     for name in ("dropped", "replaced"):
         space.derive_channel(name, "base", filter=COUNTING, state={"n": 0})
-    original = late.Late.derive
+    original = draft.derive_in_order
     done = []
 
-    def derive(self: late.Late, *arguments: Any) -> bool:
-        found = original(self, *arguments)
+    def derive(*arguments: Any) -> Any:
+        found = original(*arguments)
         if not done:
             done.append(rival.drop_channel("dropped"))
             rival.replace_channel("replaced", filter="{ state.n += 10; return 0; }", state={"n": 0})
         return found
 
-    monkeypatch.setattr(late.Late, "derive", derive)
+    monkeypatch.setattr(draft, "derive_in_order", derive)
     space.publish([Submission("base", rows(1, 2))])
     replaced = space.channel("replaced")
     assert (numbers(base), numbers(replaced), states(replaced)) == ([1, 2], [], {"": {"n": 20}})
@@ -258,16 +258,16 @@ def test_a_refusal_is_thought_over_when_another_writer_changed_the_state(
         state={"s": "x" * 60, "t": ""},
     )  # fmt: skip
     small = ChannelSpace.open(space.root, source=Source("small", max_state=100)).channel("base")
-    original, done = late.Late.derive, []
+    original, done = draft.derive_in_order, []
 
-    def derive(self: late.Late, *arguments: Any) -> bool:
-        found = original(self, *arguments)
+    def derive(*arguments: Any) -> Any:
+        found = original(*arguments)
         if not done:
             done.append(True)
             base.submit(rows(1), producer="p")
         return found
 
-    monkeypatch.setattr(late.Late, "derive", derive)
+    monkeypatch.setattr(draft, "derive_in_order", derive)
     small.submit([{"n": 0, "s": "y" * 50}], producer="p")
     assert (numbers(grows), grows.status) == ([1, 0], "accepted")
     check(space)
@@ -280,16 +280,16 @@ def test_lazy_parameters_hold_at_the_latest_when_their_time_is_over(
     some = space.derive_channel(
         "some", "base", filter="{ state.n += 1; return param.all; }", parameters={"all": 0}, state={"n": 0}
     )
-    original, done = late.Late.derive, []
+    original, done = draft.derive_in_order, []
 
-    def derive(self: late.Late, *arguments: Any) -> bool:
-        found = original(self, *arguments)
+    def derive(*arguments: Any) -> Any:
+        found = original(*arguments)
         if not done:
             done.append(rival.set_parameters("some", {"all": 1}, lazy=0.000001))
             clock.append(1 << 32)
         return found
 
-    monkeypatch.setattr(late.Late, "derive", derive)
+    monkeypatch.setattr(draft, "derive_in_order", derive)
     base.submit(rows(1))
     assert numbers(some) == [1]
     check(space)

@@ -8,9 +8,8 @@ from typing import Any
 import pytest
 
 from ecode.types import FLOAT64, INT32, INT64, STRING, Array, Field, Ref, Struct, record
-from pbio_spark.channels import Channel, ChannelSpace, Source, Submission
+from pbio_spark.channels import Channel, ChannelSpace, Source, Submission, times
 from pbio_spark.channels.derive import step
-from pbio_spark.channels.publish import late
 from pbio_spark.channels.upkeep.check import problems
 from pbio_spark.columns import decode_apart
 from tests.channels.derive.replay import check
@@ -29,7 +28,7 @@ def stocks(space: ChannelSpace) -> Channel:
 def seconds(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     """The clock of the sources, whose last item is the time."""
     now = [1_000]
-    monkeypatch.setattr(late, "now", lambda: now[-1] * 1_000_000)
+    monkeypatch.setattr(times, "now", lambda: now[-1] * 1_000_000)
     return now
 
 

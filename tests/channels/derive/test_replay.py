@@ -10,8 +10,7 @@ import pytest
 
 import ecode
 from ecode.types import FLOAT64, INT64, STRING, Field, record
-from pbio_spark.channels import ChannelSpace, Modulator, Source, Submission
-from pbio_spark.channels.publish import late
+from pbio_spark.channels import ChannelSpace, Modulator, Source, Submission, times
 from pbio_spark.errors import PbioError
 from tests.channels.derive.replay import check
 from tests.channels.spaces import values
@@ -91,7 +90,7 @@ class Actor:
     def __init__(self, space: ChannelSpace, chance: random.Random, monkeypatch: pytest.MonkeyPatch) -> None:
         self.chance = chance
         self.seconds = 1_000
-        monkeypatch.setattr(late, "now", lambda: self.seconds * 1_000_000)
+        monkeypatch.setattr(times, "now", lambda: self.seconds * 1_000_000)
         services = [TWICE]
         names = ["one", "two", "one"]
         self.spaces = [ChannelSpace.open(space.root, source=Source(name, services=services)) for name in names]

@@ -20,8 +20,8 @@ from pbio_spark.channels import (
     ChannelSpace,
     Columns,
     Preparer,
-    StraightWriter,
     Submission,
+    TaskWriter,
     problems,
 )
 from pbio_spark.channels.datafiles import footer as module
@@ -100,15 +100,11 @@ def derive(space: ChannelSpace) -> None:
     submit(space)
 
 
-def straight(space: ChannelSpace) -> None:
-    info = space.history.state.named("readings")
-    writer = StraightWriter(space.folder, Preparer(space.formats), info, Submission("readings", rows(0)))
-    for batch in rows().to_batches(max_chunksize=70):
-        writer.add(batch)
-    finished = writer.finished()
-    assert finished is not None
-    writer.bring(finished)
-    space.publisher.publish([finished.packed])
+def by_a_task(space: ChannelSpace) -> None:
+    writer = TaskWriter(space.publisher, Preparer(space.formats), Submission("readings", rows(0)))
+    space.publisher.publish(
+        writer.write(rows().to_batches(max_chunksize=70), space.history.state, 0, is_numbered=False)
+    )
 
 
 def compact(space: ChannelSpace) -> None:
@@ -124,7 +120,7 @@ def compact_large(space: ChannelSpace) -> None:
     assert space.compact() == 10
 
 
-@pytest.mark.parametrize("publish", [submit, submit_of_many, derive, straight, compact, compact_large])
+@pytest.mark.parametrize("publish", [submit, submit_of_many, derive, by_a_task, compact, compact_large])
 def test_every_publisher_says_what_events_hold(
     readings: ChannelSpace, publish: Callable[[ChannelSpace], None], caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -232,7 +232,7 @@ def test_files_that_tasks_wrote_are_committed_as_they_are_or_written_again(space
 
     def packed(numbers: list[int]) -> Any:
         prepared = Preparer(space.formats).prepare(Submission(None, numbered(numbers), columns=ALL), space.find)
-        return pack(space.folder, deriver, prepared, state)
+        return pack(space.folder.add, deriver, prepared, state)
 
     def commit(*files: Any, transaction: tuple[str, int] | None = None) -> Any:
         return Publisher(space.folder, space.history, space.formats, deriver).publish(files, transaction)

@@ -8,8 +8,8 @@ import pyarrow as pa
 import pytest
 
 from pbio_spark.channels import Channel, ChannelSpace, Publisher
+from pbio_spark.channels.publish import task as channel_task
 from pbio_spark.errors import PbioError
-from pbio_spark.source.channels import task as channel_task
 from pbio_spark.source.channels import writer as channel_writer
 from pbio_spark.source.channels.writer import TaskEvents
 from tests.channels.spaces import everything

@@ -5,8 +5,8 @@ JECho's concentrator: events for thousands of channels travel as one batch, and 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import Any, TypeAlias
 
 import numpy as np
 import numpy.typing as npt
@@ -16,47 +16,37 @@ import pyarrow.compute as pc
 from ecode.suggest import did_you_mean
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.commits.groups import NO_NUMBER, NO_TIME, ROW, Groups, Int64s, are_dates
-from pbio_spark.channels.publish.submission import SEQUENCES, Columns, Submission
+from pbio_spark.channels.log.state import ChannelInfo
+from pbio_spark.channels.named import AnyChannel
+from pbio_spark.channels.publish.submission import SEQUENCES, Submission
 from pbio_spark.channels.times import to_microseconds
 from pbio_spark.errors import PbioError
 
+Find: TypeAlias = "Callable[[AnyChannel], ChannelInfo]"
+"""The channel of a name. Raises PBIO_UNKNOWN_CHANNEL."""
 
-def concentrate(
-    batch: pa.RecordBatch, channels: Int64s, fields: Sequence[str], submission: Submission
-) -> tuple[pa.RecordBatch, Groups]:
-    """Some columns of the rows, in order, and their groups, whose byte offsets and formats are still unknown.
 
-    An event with the same channel, producer and number as another is a duplicate, and is left out.
+def group(
+    batch: pa.RecordBatch, channels: Int64s, submission: Submission, runs: Sequence[int] = ()
+) -> tuple[Int64s | None, Groups]:
+    """The order of the rows, by index, or None if they are in order; and their groups in this order, as for `split`.
+
+    An event with the same channel, producer and number as another of its run is a duplicate, and is left out.
 
     Args:
+        batch: must have the columns that the submission names.
         channels: the channel's ID of each row.
-        fields: the columns that are fields of events.
+        runs: the lengths of runs of rows of one format; if there are several, a channel's rows lie together in each.
 
     Raises:
         PbioError: PBIO_UNKNOWN_COLUMN, PBIO_INCOMPATIBLE_TYPE, PBIO_CANNOT_BE_NULL and PBIO_BAD_VALUE for columns;
             PBIO_BAD_OPTION for what cannot be the name of a producer.
     """
-    order, groups = group(batch, channels, submission)
-    events = batch.select(fields)
-    if order is None:
-        return events, groups
-    taken = pa.array(order)
-    return pa.RecordBatch.from_arrays([one.take(taken) for one in events.columns], schema=events.schema), groups
-
-
-def group(batch: pa.RecordBatch, channels: Int64s, submission: Submission) -> tuple[Int64s | None, Groups]:
-    """The order of the rows, by index, or None if they are in order; and their groups in this order.
-
-    Args:
-        batch: must have the columns that the submission names.
-
-    Otherwise as `concentrate`.
-    """
-    columns = submission.columns
-    if columns == Columns():
-        return None, one_group(channels, submission)
+    columns, ends = submission.columns, np.cumsum(runs[:-1], dtype=np.int64)
+    if not columns.names and not len(ends):
+        return None, one_group(channels[:1], len(channels), submission)
     event_time = _event_time(submission)
-    producers, names = _producers(batch, submission)
+    producers, names = _producers(batch, len(channels), submission)
     numbers = None if columns.sequence is None else _numbers(batch, columns.sequence)
     if numbers is not None and (producers == NO_NUMBER).any():
         row = int(np.argmin(producers))
@@ -66,7 +56,7 @@ def group(batch: pa.RecordBatch, channels: Int64s, submission: Submission) -> tu
             hint="name the producer of each row that has a number",
         )
     times = None if columns.event_time is None else _times(batch, columns.event_time)
-    owners = _owners(channels, producers, len(names))
+    owners = _owners(_stretches(channels, ends) if len(ends) else channels, producers, len(names))
     order = _order(owners, numbers)
     if order is not None:
         owners = owners[order]
@@ -76,6 +66,7 @@ def group(batch: pa.RecordBatch, channels: Int64s, submission: Submission) -> tu
     rows = np.zeros(len(starts), ROW)
     firsts = starts if order is None else order[starts]
     rows["channel"], rows["producer"] = channels[firsts], producers[firsts]
+    rows["format"] = np.searchsorted(ends, firsts, "right")
     rows["ordinal"], rows["count"] = starts, np.diff(starts, append=len(owners))
     rows["sequence"], rows["event_time"], rows["derivation"] = NO_NUMBER, event_time, NO_NUMBER
     sequences, event_times = {}, {}
@@ -90,18 +81,13 @@ def group(batch: pa.RecordBatch, channels: Int64s, submission: Submission) -> tu
     return order, Groups(rows, (), names, sequences, event_times)
 
 
-def one_group(channels: Int64s, submission: Submission) -> Groups:
-    """The group of all rows, if they have one channel and no columns for what a submission says. Raises PBIO_BAD_VALUE.
-
-    Args:
-        channels: as for `concentrate`.
-    """
-    count = len(channels)
+def one_group(channel: int | Int64s, count: int, submission: Submission) -> Groups:
+    """The group of events of one channel without columns for what a submission says. Raises PBIO_BAD_VALUE."""
     if submission.sequence is not None and submission.sequence + count > SEQUENCES.stop:
         reason = f"{count} events from sequence number {submission.sequence} on pass the last one, {SEQUENCES[-1]}"
         raise PbioError("PBIO_BAD_VALUE", reason, hint="give the producer a new name and begin again at 0")
     rows = np.zeros(min(count, 1), ROW)
-    rows["channel"], rows["count"] = channels[:1], count
+    rows["channel"], rows["count"] = channel, count
     rows["producer"] = NO_NUMBER if submission.producer is None else 0
     rows["sequence"] = NO_NUMBER if submission.sequence is None else submission.sequence
     rows["event_time"], rows["derivation"] = _event_time(submission), NO_NUMBER
@@ -117,6 +103,13 @@ def _apart(values: Int64s, rows: npt.NDArray[np.void], which: npt.NDArray[np.boo
     return {
         i: values[rows["ordinal"][i] : rows["ordinal"][i] + rows["count"][i]] for i in np.flatnonzero(which).tolist()
     }
+
+
+def _stretches(channels: Int64s, ends: Int64s) -> Int64s:
+    """A number for each row that grows with every other channel, and at the end of a run."""
+    is_first = np.diff(channels, prepend=0) != 0
+    is_first[ends] = True
+    return np.cumsum(is_first)
 
 
 def _owners(channels: Int64s, producers: Int64s, names: int) -> npt.NDArray[np.integer[Any]]:
@@ -152,6 +145,47 @@ def _compared(owners: npt.NDArray[np.integer[Any]], numbers: Int64s) -> tuple[np
     return is_other | (numbers[1:] >= numbers[:-1]), ~is_other & (numbers[1:] == numbers[:-1])
 
 
+def named_channels(
+    batch: pa.RecordBatch, name: str, default: AnyChannel | None, find: Find
+) -> tuple[Int64s, list[ChannelInfo]]:
+    """The index of each row's channel, and the channels, by the column that names them.
+
+    Args:
+        default: the channel of rows that name none.
+
+    Raises what `names_of` and `find` raise; PBIO_CANNOT_BE_NULL for a row without a channel.
+    """
+    column = column_of(batch, name)
+    codes, names = names_of(column, name, "channel", find(default).name if default else None)
+    if None in names:
+        row = int(np.flatnonzero(codes == names.index(None))[0])
+        raise PbioError(
+            "PBIO_CANNOT_BE_NULL",
+            f"row {row}: the column {name!r} is null, and names no channel",
+            hint="fill the column, or give channel= for rows without a name",
+        )
+    return codes, [find(str(one)) for one in names]
+
+
+def in_runs(ids: Sequence[int], types: Sequence[int], codes: Int64s) -> tuple[Int64s, Int64s]:
+    """Rows sorted by the type of their channel, then by channel.
+
+    Args:
+        ids: the ID of each channel.
+        types: the number of each channel's type.
+        codes: the index of each row's channel.
+
+    Returns:
+        int64, the indexes of the rows in order; and how many rows each type has.
+    """
+    numbers = np.array(types, np.int64)
+    ranks = np.empty(len(ids), np.int64)
+    ranks[np.lexsort((np.array(ids, np.int64), numbers))] = np.arange(len(ids))
+    keys = ranks[codes]
+    order = np.argsort(keys.astype(np.uint16) if len(ids) < 1 << 16 else keys, kind="stable")
+    return order, np.bincount(numbers[codes], minlength=int(numbers.max(initial=-1)) + 1)
+
+
 def column_of(batch: pa.RecordBatch, name: str) -> pa.Array:
     """A column by its name. Raises PBIO_UNKNOWN_COLUMN."""
     if name not in batch.schema.names:
@@ -173,11 +207,11 @@ def names_of(column: pa.Array, name: str, what: str, absent: str | None = None) 
     return coded.indices.to_numpy().astype(np.int64), coded.dictionary.to_pylist()
 
 
-def _producers(batch: pa.RecordBatch, submission: Submission) -> tuple[Int64s, tuple[str, ...]]:
+def _producers(batch: pa.RecordBatch, count: int, submission: Submission) -> tuple[Int64s, tuple[str, ...]]:
     column = submission.columns.producer
     if column is None:
         own = () if submission.producer is None else (submission.producer,)
-        return np.full(batch.num_rows, len(own) - 1), own
+        return np.full(count, len(own) - 1), own
     codes, names = names_of(column_of(batch, column), column, "producer", submission.producer)
     known = [name for name in names if name is not None]
     for name in known:

@@ -1,0 +1,97 @@
+"""Batches of events -> a data file, which nothing refers to yet; and back."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any, TypeAlias
+
+import numpy as np
+import pyarrow as pa
+
+from ecode.native import Kernel
+from pbio_spark.channels.commits.checked import bad
+from pbio_spark.channels.commits.commit import DataFile
+from pbio_spark.channels.commits.groups import Groups
+from pbio_spark.channels.datafiles.making import placed_to_footer
+from pbio_spark.channels.datafiles.prepared import Prepared
+from pbio_spark.channels.layout import new_data_path
+from pbio_spark.channels.log.files import Folder
+from pbio_spark.channels.types import stored_format
+from pbio_spark.columns import (
+    BatchLimits,
+    Chunker,
+    Encoded,
+)
+from pbio_spark.formats.store import FormatStore
+from pbio_spark.wire import MAGIC
+from pbio_spark.wire.writer import format_to_item
+
+Add: TypeAlias = "Callable[[str, Sequence[Any]], None]"
+"""Creates a file of some buffers, as `Folder.add` does."""
+
+
+def write_events(
+    add: Add, events: Sequence[Prepared], derived: Sequence[Prepared], ranging: Kernel | None = None
+) -> tuple[DataFile, Groups, Groups]:
+    """Write events and those derived from them to a new data file; returns it, and the groups of both in it.
+
+    Args:
+        ranging: for `RangeMaker`; without one, each process gets its own.
+    """
+    pieces: list[object] = [MAGIC]
+    size, ordinal = len(MAGIC), 0
+    described = set()
+    places: dict[int, tuple[int, int]] = {}
+    written = []
+    for one in (*events, *derived):
+        if id(one.encoded) in places:  # shared by channels
+            continue
+        if one.format not in described:
+            pieces.append(item := format_to_item(one.format))
+            described.add(one.format)
+            size += len(item)
+        places[id(one.encoded)] = size, ordinal
+        pieces.append(one.encoded.buffer)
+        written.append((one.format, one.encoded, size, one.groups.rows))
+        size += one.encoded.buffer.size
+        ordinal += len(one.encoded.offsets) - 1
+    footer = placed_to_footer(written, size, ranging)
+    path = new_data_path()
+    add(path, [*pieces, footer])
+    return DataFile(path, size + len(footer)), _placed(events, places), _placed(derived, places)
+
+
+def _placed(events: Sequence[Prepared], places: Mapping[int, tuple[int, int]]) -> Groups:
+    """The groups of events in a file, given the offset and the ordinal at which their bytes begin."""
+    made = Groups.concat(one.groups for one in events)
+    shifts = np.array([places[id(one.encoded)] for one in events], np.int64).reshape(-1, 2)
+    further, ordinals = shifts.repeat([len(one.groups) for one in events], 0).T
+    made.rows["file"] = 0
+    made.rows["start"] += further
+    made.rows["end"] += further
+    made.rows["ordinal"] += ordinals
+    return made
+
+
+def read_back(folder: Folder, formats: FormatStore, file: DataFile, groups: Groups) -> list[Prepared]:
+    """The events of some groups of a data file, in order. Raises PBIO_BAD_LOG if it has changed."""
+    if not len(groups):
+        return []
+    data = folder.read(file.path)
+    if data is None or len(data) != file.bytes:
+        bad(f"the data file {file.path} is not the one that was written")
+    made = []
+    # Groups of one format and one submission are contiguous.
+    changes = (groups.rows["start"][1:] != groups.rows["end"][:-1]) | (np.diff(groups.rows["format"]) != 0)
+    for run in np.split(np.arange(len(groups)), np.flatnonzero(changes) + 1):
+        rows = groups.rows[run]
+        start, end, ordinal = int(rows["start"][0]), int(rows["end"][-1]), int(rows["ordinal"][0])
+        form = stored_format(groups.formats[rows["format"][0]], formats)
+        chunks = Chunker(io.BytesIO(data), file.path, [form], formats, BatchLimits(1 << 20, 1 << 26))
+        offsets = [chunk.offset + chunk.positions for chunk in chunks.chunks(start, end, ordinal)]
+        encoded = Encoded(pa.py_buffer(data).slice(start, end - start), np.concatenate([*offsets, [end]]) - start)
+        own = replace(groups.take(run).moved(0, -start, -ordinal), formats=groups.formats)
+        made.append(Prepared(form, encoded, own))
+    return made

@@ -1,0 +1,72 @@
+"""`Derivatives`: what is derived from some events, with the reports for their commit."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from pbio_spark.channels.commits.commit import Held, Made
+from pbio_spark.channels.commits.groups import Groups
+from pbio_spark.channels.datafiles.prepared import Prepared
+from pbio_spark.channels.derive.step import Tally
+from pbio_spark.channels.log.state import ChannelInfo, State
+
+log = logging.getLogger("pbio_spark.channels")
+
+
+@dataclass(slots=True)
+class Derivatives:
+    """The events derived from some events, and the reports, by the IDs of derived channels.
+
+    Attributes:
+        refused: why a channel's events could not be derived.
+        made: how many events were seen and made.
+        traps: the reason of the first trap of a program.
+        states: by channel and producer, the states after deriving in order.
+        basis: the states before, on which the result depends.
+    """
+
+    events: list[Prepared] = field(default_factory=list)
+    refused: dict[int, str] = field(default_factory=dict)
+    made: dict[int, Made] = field(default_factory=dict)
+    traps: dict[int, str] = field(default_factory=dict)
+    states: list[tuple[int, str, Held]] = field(default_factory=list)
+    basis: list[tuple[int, str, Held]] = field(default_factory=list)
+
+    def is_current(self, state: State, now: int) -> bool:
+        """Whether the parameters and states that were used still apply, at a time in microseconds since 1970 UTC."""
+        is_held = all(state.derived.held(channel, producer) == held for channel, producer, held in self.basis)
+        return is_held and state.is_current(self.made.values(), now)
+
+    def report(self, child: ChannelInfo, events: Sequence[Prepared], made: Sequence[Prepared], tally: Tally) -> None:
+        """Count what was made of some events for a channel."""
+        seen, came = (sum(one.groups.events for one in some) for some in (events, made))
+        before, after = (sum(_bytes(one.groups) for one in some) for some in (events, made))
+        refused = seen + tally.emitted - came - (tally.trapped - tally.runs)
+        self._plus(Made(child.id, child.version, seen, came, tally.trapped, after, before, refused))
+        if tally.trapped:
+            self.traps.setdefault(child.id, tally.reason)
+            log.warning(
+                "channel %s: a program ended in a trap on %d events, which are left out; the first: %s",
+                child.name,
+                tally.trapped,
+                tally.reason,
+            )
+
+    def add(self, other: Derivatives) -> None:
+        """Add what was derived from later events."""
+        self.events += other.events
+        self.refused |= other.refused
+        self.traps |= other.traps
+        self.states += other.states
+        for one in other.made.values():
+            self._plus(one)
+
+    def _plus(self, one: Made) -> None:
+        known = self.made.get(one.channel)
+        self.made[one.channel] = one if known is None else known.plus(one)
+
+
+def _bytes(groups: Groups) -> int:
+    return int((groups.rows["end"] - groups.rows["start"]).sum())

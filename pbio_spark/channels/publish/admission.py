@@ -1,0 +1,180 @@
+"""Encoded events are read as the type of their channel, as its subscribers will: what fails is not published."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import MutableMapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+import pyarrow as pa
+from cachetools import LRUCache
+
+from ecode.types import Field, Record, references
+from morph import Rejection, field_fits
+from morph.evolution.edits import Insert, Move, Update, edit_script
+from morph.explain import FIELDS_SHOWN
+from pbio_spark.channels.log.state import ChannelInfo
+from pbio_spark.channels.publish.grouping import column_of
+from pbio_spark.channels.types import WHOLE, channel_format
+from pbio_spark.columns import (
+    Encoded,
+    FilePart,
+    ReadPlan,
+    Request,
+    Selection,
+    find_route,
+    plan_read,
+    read_batches,
+)
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.formats.store import FormatStore
+
+_FOREIGN_PLANS = 64
+
+
+class Admission:
+    """Checks events and stores their formats; caches what it compiled, and pickles with it."""
+
+    def __init__(self, formats: FormatStore, *, is_foreign: bool = False) -> None:
+        """
+        Args:
+            is_foreign: whether others encoded the events, so that their IDs and further fields are checked too.
+                Threads must not share such a one.
+        """
+        self._formats = formats
+        self._is_foreign = is_foreign
+        self._plans: MutableMapping[tuple[str, frozenset[Format]], list[ReadPlan]]
+        self._plans = LRUCache(_FOREIGN_PLANS) if is_foreign else {}
+        self._stored: set[Format] = set()
+
+    def admit(
+        self, info: ChannelInfo, forms: Sequence[Format], encoded: Encoded, columns: Sequence[str] = ()
+    ) -> list[pa.RecordBatch]:
+        """Check events of some formats for a channel, and store the formats; returns some columns of the events.
+
+        Raises what `plans`, `read_batches` and the format store raise, and PBIO_UNKNOWN_COLUMN.
+        """
+        found = []
+        if self._is_foreign or list(forms) != [channel_format(info, self._formats)]:
+            plans = self.plans(info, forms)
+            # A part never begins at offset 0, where a file has its magic.
+            data = b"".join((b"\0", encoded.buffer))
+            part = FilePart("the events", 1, len(data))
+            if self._is_foreign:
+                part = FilePart("", 1, len(data), 0, records=len(encoded.offsets) - 1)
+            for plan in plans:
+                for batch in read_batches(plan, part, io.BytesIO(data)):
+                    if columns and plan is plans[0]:
+                        found.append(pa.record_batch({name: column_of(batch, name) for name in columns}))
+        for form in forms:
+            self.store(form)  # the channel's own too, which a copy of the space may have lost
+        return found
+
+    def store(self, form: Format) -> None:
+        """Store a format for readers, before its first event."""
+        if form not in self._stored:
+            self._formats.put(form)
+            self._stored.add(form)
+
+    def plans(self, info: ChannelInfo, forms: Sequence[Format]) -> list[ReadPlan]:
+        """The plan that reads events of some formats as the channel's type, then those that read them as a whole.
+
+        Raises PBIO_REJECTED if a format does not reach that type; PBIO_BAD_ID, PBIO_FORMAT_CONFLICT.
+        """
+        foreign = forms if self._is_foreign else ()
+        for form in foreign:
+            self._check_id(form)
+        key = info.format, frozenset(forms)
+        if key in self._plans:
+            return self._plans[key]
+        own = channel_format(info, self._formats)
+        request = Request(((own.name, own.record),), policy=WHOLE)
+        for form in forms:
+            route = find_route(form, request, (own,), self._formats)
+            if isinstance(route, Rejection):
+                raise _rejected(route, form, own, info.name)
+        selection = Selection(record_to_arrow(own.record), request=request)
+        plans = [plan_read(selection, (*forms, own), coming=forms, store=self._formats)]
+        for form in foreign:
+            if form.record != own.record:
+                with suppress(PbioError):  # it has no columns, so no reader reads it as a whole
+                    whole = Selection(record_to_arrow(form.record), ids=(form.id,))
+                    plans.append(plan_read(whole, forms, coming=[form], store=self._formats))
+        self._plans[key] = plans
+        return plans
+
+    def _check_id(self, form: Format) -> None:
+        """Raise PBIO_BAD_ID or PBIO_FORMAT_CONFLICT for a format that has another format's ID."""
+        if form in self._stored:
+            return
+        form.verify_id()
+        known = self._formats.get(form.id)
+        if known is not None and known != form:
+            reason = "the space has another body with this ID"
+            raise PbioError(
+                "PBIO_FORMAT_CONFLICT",
+                reason,
+                format=f"{form.name} ({form.id.hex()})",
+                hint="have the sender register its format again, so that the ID is the hash of the body",
+            )
+
+
+def _rejected(route: Rejection, form: Format, own: Format, channel: str) -> PbioError:
+    """PBIO_REJECTED, for events of a format that do not reach the channel's type."""
+    reason, remedy = _lacking(form, own, channel)
+    return PbioError(
+        "PBIO_REJECTED",
+        f"{reason}\n{replace(route, hint='').explain()}",
+        format=f"{form.name} ({form.id.hex()})",
+        hint=f"{remedy}, or add a transform to the channel's format (pbio_spark.formats.evolve)",
+    )
+
+
+def _lacking(form: Format, own: Format, channel: str) -> tuple[str, str]:
+    """Why events of a format do not reach a channel, in one sentence, and a remedy."""
+    hidden = {field.name for struct in own.record.structs for field in struct.fields if field.notes.hidden}
+    edits = edit_script(form.record, own.record).edits
+    absent = [
+        (edit.path if isinstance(edit, Insert) else edit.to, edit.type)
+        for edit in edits
+        if isinstance(edit, Insert | Move)
+    ]
+    said = [f"{path} {type_}" for path, type_ in absent if path.rpartition(".")[2] not in hidden]
+    lacking = f"lack {_some(said)}, which the channel {channel!r} has"
+    updates = [edit for edit in edits if isinstance(edit, Update)]
+    others = [text for edit in updates if (text := _misfit(edit, form.record, own.record))]
+    differing = f"have fields of other types than the channel {channel!r}" + (f": {_some(others)}" if others else "")
+    if said and others:
+        return (
+            f"the events {lacking}, and {differing}",
+            "add the missing fields and give the others the channel's types",
+        )
+    if said:
+        return f"the events {lacking}", "add the missing fields"
+    return f"the events {differing}", "give the fields the channel's types"
+
+
+def _some(said: Sequence[str]) -> str:
+    more = f" and {len(said) - FIELDS_SHOWN} more" if len(said) > FIELDS_SHOWN else ""
+    return f"{', '.join(said[:FIELDS_SHOWN])}{more}"
+
+
+def _misfit(edit: Update, mine: Record, theirs: Record) -> str:
+    """A field whose values do not fit the channel's, with both types; empty if they do."""
+    has, wants = Field(edit.path, edit.old), Field(edit.path, edit.new)
+    if "." not in edit.path:
+        has, wants = (
+            next(field for field in record.structs[0].fields if field.name == edit.path) for record in (mine, theirs)
+        )
+    structures = [any(True for _ in references(field.type)) for field in (has, wants)]
+    if all(structures) or (not any(structures) and field_fits(has, wants)):
+        return ""
+    return f"{edit.path} is {_type_text(has)} instead of {_type_text(wants)}"
+
+
+def _type_text(field: Field) -> str:
+    notes = [note for note in (field.notes.logical, field.notes.units) if note]
+    return f"{field.type} ({', '.join(notes)})" if notes else str(field.type)

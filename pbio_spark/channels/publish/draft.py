@@ -1,0 +1,127 @@
+"""`Draft`: the data files of one commit, made again if the log moves on so that they no longer suit it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+
+from pbio_spark.channels import times
+from pbio_spark.channels.commits.commit import Data, DataFile, Transaction
+from pbio_spark.channels.commits.groups import Groups
+from pbio_spark.channels.datafiles.prepared import Prepared, without
+from pbio_spark.channels.datafiles.writer import read_back, write_events
+from pbio_spark.channels.derive.derivatives import Derivatives
+from pbio_spark.channels.derive.deriver import Deriver
+from pbio_spark.channels.derive.ordered import Arrived, derive_in_order
+from pbio_spark.channels.log.files import Folder
+from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.state import State
+from pbio_spark.channels.publish.once import known_of
+from pbio_spark.channels.publish.packed import Packed, pack, remove_files
+from pbio_spark.formats.store import FormatStore
+
+
+class _Part:
+    """The events for one data file: in memory, or in the file that a task wrote.
+
+    Attributes:
+        groups: of all of them, known ones included.
+        known: those that `packed` leaves out, as `known_of` says it.
+    """
+
+    def __init__(self, events: Sequence[Prepared] | Packed) -> None:
+        self.packed = events if isinstance(events, Packed) else None
+        self.events = () if isinstance(events, Packed) else events
+        self.groups = events.own if isinstance(events, Packed) else Groups.concat(one.groups for one in events)
+        self.known: Mapping[int, int] = {}
+
+
+class Draft:
+    """Everything that one commit will publish. Use it with the lock of the history.
+
+    Attributes:
+        events: how many were submitted, known ones included.
+    """
+
+    def __init__(
+        self,
+        folder: Folder,
+        history: History,
+        formats: FormatStore,
+        deriver: Deriver,
+        events: Iterable[Sequence[Prepared] | Packed],
+    ) -> None:
+        self._folder, self._history, self._formats, self._deriver = folder, history, formats, deriver
+        self._parts = [_Part(one) for one in events]
+        self.events = sum(part.groups.events for part in self._parts)
+        self._ordered = Derivatives()
+        """What was derived in order."""
+        self._ordered_files: list[DataFile] = []
+        self._data: Data | None = None
+
+    def pack(self, state: State) -> int:
+        """Have the events that the log lacks in data files; returns how many they are. Raises as `known_of` does."""
+        known = known_of([part.groups for part in self._parts], state, state.sequences)
+        for part, own in zip(self._parts, known, strict=True):
+            if part.packed is not None:
+                if part.known == own and part.packed.is_current(state):
+                    continue
+                part.events = part.events or read_back(self._folder, self._formats, part.packed.file, part.groups)
+                remove_files(self._folder, [part.packed.file])
+                part.packed = self._data = None
+            if new := without(part.events, own):
+                part.packed, part.known, self._data = pack(self._folder.add, self._deriver, new, state), own, None
+        return sum(one.own.events for one in self._packed)
+
+    def append(self, state: State, transaction: Transaction | None, holder: str) -> int | None:
+        """Commit what `pack` made; returns the version, or None if another writer was faster or has its turn."""
+        if self._data is None or not self._ordered.is_current(state, times.now()):
+            self._data = self._history.with_directory(self._to_data(state))
+        return self._history.append(replace(self._data, control=state.control, transaction=transaction), holder)
+
+    def discard(self) -> None:
+        """Remove the data files, to which nothing refers."""
+        remove_files(self._folder, [*(one.file for one in self._packed), *self._ordered_files])
+
+    @property
+    def _packed(self) -> list[Packed]:
+        return [part.packed for part in self._parts if part.packed is not None]
+
+    def _to_data(self, state: State) -> Data:
+        """The commit of the data files, and of one more with the events that are derived from them in order."""
+        packed, reports = self._packed, Derivatives()
+        parts = [part.moved(number, 0, 0) for number, one in enumerate(packed) for part in (one.own, one.derived)]
+        remove_files(self._folder, self._ordered_files)
+        self._ordered, self._ordered_files = self._derive_in_order(state), []
+        if self._ordered.events:
+            file, _, groups = write_events(self._folder.add, (), self._ordered.events)
+            self._ordered_files.append(file)
+            parts.append(groups.moved(len(packed), 0, 0))
+        for one in (*(one.reports for one in packed), self._ordered):
+            reports.add(one)
+        source = self._deriver.source.name
+        suspended = tuple(
+            (channel, f"{count} events in a row ended in a trap; the first: {reports.traps.get(channel, '')}")
+            for channel, count in state.derived.exhausted(reports.made.values(), source, state.channels)
+        )
+        return Data(
+            state.control,
+            (*(one.file for one in packed), *self._ordered_files),
+            Groups.concat(parts).in_order(),
+            refused=tuple(reports.refused.items()),
+            # Also if all derived channels are suspended, so that this source derived nothing.
+            source=source if any(one.descendants for one in packed) else "",
+            made=tuple(reports.made.values()),
+            suspended=suspended,
+            states=tuple(reports.states),
+        )
+
+    def _derive_in_order(self, state: State) -> Derivatives:
+        children = (state.channels[child] for one in self._packed for child, _ in one.descendants)
+        parents = sorted({how.parent for child in children if (how := child.derivation) and how.is_ordered})
+        arrived = [
+            Arrived(events, one.task)
+            for one in (self._packed if parents else ())
+            for events in one.events_of(parents, self._folder, self._formats)
+        ]
+        return derive_in_order(self._deriver, arrived, state, times.now())

@@ -1,0 +1,121 @@
+"""Publishing exactly once: which events and which numbered batches the log already has."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping, Sequence
+
+import numpy as np
+
+from pbio_spark.channels.commits.checked import bad
+from pbio_spark.channels.commits.commit import Data, Transaction
+from pbio_spark.channels.commits.contents import Contents
+from pbio_spark.channels.commits.groups import Groups
+from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.state import State
+from pbio_spark.errors import PbioError
+
+log = logging.getLogger("pbio_spark.channels")
+
+
+def known_of(parts: Sequence[Groups], state: State, sequences: Mapping[tuple[int, str], int]) -> list[dict[int, int]]:
+    """How many of each group's first events are known: already published, or repeated from an earlier group.
+
+    Args:
+        sequences: the last published number of each (channel, producer).
+
+    Raises PBIO_UNKNOWN_CHANNEL, PBIO_OUT_OF_ORDER.
+    """
+    for channel in {channel for part in parts for channel in part.rows["channel"].tolist()}:
+        if channel not in state.channels:
+            raise PbioError(
+                "PBIO_UNKNOWN_CHANNEL",
+                "the channel has been dropped",
+                hint="open the channel again if it was created again, or publish to another",
+            )
+    found: list[dict[int, int]] = []
+    seen: dict[tuple[int, str], list[tuple[int, Groups, int]]] = {}
+    """Groups before, by their last numbers. Few repeat any, so all numbers are looked at only then."""
+    for part in parts:
+        known = {}
+        for i, channel, producer, first, last in part.numbered():
+            before = seen.setdefault((channel, producer), [])
+            done = sequences.get((channel, producer), -1)
+            latest = max((one for one, _, _ in before), default=-1)
+            if first <= max(done, latest):
+                numbers = part.numbers(i)
+                late = numbers[(numbers > done) & (numbers <= latest)]
+                if len(late):
+                    late = late[~np.isin(late, np.concatenate([own.numbers(j) for _, own, j in before]))]
+                if len(late):
+                    raise PbioError(
+                        "PBIO_OUT_OF_ORDER",
+                        f"event {late[0]} of producer {producer[:80]!r} comes after its event {latest}",
+                        hint="sort the events of each producer by their numbers; in Spark, "
+                        "df.repartition(producer).sortWithinPartitions(producer, sequence)",
+                    )
+                known[i] = int(np.searchsorted(numbers, max(done, latest), "right"))
+            before.append((last, part, i))
+        found.append(known)
+    return found
+
+
+def next_transaction(
+    history: History, batch: Transaction, *, fail_on_loss: bool, is_gapless: bool, after: int | None
+) -> Transaction | None:
+    """The transaction that commits a batch; None if the same batch has been published. Raises PBIO_OTHER_BATCH.
+
+    Args: as for `Publisher.publish`.
+    """
+    application, number, contents = batch.application, batch.number, batch.contents or Contents()
+    last, version = history.state.transactions.get(application, (-1, 0))
+    if number > last and after not in (None, last):
+        raise PbioError(
+            "PBIO_OTHER_BATCH",
+            f"the last batch of {application[:80]!r} is {last}, not {after}: it has another publisher",
+            hint="nothing is published; only one program at a time may publish for an application",
+        )
+    if number > last:
+        return Transaction(application, number, version, contents)
+    # Old checkpoints of the log do not record where the last batch is.
+    published = _find_transaction(history, application, number, version) if version else Transaction(application, last)
+    is_known = not is_gapless if published is None else published.contents in (None, contents)
+    if is_known:
+        return None
+    if not fail_on_loss:
+        log.warning("taking batch %d of %s as published, though its events differ", number, application)
+        return None
+    raise _other_batch(application, number, contents, published, last)
+
+
+def _find_transaction(history: History, application: str, number: int, version: int) -> Transaction | None:
+    """The published batch of a number, searched from an application's last commit; None if there is none."""
+    while version:
+        entry = history.entry(version)
+        found = entry.change.transaction if entry is not None and isinstance(entry.change, Data) else None
+        if found is None or found.application != application:
+            bad(f"commit {version} does not publish a batch of {application[:80]!r}")
+        if found.number <= number:
+            return found if found.number == number else None
+        if found.contents is None:
+            return Transaction(application, number)  # what was published before is unknown
+        version = found.before
+    return None
+
+
+def _other_batch(
+    application: str, number: int, contents: Contents, published: Transaction | None, last: int
+) -> PbioError:
+    """PBIO_OTHER_BATCH: no events are published now; whether some were before is unknown."""
+    was = "was not published"
+    if published is not None and published.contents is not None:
+        events = published.contents.events
+        now = "different ones" if events == contents.events else str(contents.events)
+        was = f"was published with {events} events, and now has {now}"
+    return PbioError(
+        "PBIO_OTHER_BATCH",
+        f"batch {number} of {application[:80]!r} {was}; the last one published is {last}",
+        hint="nothing is published. Either the checkpoint is older than the space (restored, or files were lost), "
+        "or the query makes different rows each time (rand, uuid). Start it with a new checkpoint, from the first "
+        "event that the space does not have; failOnDataLoss=false takes the batch as published, for one run",
+    )

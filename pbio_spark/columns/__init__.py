@@ -62,6 +62,7 @@ if TYPE_CHECKING:
         with_state,
     )
     from pbio_spark.columns.programs.excluded import Excluding
+    from pbio_spark.columns.programs.gathered import GatherableFilter
     from pbio_spark.columns.programs.routes import (
         PARAMETERS,
         STATE,
@@ -73,7 +74,7 @@ if TYPE_CHECKING:
         records_to_targets,
         rejection_to_error,
     )
-    from pbio_spark.columns.programs.together import decode_apart, runs_apart, select_apart, select_together
+    from pbio_spark.columns.programs.together import decode_apart, gather, runs_apart, select_apart, select_together
     from pbio_spark.columns.programs.unfilled import (
         NAMES_SHOWN,
         converter_to_unfilled,
@@ -132,6 +133,8 @@ __all__ = [
     "AnyConverter",
     "FilterConverter",
     "FilterDecoder",
+    "GatherableFilter",
+    "gather",
     "ProgramConverter",
     "decode_apart",
     "runs_apart",
@@ -213,7 +216,8 @@ _HOMES = {
         "with_samples",
         "with_state",
     ),
-    "programs.together": ("decode_apart", "runs_apart", "select_apart", "select_together"),
+    "programs.gathered": ("GatherableFilter",),
+    "programs.together": ("decode_apart", "gather", "runs_apart", "select_apart", "select_together"),
     "programs.routes": (
         "PARAMETERS",
         "STATE",

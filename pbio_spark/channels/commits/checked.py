@@ -1,18 +1,19 @@
-"""Untrusted JSON -> values, each checked: anyone may have written a commit.
+"""The values that stored JSON may hold, as msgspec types: anyone may have written a commit.
 
-All functions raise PBIO_BAD_LOG for an unexpected value, except those that check a caller's argument: `check_name`,
-`check_word`, `check_transaction` and `keep_to_value` raise PBIO_BAD_OPTION.
+Stored values are refused with PBIO_BAD_LOG, and the arguments of callers (`check_...`) with PBIO_BAD_OPTION.
 """
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Sequence
-from typing import Any, Literal, NoReturn, TypeAlias
+from typing import Annotated, Any, Literal, NoReturn, TypeAlias, TypeVar
+
+import msgspec
+from msgspec import Meta
 
 from ecode.suggest import did_you_mean
-from pbio_spark.channels.layout import FORMAT_NAME, is_data_path, is_groups_path, is_numbers_path, is_states_path
+from pbio_spark.channels.layout import FORMAT_NAME
 from pbio_spark.channels.position import Position
 from pbio_spark.errors import PbioError
 from pbio_spark.quantities import Duration, span_to_microseconds
@@ -24,7 +25,6 @@ LARGEST = 2**61
 EARLIEST, LATEST = -62_135_596_800_000_000, 253_402_300_799_999_999
 """The first and the last moment of the years 1 to 9999, in microseconds since 1970 UTC."""
 
-_DIGEST = re.compile(r"[0-9a-f]{64}")
 _LONGEST_NAME = 200
 _HALVES = re.compile("[\ud800-\udfff]")
 
@@ -32,108 +32,59 @@ VERIFY = "`pbio space verify` says what else is wrong with the space"
 COPY = "put the file back from a copy of the space"
 PUT_BACK = f"{COPY}; `pbio space verify` says what else is wrong with it"
 
-Keep: TypeAlias = "Literal['always', 'subscribed'] | int"
+T = TypeVar("T")
+
+Number: TypeAlias = Annotated[int, Meta(ge=0, le=MOST)]
+Size: TypeAlias = Annotated[int, Meta(ge=0, le=LARGEST)]
+Time: TypeAlias = Annotated[int, Meta(ge=0, le=LATEST)]
+"""When something happened in a space, in microseconds since 1970 UTC."""
+FormatId: TypeAlias = Annotated[str, Meta(pattern=rf"\A(?:{FORMAT_NAME.pattern})\Z")]
+Digest: TypeAlias = Annotated[str, Meta(pattern=r"\A[0-9a-f]{64}\Z")]
+Object: TypeAlias = dict[str, Any]
+Keep: TypeAlias = Literal["always", "subscribed"] | Number
 """How long events are kept: forever, until all named subscribers acknowledge them, or a number of microseconds."""
 
 
-def parse(data: bytes, stored: StoredFormat | None = None) -> dict[str, Any]:
+def encode(value: object) -> bytes:
+    """JSON to be stored. Raises PBIO_BAD_VALUE for text that UTF-8 cannot encode."""
+    try:
+        return msgspec.json.encode(value)
+    except UnicodeEncodeError as error:
+        raise PbioError("PBIO_BAD_VALUE", f"the commit would not be readable: {error}") from None
+
+
+def parse(data: bytes, stored: StoredFormat | None = None) -> Object:
     """The object that JSON holds, which must be of a known version of a stored format, if one is given."""
     try:
-        made = an_object(json.loads(data))
-    except (ValueError, RecursionError):
+        made = msgspec.json.decode(data, type=Object)
+    except msgspec.ValidationError as error:
+        bad(str(error))
+    except (msgspec.DecodeError, ValueError, RecursionError):
         bad("not JSON, or only a part of it")
     if stored is not None:
         stored.version_of(made)
     return made
 
 
-def an_object(said: Any) -> dict[str, Any]:
-    if not isinstance(said, dict):
-        bad("expected a JSON object")
-    return said
+def typed(said: Any, kind: type[T], where: str = "") -> T:
+    """JSON values as a declared type, which objects among them already have; `where` is their place, for errors."""
+    try:
+        return msgspec.convert(said, kind)
+    except msgspec.ValidationError as error:
+        bad(f"{where}: {error}" if where else str(error))
 
 
-def a_list(said: Any, length: int | None = None) -> Sequence[Any]:
-    if not isinstance(said, list) or length not in (None, len(said)):
-        bad(f"expected a list{'' if length is None else f' of {length}'}")
-    return said
-
-
-def a_text(said: Any) -> str:
-    if not is_text(said):
-        bad("expected a string")
-    return said  # type: ignore[no-any-return]
-
-
-def a_name(said: Any) -> str:
-    if not is_name(said):
-        bad(f"{str(said)[:80]!r} is not a name")
-    return said  # type: ignore[no-any-return]
-
-
-def a_number(said: Any, least: int = 0, most: int = MOST) -> int:
-    if type(said) is not int or not least <= said <= most:
-        bad(f"{str(said)[:40]} is not a whole number from {least} to {most}")
-    return said
-
-
-def a_time(said: Any) -> int:
-    """A time at which something happened in a space."""
-    return a_number(said, most=LATEST)
-
-
-def a_path(said: Any) -> str:
-    """The path of a data file. A path that leads out of the space must not be followed."""
-    if not isinstance(said, str) or not is_data_path(said):
-        bad(f"{str(said)[:80]!r} is not the path of a data file")
-    return said
-
-
-def a_groups_path(said: Any) -> str:
-    """The path of a file that has the groups of a commit."""
-    if not isinstance(said, str) or not is_groups_path(said):
-        bad(f"{str(said)[:80]!r} is not the path of a groups file")
-    return said
-
-
-def a_numbers_path(said: Any) -> str:
-    """The path of a file that has the numbers of single events."""
-    if not isinstance(said, str) or not is_numbers_path(said):
-        bad(f"{str(said)[:80]!r} is not the path of a numbers file")
-    return said
-
-
-def a_states_path(said: Any) -> str:
-    """The path of a file that has the states of derivations."""
-    if not isinstance(said, str) or not is_states_path(said):
-        bad(f"{str(said)[:80]!r} is not the path of a states file")
-    return said
+def a_name(text: str) -> str:
+    if not is_name(text):
+        bad(f"{text[:80]!r} is not a name")
+    return text
 
 
 def a_position(said: Any) -> Position:
     try:
-        return Position.parse(a_text(said))
+        return Position.parse(typed(said, str, "position"))
     except PbioError as error:
         bad(error.reason)
-
-
-def a_keep(said: Any) -> Keep:
-    if said == "always":
-        return "always"
-    return "subscribed" if said == "subscribed" else a_number(said)
-
-
-def a_format(said: Any) -> str:
-    if not isinstance(said, str) or not FORMAT_NAME.fullmatch(said):
-        bad(f"{str(said)[:40]!r} is not a format ID")
-    return said
-
-
-def a_digest(said: Any, *, is_first: bool = False) -> str:
-    """The digest of a predecessor, which only the first commit lacks."""
-    if not isinstance(said, str) or not (said == "" if is_first else _DIGEST.fullmatch(said)):
-        bad(f"{str(said)[:80]!r} is not the digest of a commit")
-    return said
 
 
 def is_text(said: Any) -> bool:

@@ -1,11 +1,14 @@
-"""Commits as values: the changes to a space."""
+"""Commits as values: the changes to a space. The annotations say what a stored commit may hold."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TypeAlias
+from typing import Annotated, TypeAlias
 
-from pbio_spark.channels.commits.checked import Keep
+import msgspec
+from msgspec import Meta, Struct
+
+from pbio_spark.channels.commits.checked import FormatId, Keep, Number, Size, Time
 from pbio_spark.channels.commits.contents import Contents
 from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock
 from pbio_spark.channels.commits.groups import Groups
@@ -27,7 +30,7 @@ class Create:
     """
 
     name: str
-    format: str
+    format: FormatId
     derivation: Derivation | None = None
     keep: Keep = "always"
 
@@ -52,9 +55,9 @@ class Change:
         lazy: for how many microseconds sources may continue with the old values.
     """
 
-    channel: int
+    channel: Number
     parameters: ParameterBlock
-    lazy: int = 0
+    lazy: Number = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,25 +69,24 @@ class Replace:
         keeps_state: whether the new programs continue with the state of the old ones, which declare the same state.
     """
 
-    channel: int
-    format: str
+    channel: Number
+    format: FormatId
     derivation: Derivation
     keeps_state: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class Watch:
+class Watch(Struct, frozen=True):
     """A derived channel, by ID, gains its first subscriber or loses its last."""
 
-    channel: int
-    is_watched: bool
+    channel: Number
+    is_watched: bool = msgspec.field(name="watched")
 
 
 @dataclass(frozen=True, slots=True)
 class Drop:
     """A channel or a shared block, by ID, ends."""
 
-    channel: int
+    channel: Number
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,8 +99,8 @@ class Trim:
         end: the first position after the last of these events.
     """
 
-    channel: int
-    before: int
+    channel: Number
+    before: Number
     end: Position
 
 
@@ -109,12 +111,11 @@ class Trims:
     channels: tuple[Trim, ...]
 
 
-@dataclass(frozen=True, slots=True)
-class DataFile:
+class DataFile(Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
     """A data file below the root of the space, and its bytes."""
 
     path: str
-    bytes: int
+    bytes: Size
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,13 +130,12 @@ class Transaction:
     """
 
     application: str
-    number: int
-    before: int = 0
+    number: Number
+    before: Number = 0
     contents: Contents | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Made:
+class Made(Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
     """A report of what a commit derived for a channel.
 
     Attributes:
@@ -149,14 +149,18 @@ class Made:
         refused: the number of events, of the parent or of `period`, that yielded nothing without a trap.
     """
 
-    channel: int
-    version: int
-    seen: int
-    made: int
-    trapped: int
-    bytes: int
-    parent_bytes: int
-    refused: int
+    channel: Number
+    version: Number
+    seen: Number
+    made: Number
+    trapped: Number
+    bytes: Number
+    parent_bytes: Number
+    refused: Number = -1
+
+    def __post_init__(self) -> None:
+        if self.refused < 0:  # it is stored only if `period` made events or trapped
+            msgspec.structs.force_setattr(self, "refused", max(0, self.seen - self.made - self.trapped))
 
     def plus(self, other: Made) -> Made:
         """The sum of both reports."""
@@ -199,16 +203,16 @@ class Data:
         states_file: the file that has the states, if they are long; `states` is then empty when the commit is read.
     """
 
-    control: int
+    control: Number
     files: tuple[DataFile, ...]
     groups: Groups
     transaction: Transaction | None = None
-    refused: tuple[tuple[int, str], ...] = ()
+    refused: tuple[tuple[Number, str], ...] = ()
     directory: DataFile | None = None
     numbers: DataFile | None = None
     source: str = ""
     made: tuple[Made, ...] = ()
-    suspended: tuple[tuple[int, str], ...] = ()
+    suspended: tuple[tuple[Number, str], ...] = ()
     states: tuple[tuple[int, str, Held], ...] = ()
     states_file: DataFile | None = None
 
@@ -223,10 +227,10 @@ class Compact:
         parts: the path of each old file, and the shift of its items in the new one, in bytes.
     """
 
-    first: int
-    last: int
+    first: Number
+    last: Number
     file: DataFile
-    parts: tuple[tuple[str, int], ...]
+    parts: tuple[tuple[str, Size], ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -239,7 +243,7 @@ class Turn:
     """
 
     holder: str
-    milliseconds: int
+    milliseconds: Annotated[int, Meta(ge=0, le=LONGEST_TURN)]
 
 
 AnyChange: TypeAlias = "Create | Share | Change | Replace | Watch | Drop | Trim | Trims | Data | Compact | Turn"
@@ -259,7 +263,7 @@ class Commit:
 
     space: str
     commit: str
-    time: int
+    time: Time
     change: AnyChange
     prior: str | None = None
     digest: str = field(default="", compare=False)

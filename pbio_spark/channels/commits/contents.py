@@ -8,11 +8,13 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Self
+from typing import TYPE_CHECKING, Annotated, Self
 
 import numpy as np
 import numpy.typing as npt
+from msgspec import Meta
 
+from pbio_spark.channels.commits.checked import Number
 from pbio_spark.channels.commits.groups import NO_NUMBER, NO_TIME, Groups, Int64s
 from pbio_spark.columns import record_checksums
 
@@ -37,8 +39,8 @@ class Contents:
         digest: of their bytes, channels, producers, numbers and times, in any order.
     """
 
-    events: int = 0
-    digest: int = 0
+    events: Number = 0
+    digest: Annotated[int, Meta(ge=0)] = 0
 
     def __add__(self, other: Contents) -> Self:
         return type(self)(self.events + other.events, (self.digest + other.digest) % DIGESTS)

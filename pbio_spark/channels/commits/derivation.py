@@ -5,19 +5,22 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import Any, Literal, NoReturn, TypeAlias
 
 from ecode.limits import SOURCE_WORK
 from ecode.types import FLOAT64, INT64, STRING, Array, Field, Record, Ref, Struct, Type
-from pbio_spark.channels.commits.checked import is_text
+from pbio_spark.channels.commits.checked import MOST, Number, Object, bad, is_text, typed
 
-When: TypeAlias = "Literal['always', 'subscribed']"
+When: TypeAlias = Literal["always", "subscribed"]
 """When sources derive a channel: always, or only while it has subscribers."""
 
 MOST_TRAPS = 1000
 """The number of traps in a row after which a source suspends a derivation."""
+
+_TURNS = 10_000_000
+"""The turns of loops that a derivation without a stored limit may take, each at one unit per character of its code."""
 
 _DEEPEST = 8
 _LONGEST = 1 << 20
@@ -113,21 +116,59 @@ class Derivation:
         max_traps: the number of traps in a row after which a source suspends it.
     """
 
-    parent: int
+    parent: Number
     filter: str | None = None
     transform: str | None = None
     parameters: ParameterBlock = NO_BLOCK
-    max_cost: int = SOURCE_WORK
-    shared: int = 0
+    max_cost: Number = SOURCE_WORK
+    shared: Number = 0
     state: ParameterBlock = NO_BLOCK
     dequeue: str | None = None
     period: str | None = None
-    every: int = 0
+    every: Number = 0
     services: tuple[str, ...] = ()
     is_ordered: bool = False
     when: When = "always"
     is_temporary: bool = False
-    max_traps: int = MOST_TRAPS
+    max_traps: Number = MOST_TRAPS
+
+
+def derivation_to_json(derivation: Derivation) -> Object:
+    """A derivation as JSON values. Their digest names channels that subscribers share, so their form must stay."""
+    made = {
+        name: getattr(derivation, name) for name in ("parent", "max_cost", "filter", "transform", "dequeue", "period")
+    }
+    made |= block_to_json("parameters", derivation.parameters)
+    if derivation.state:
+        made |= block_to_json("state", derivation.state)
+    plain, optional = Derivation(0), ("shared", "every", "services", "is_ordered", "when", "is_temporary", "max_traps")
+    return made | {name: value for name in optional if (value := getattr(derivation, name)) != getattr(plain, name)}
+
+
+def json_to_derivation(said: Any) -> Derivation:
+    """A stored derivation. Raises PBIO_BAD_LOG."""
+    said = typed(said, Object, "derivation")
+    blocks = {name: json_to_block(name, said) for name in ("parameters", "state") if name != "state" or name in said}
+    made = typed(said | blocks, Derivation, "derivation")
+    if "max_cost" in said:
+        return made
+    # Release 0.1.0 counted the turns of loops, not work, and never suspended a derivation.
+    return replace(made, max_cost=_TURNS * max(1, len(made.filter or "") + len(made.transform or "")), max_traps=MOST)
+
+
+def block_to_json(name: str, block: ParameterBlock) -> Object:
+    """A block as JSON values: its values under a name, and its first values, which define the types."""
+    made: Object = {name: block.values}
+    return made if block.shape == block.text else made | {f"{name}_shape": block.first_values}
+
+
+def json_to_block(name: str, said: Object) -> ParameterBlock:
+    """The block under a name. Raises PBIO_BAD_LOG."""
+    values = typed(said.get(name), Object, name)
+    try:
+        return ParameterBlock.of(typed(said.get(f"{name}_shape", values), Object, name)).changed(values)
+    except (KeyError, ValueError, RecursionError, OverflowError) as error:
+        bad(f"the {name} of a derivation are invalid: {error}")
 
 
 @lru_cache(maxsize=256)

@@ -5,16 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any, Self, TypeAlias
+from typing import Annotated, Any, Self, TypeAlias
 
 import numpy as np
 import numpy.typing as npt
+from msgspec import Meta, Struct
 
-from pbio_spark.channels.commits.checked import (
-    EARLIEST,
-    LATEST,
-    bad,
-)
+from pbio_spark.channels.commits.checked import EARLIEST, LATEST, MOST, FormatId, Number, Size, bad, typed
 from pbio_spark.channels.position import Position
 
 Int64s: TypeAlias = npt.NDArray[np.int64]
@@ -353,6 +350,99 @@ def groups_to_json(groups: Groups) -> dict[str, Any]:
     return made
 
 
+_Date: TypeAlias = Annotated[int, Meta(ge=EARLIEST, le=LATEST)]
+_Int64: TypeAlias = Annotated[int, Meta(gt=NO_TIME, le=MOST)]
+_OfEvents: TypeAlias = list[list[Any]]
+"""For some groups: the index and all values, or the index, the place of the values beside the log, and the last."""
+
+
+class StoredGroups(Struct):
+    """Groups as `groups_to_json` stores them."""
+
+    channel: list[Size]
+    file: list[Size]
+    start: list[Size]
+    end: list[Size]
+    ordinal: list[Size]
+    count: list[Size]
+    format: list[Size]
+    formats: tuple[FormatId, ...]
+    producers: tuple[str, ...] = ()
+    producer: list[Number | None] | None = None
+    sequence: list[Number | None] | None = None
+    event_time: list[_Date | None] | None = None
+    derivation: list[Number | None] | None = None
+    sequences: _OfEvents = []
+    event_times: _OfEvents = []
+
+    def rows(self, sizes: Sequence[int], version: int) -> list[tuple[int, ...]]:
+        """The rows of ROW, of a commit at a version whose files have these sizes. Raises PBIO_BAD_LOG."""
+        columns = [self.channel, self.file, self.start, self.end, self.ordinal, self.count, self.format]
+        for name, absent in ABSENT.items():
+            said = getattr(self, name)
+            columns.append([absent] * len(self.count) if said is None else [absent if v is None else v for v in said])
+        try:
+            rows = list(zip(*columns, strict=True))
+        except ValueError:
+            bad("the columns of the groups differ in length")
+        before: tuple[int, ...] = (-1, -1)
+        free = counted = 0
+        for row in rows:
+            channel, file, start, end, ordinal, count, form, producer, sequence, _, derivation = row
+            if form >= len(self.formats) or producer >= len(self.producers):
+                bad("a group has a format or a producer that the commit does not list")
+            if derivation > version:
+                bad("events were derived in a way that the channel does not have yet")
+            if channel > version:
+                bad("a group belongs to a channel that does not exist yet")
+            if not before[1] <= file < len(sizes):
+                bad("the groups of a file are not contiguous, or name a file that the commit does not")
+            if sequence != NO_NUMBER and (producer == NO_NUMBER or sequence >= MOST - count):
+                bad("events have impossible sequence numbers")
+            if file > before[1]:
+                free, counted = 4, 0
+            # Between the groups of a file are descriptions of formats, and abandoned events.
+            is_next = free <= start < end <= sizes[file]
+            # Equally derived channels share their events.
+            if is_next or not (channel > before[0] and row[1:7] == before[1:7]):
+                if not is_next:
+                    bad("the bytes of a group overlap others or exceed the file")
+                if not (counted <= ordinal <= end and 0 < count <= end - start):
+                    bad("the events of a group contradict their ordinals")
+            before, free, counted = row, end, ordinal + count
+        return rows
+
+
+def json_to_groups(said: Any, sizes: Sequence[int], version: int) -> Groups:
+    """The groups of a commit at a version, whose files have these sizes. Raises PBIO_BAD_LOG."""
+    stored = typed(said, StoredGroups, "groups")
+    rows = np.array(stored.rows(sizes, version), ROW)
+    sequences, times = (
+        _of_events(stored.sequences, rows, "sequence"),
+        _of_events(stored.event_times, rows, "event_time"),
+    )
+    return Groups(rows, stored.formats, stored.producers, sequences, times)
+
+
+def _of_events(said: _OfEvents, rows: npt.NDArray[np.void], name: str) -> Mapping[int, Int64s]:
+    """Values of single events, the first of which is in the group: all in the commit, or all beside it."""
+    if not said:
+        return {}
+    if len(said[0]) == 2:
+        listed = dict(typed(said, list[tuple[Size, list[_Int64]]], f"{name}s"))
+        if len(listed) < len(said) or any(i >= len(rows) or len(own) != rows[i]["count"] for i, own in listed.items()):
+            bad("values of events do not belong to a group")
+        return {i: check_values(np.array(own, np.int64), name, rows[i]) for i, own in listed.items()}
+    places = {i: (first, last) for i, first, last in typed(said, list[tuple[Size, Size, _Int64]], f"{name}s")}
+    if len(places) < len(said) or max(places) >= len(rows):
+        bad("values of events do not belong to a group")
+    for i, (_, last) in places.items():
+        first, count = int(rows[i][name]), int(rows[i]["count"])
+        if first == ABSENT[name] or (name == "sequence" and last < first + count - 1):
+            bad(f"the {name} of events contradicts their group's")
+    return Beside(places, rows, name)
+
+
 def set_aside(groups: Groups) -> tuple[Groups, list[Int64s]]:
     """Groups with the values of single events moved to a file, and the values in that file."""
     values: list[Int64s] = []
@@ -387,7 +477,7 @@ def are_dates(times: Int64s) -> npt.NDArray[np.bool_]:
 
 def check_values(values: Int64s, name: str, row: np.void) -> Int64s:
     """Values of the events of a group. Raises PBIO_BAD_LOG if they are not valid."""
-    is_right = (np.diff(values) > 0).all() if name == "sequence" else are_dates(values).all()
+    is_right = (values[1:] > values[:-1]).all() if name == "sequence" else are_dates(values).all()
     if values[0] != row[name] or values[0] == ABSENT[name] or not is_right:
         bad(f"the {name} of events contradicts their group's")
     return values

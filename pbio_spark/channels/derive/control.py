@@ -12,8 +12,7 @@ from typing import Any
 from ecode.suggest import did_you_mean
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.commits.commit import Change, Create, Drop, Replace, Share
-from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, When
-from pbio_spark.channels.commits.derivation_json import derivation_to_json
+from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, When, derivation_to_json
 from pbio_spark.channels.derive.check import Checked, check_derivation
 from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.derive.modulator import Modulator

@@ -2,7 +2,7 @@
 
 files    files that appear once and whole, on any file system that can create them so
 root     what makes a folder a channel space
-log      `Log`, the small interface; `FolderLog`, the embedded default
+log      `FolderLog`: commits and checkpoints as bytes, by version
 folds    many old commits in one file
 blocks   a fold -> where the events of its commits are
 reader   commits by version, each checked against its neighbours

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
+from pbio_spark.channels.commits.checked import Number, Time
 from pbio_spark.channels.commits.commit import Data, Held, Made
 from pbio_spark.channels.commits.derivation import ParameterBlock
 
@@ -50,15 +51,15 @@ class Report:
 
     status: str = ACCEPTED
     reason: str = ""
-    version: int = 0
-    time: int = 0
-    seen: int = 0
-    made: int = 0
-    trapped: int = 0
-    bytes: int = 0
-    parent_bytes: int = 0
-    in_a_row: int = 0
-    refused: int = 0
+    version: Number = 0
+    time: Time = 0
+    seen: Number = 0
+    made: Number = 0
+    trapped: Number = 0
+    bytes: Number = 0
+    parent_bytes: Number = 0
+    in_a_row: Number = 0
+    refused: Number = 0
 
     def plus(self, made: Made, time: int) -> Report:
         """The report after another commit."""
@@ -111,14 +112,14 @@ class Derived:
         for channel, producer, held in data.states:
             self.hold(channel, producer, held)
         for made in data.made:
-            self._report(made.channel, data.source, self._of(made.channel, data.source).plus(made, time))
+            self.report(made.channel, data.source, self._of(made.channel, data.source).plus(made, time))
         for status, reasons in ((REFUSED, data.refused), (SUSPENDED, data.suspended)):
             for channel, reason in reasons:
                 known = self._of(channel, data.source)
                 # Traps belong to the version that made the events; a newer one may have begun meanwhile.
                 version = known.version if status == SUSPENDED else versions[channel]
                 report = replace(known, status=status, reason=reason, version=version, time=time)
-                self._report(channel, data.source, report)
+                self.report(channel, data.source, report)
 
     def hold(self, channel: int, producer: str, held: Held) -> None:
         """Keep a state."""
@@ -168,14 +169,11 @@ class Derived:
             if (how := channels[channel].derivation) is not None and count >= how.max_traps
         ]
 
-    def add_report(self, channel: int, source: str, report: Report) -> None:
-        """Restore a report, from a checkpoint."""
-        self._report(channel, source, report)
-
     def _of(self, channel: int, source: str) -> Report:
         return self.reports.get(channel, {}).get(source, Report())
 
-    def _report(self, channel: int, source: str, report: Report) -> None:
+    def report(self, channel: int, source: str, report: Report) -> None:
+        """Keep the latest report of a source."""
         if not source:
             return  # commits of format version 1 name no source, and their checkpoints have no reports
         of_channel = self.reports.setdefault(channel, {})

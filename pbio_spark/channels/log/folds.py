@@ -8,19 +8,19 @@ looks for the smaller fold, then for the larger one.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import accumulate, pairwise
 from threading import RLock
 
-from pbio_spark.channels.commits.chain import digest_of
-from pbio_spark.channels.commits.checked import a_digest, a_list, a_number, bad, parse
-from pbio_spark.channels.commits.commit_json import json_to_prior
+import msgspec
+
+from pbio_spark.channels.commits.checked import Size, bad, parse, typed
+from pbio_spark.channels.commits.commit_json import digest_of, json_to_prior
 from pbio_spark.channels.layout import fold_path
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.errors import PbioError
-from pbio_spark.versions import COMMIT, FOLD
+from pbio_spark.versions import FOLD
 
 SIZES = (100, 10_000)
 """The numbers of commits in folds: the smaller folds are removed when the larger one exists."""
@@ -64,23 +64,24 @@ class Fold:
             digest = digest_of(text)
 
 
+class _Head(msgspec.Struct):
+    first: int
+    lengths: list[Size]
+    version: int = 1
+
+
 def prior_of(text: bytes, version: int) -> str | None:
     """The digest of the previous commit, as stated in a written one; None in format version 1.
 
     Raises PBIO_BAD_LOG.
     """
-    # The usual form first; any other JSON is also valid.
-    for form in (COMMIT.version, 2):
-        front = b'{"version":%d,"number":%d,"prior":"' % (form, version)
-        if text.startswith(front) and text[len(front) + 64 : len(front) + 66] == b'",':
-            return a_digest(text[len(front) : len(front) + 64].decode("latin-1"))
     return json_to_prior(parse(text), version)
 
 
 def fold_to_bytes(fold: Fold) -> bytes:
     """The bytes of a fold's file."""
-    head = FOLD.marked({"first": fold.first, "lengths": [len(text) for text in fold.written]})
-    return b"".join([json.dumps(head, separators=(",", ":")).encode(), b"\n", *fold.written])
+    head = _Head(fold.first, [len(text) for text in fold.written], FOLD.version)
+    return b"".join([msgspec.json.encode(head), b"\n", *fold.written])
 
 
 def bytes_to_fold(data: bytes, first: int, count: int) -> Fold:
@@ -88,13 +89,12 @@ def bytes_to_fold(data: bytes, first: int, count: int) -> Fold:
     end = data.find(b"\n", 0, _LONGEST_HEAD)
     if end < 0:
         bad("not a fold, or incomplete")
-    head = parse(data[:end], FOLD)
-    if a_number(head.get("first")) != first:
-        bad(f"the fold starts with commit {head['first']} instead of {first}")
-    lengths = [a_number(length, most=len(data)) for length in a_list(head.get("lengths"), count)]
-    if end + 1 + sum(lengths) != len(data):
+    head = typed(parse(data[:end], FOLD), _Head)
+    if head.first != first:
+        bad(f"the fold starts with commit {head.first} instead of {first}")
+    if len(head.lengths) != count or end + 1 + sum(head.lengths) != len(data):
         bad("the fold does not have the length that it states")
-    places = accumulate(lengths, initial=end + 1)
+    places = accumulate(head.lengths, initial=end + 1)
     fold = Fold(first, [data[begin:stop] for begin, stop in pairwise(places)])
     fold.check()
     return fold

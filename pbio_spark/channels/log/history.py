@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-import json
 import logging
 import time
 import uuid
 from collections.abc import Callable
 from dataclasses import replace
 
-from pbio_spark.channels.commits.chain import digest_of
-from pbio_spark.channels.commits.checked import bad
+from pbio_spark.channels.commits.checked import bad, encode
 from pbio_spark.channels.commits.commit import AnyChange, Commit, Compact, Data, DataFile
-from pbio_spark.channels.commits.commit_json import commit_to_json, json_to_commit, states_to_json
+from pbio_spark.channels.commits.commit_json import commit_to_json, digest_of, json_to_commit, states_to_json
 from pbio_spark.channels.commits.groups import groups_to_json, set_aside
 from pbio_spark.channels.layout import commit_path, new_groups_path, new_numbers_path, new_states_path
-from pbio_spark.channels.log.log import SAFE_TO_RETRY, Log
+from pbio_spark.channels.log.log import SAFE_TO_RETRY, FolderLog
 from pbio_spark.channels.log.reader import LogReader
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.log.state_json import json_to_state, state_to_json
@@ -68,7 +66,7 @@ class History(LogReader):
         state: after the last commit that was read; hold `lock` to use it over several steps.
     """
 
-    def __init__(self, log: Log, space: str) -> None:
+    def __init__(self, log: FolderLog, space: str) -> None:
         super().__init__(log, space)
         self._compacted: dict[int, dict[str, tuple[str, int]]] = {}
         self._waiting = 0, 0.0
@@ -80,7 +78,7 @@ class History(LogReader):
     def with_directory(self, data: Data) -> Data:
         """A commit ready to be appended; groups, states and values of single events are moved to files if they are
         many."""
-        stated = json.dumps(STATES.marked({"states": states_to_json(data.states)}), separators=(",", ":")).encode()
+        stated = encode(STATES.marked({"states": states_to_json(data.states)}))
         if len(stated) > LONGEST_STATES:
             path = new_states_path()
             self._log.attach(path, stated)
@@ -91,7 +89,7 @@ class History(LogReader):
             numbers = DataFile(new_numbers_path(), 8 * sum(map(len, values)))
             self._log.attach_numbers(numbers.path, values)
             data = replace(data, groups=groups, numbers=numbers)
-        said = json.dumps(GROUPS.marked(groups_to_json(data.groups)), separators=(",", ":")).encode()
+        said = encode(GROUPS.marked(groups_to_json(data.groups)))
         if len(said) <= LONGEST_GROUPS:
             return data
         path = new_groups_path()

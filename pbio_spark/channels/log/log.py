@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from typing import Protocol
 
 import numpy as np
 
@@ -41,64 +40,8 @@ SAFE_TO_RETRY = (
 LONGEST_ATTACHMENT = 256 << 20
 
 
-class Log(Protocol):
-    """What a channel space needs from its log. Versions are counted from 1 without gaps.
-
-    Attributes:
-        is_near: whether reading it needs no request to a server.
-    """
-
-    @property
-    def is_near(self) -> bool: ...
-
-    def append(self, version: int, entry: bytes) -> bool:
-        """Append an entry durably at a version; False, with nothing changed, if the version is taken."""
-
-    def read(self, version: int) -> bytes | None:
-        """The entry at a version; None if there is none yet, or it has been folded."""
-
-    def stands(self, version: int) -> bool:
-        """Whether an unfolded entry exists at a version. The last entry is never folded."""
-
-    def fold(self, version: int) -> Fold | None:
-        """The fold that has a version, by the last listing."""
-
-    def withdraw(self, version: int) -> None:
-        """Remove an entry whose version a fold already has. Failure raises no error."""
-
-    def spans(self) -> list[tuple[int, int]]:
-        """The first and last version of each run of consecutive entries, ascending.
-
-        It may be slow: do not call it on every read.
-        """
-
-    def attach_numbers(self, name: str, values: Sequence[Int64s]) -> None:
-        """Store durably the numbers that the next entry will name."""
-
-    def numbers(self, name: str, first: int, count: int) -> Int64s | None:
-        """`count` of the numbers stored under a name; None if they do not exist."""
-
-    def attach(self, name: str, data: bytes) -> None:
-        """Store durably what is too long for the next entry, which will name it."""
-
-    def attachment(self, name: str) -> bytes | None:
-        """What was stored under a name; None if it does not exist."""
-
-    def checkpoint(self, version: int, state: bytes) -> None:
-        """Store the state after a version, for later starts."""
-
-    def now(self) -> int:
-        """The time by the clock of the log's store, in microseconds since 1970 UTC. It may be slow."""
-
-    def modified(self, version: int) -> int:
-        """When an entry was appended, by that clock."""
-
-    def checkpoints(self) -> Iterator[tuple[int, bytes]]:
-        """Checkpoints to start from, the best first."""
-
-
 class FolderLog:
-    """A log in the folder of a channel space."""
+    """The log in the folder of a channel space. Versions are counted from 1 without gaps."""
 
     def __init__(self, folder: Folder) -> None:
         self._folder = folder
@@ -108,9 +51,11 @@ class FolderLog:
 
     @property
     def is_near(self) -> bool:
+        """Whether reading it needs no request to a server."""
         return self._folder.is_local
 
     def append(self, version: int, entry: bytes) -> bool:
+        """Append an entry durably at a version; False, with nothing changed, if the version is taken."""
         if len(entry) > LONGEST_ENTRY:
             raise PbioError(
                 "PBIO_BAD_VALUE", f"the commit is too large ({len(entry)} bytes)", hint="publish fewer events at once"
@@ -144,22 +89,28 @@ class FolderLog:
         ) from cause
 
     def read(self, version: int) -> bytes | None:
+        """The entry at a version; None if there is none yet, or it has been folded."""
         return self._checked(commit_path(version))
 
     def now(self) -> int:
+        """The time by the clock of the log's store, in microseconds since 1970 UTC. It may be slow."""
         return int(self._folder.now() * 1e6)
 
     def stands(self, version: int) -> bool:
+        """Whether an unfolded entry exists at a version. The last entry is never folded."""
         return self._folder.size(commit_path(version)) is not None
 
     def fold(self, version: int) -> Fold | None:
+        """The fold that has a version, by the last listing."""
         return self._folds.find(version) if version <= self._folded else None
 
     def withdraw(self, version: int) -> None:
+        """Remove an entry whose version a fold already has. Failure raises no error."""
         with suppress(PbioError):
             self._folder.remove(commit_path(version))
 
     def modified(self, version: int) -> int:
+        """When an entry was appended, by that clock."""
         names = [commit_path(version), *(fold_path((version - 1) // size * size + 1, size) for size in folds.SIZES)]
         for name in names:
             with suppress(FileNotFoundError):
@@ -172,9 +123,11 @@ class FolderLog:
         )
 
     def attach_numbers(self, name: str, values: Sequence[Int64s]) -> None:
+        """Store durably the numbers that the next entry will name."""
         self._folder.add(name, [memoryview(own.astype("<i8", copy=False).tobytes()) for own in values])
 
     def numbers(self, name: str, first: int, count: int) -> Int64s | None:
+        """`count` of the numbers stored under a name; None if they do not exist."""
         try:
             data = self._folder.read_part(name, 8 * first, 8 * count)
         except FileNotFoundError:
@@ -182,6 +135,7 @@ class FolderLog:
         return np.frombuffer(data, "<i8").astype(np.int64, copy=False) if len(data) == 8 * count else None
 
     def attach(self, name: str, data: bytes) -> None:
+        """Store durably what is too long for the next entry, which will name it."""
         if len(data) > LONGEST_ATTACHMENT:
             raise PbioError(
                 "PBIO_BAD_VALUE",
@@ -191,9 +145,14 @@ class FolderLog:
         self._folder.add(name, data)
 
     def attachment(self, name: str) -> bytes | None:
+        """What was stored under a name; None if it does not exist."""
         return self._folder.read(name, LONGEST_ATTACHMENT)
 
     def spans(self) -> list[tuple[int, int]]:
+        """The first and last version of each run of consecutive entries, ascending.
+
+        It may be slow: do not call it on every read.
+        """
         names = self._folder.names(LOG)
         folded = [span for name in names if (span := name_to_fold(name)) is not None]
         commits = [version for name in names if (version := name_to_commit(name)) is not None]
@@ -207,12 +166,14 @@ class FolderLog:
         return spans
 
     def checkpoint(self, version: int, state: bytes) -> None:
+        """Store the state after a version, for later starts."""
         if len(state) > LONGEST_CHECKPOINT:
             raise PbioError("PBIO_BAD_VALUE", f"the checkpoint is too large ({len(state)} bytes)")
         if self._folder.create(checkpoint_path(version), state):
             self._folder.replace(NEWEST, str(version).encode())
 
     def checkpoints(self) -> Iterator[tuple[int, bytes]]:
+        """Checkpoints to start from, the best first."""
         hint = self._folder.read(NEWEST, 20) or b""
         if re.fullmatch(rb"[1-9]\d{0,18}", hint) and (state := self._state(int(hint))) is not None:
             yield int(hint), state

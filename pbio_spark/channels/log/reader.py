@@ -5,18 +5,18 @@ from __future__ import annotations
 import time
 from collections.abc import Container
 from dataclasses import replace
-from threading import RLock
+from threading import Lock, RLock
 
-from pbio_spark.channels.commits.chain import Chain, digest_of
+from cachetools import FIFOCache
+
 from pbio_spark.channels.commits.checked import MOST, PUT_BACK, bad, parse
-from pbio_spark.channels.commits.commit import Commit, Data
-from pbio_spark.channels.commits.commit_json import json_to_commit, json_to_states, sizes_of
-from pbio_spark.channels.commits.groups import Group, Groups, Int64s, bound
-from pbio_spark.channels.commits.groups_from_json import json_to_groups
+from pbio_spark.channels.commits.commit import Commit, Data, DataFile
+from pbio_spark.channels.commits.commit_json import digest_of, json_to_commit, json_to_states, sizes_of
+from pbio_spark.channels.commits.groups import Group, Groups, Int64s, bound, json_to_groups
 from pbio_spark.channels.layout import commit_path
 from pbio_spark.channels.log.blocks import FoldBlock, fold_to_block
 from pbio_spark.channels.log.folds import Fold, prior_of
-from pbio_spark.channels.log.log import Log
+from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.errors import PbioError
 from pbio_spark.versions import GROUPS, STATES
 
@@ -26,6 +26,31 @@ LISTING_PAUSE = {True: 1.0, False: 60.0}
 many times as long as listing took, and at least after this many seconds, on a local disk and elsewhere."""
 
 
+class Chain:
+    """The digests of recently read commits, computed and as named by their successors. Threads may share one."""
+
+    def __init__(self) -> None:
+        self._digests: FIFOCache[int, str] = FIFOCache(4096)
+        self._lock = Lock()
+
+    def join(self, version: int, digest: str, prior: str | None) -> None:
+        """Take note of a commit that was read.
+
+        Args:
+            prior: the digest of the predecessor, as this commit names it; None for old commits, which do not.
+
+        Raises PBIO_BAD_LOG, with nothing noted, if it contradicts commits read before, in any order.
+        """
+        with self._lock:
+            if self._digests.get(version, digest) != digest:
+                bad(f"commit {version} is not the one that commit {version + 1} was made on, or that was here before")
+            if prior is not None and self._digests.get(version - 1, prior) != prior:
+                bad(f"commit {version} was not made on the commit {version - 1} that is here: one of them was replaced")
+            self._digests[version] = digest
+            if prior is not None:
+                self._digests[version - 1] = prior
+
+
 class LogReader:
     """The commits of one space. Threads may share one.
 
@@ -33,7 +58,7 @@ class LogReader:
         lock: held by callers that use the cached state over several steps.
     """
 
-    def __init__(self, log: Log, space: str) -> None:
+    def __init__(self, log: FolderLog, space: str) -> None:
         self._log = log
         self._space = space
         self.lock = RLock()
@@ -155,17 +180,21 @@ class LogReader:
     def _named_groups(self, data: Data) -> Groups:
         if data.directory is None or len(data.groups):
             return data.groups
-        path, size = data.directory.path, data.directory.bytes
+        path = data.directory.path
         with self.lock:
             if self._directory[0] != path:
-                said = self._log.attachment(path)
-                if said is None or len(said) != size:
-                    bad(f"{path} is not the file that was committed")
+                said = self._attachment(data.directory)
                 try:
                     self._directory = path, json_to_groups(parse(said, GROUPS), sizes_of(data.files), MOST)
                 except PbioError as error:
                     raise error.at(file=path) from None
             return self._directory[1]
+
+    def _attachment(self, file: DataFile) -> bytes:
+        said = self._log.attachment(file.path)
+        if said is None or len(said) != file.bytes:
+            bad(f"{file.path} is not the file that was committed")
+        return said
 
     def filled(self, entry: Commit) -> Commit:
         """A commit with its groups and states loaded. Raises PBIO_BAD_LOG."""
@@ -174,11 +203,7 @@ class LogReader:
             return entry
         states = data.states
         if data.states_file is not None:
-            path, size = data.states_file.path, data.states_file.bytes
-            said = self._log.attachment(path)
-            if said is None or len(said) != size:
-                bad(f"{path} is not the file that was committed")
-            states = json_to_states(parse(said, STATES).get("states"), MOST)
+            states = json_to_states(parse(self._attachment(data.states_file), STATES).get("states"), MOST)
         return replace(entry, change=replace(data, groups=self.all_groups(data), states=states))
 
     def check_end(self, version: int, *, now: bool = False) -> bool:

@@ -7,7 +7,7 @@ import time
 import uuid
 
 from pbio_spark import versions
-from pbio_spark.channels.commits.checked import a_text, parse
+from pbio_spark.channels.commits.checked import parse, typed
 from pbio_spark.channels.layout import FOLDERS, SPACE
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
@@ -58,7 +58,7 @@ def read_id(folder: Folder) -> str | None:
     if data is None:
         return None
     try:
-        return a_text(parse(data, versions.SPACE).get("id"))
+        return typed(parse(data, versions.SPACE).get("id"), str, "id")
     except PbioError as error:
         raise error.at(file=folder.path(SPACE)) from None
 

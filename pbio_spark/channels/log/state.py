@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from ecode.suggest import did_you_mean
-from pbio_spark.channels.commits.checked import Keep, bad
+from pbio_spark.channels.commits.checked import FormatId, Keep, Number, Time, bad
 from pbio_spark.channels.commits.commit import (
     Change,
     Commit,
@@ -54,21 +54,21 @@ class ChannelInfo:
         gone: the first position after the removed events.
     """
 
-    id: int
+    id: Number
     name: str
-    format: str
-    created: int
-    events: int = 0
-    bytes: int = 0
-    last: int = 0
+    format: FormatId
+    created: Time
+    events: Number = 0
+    bytes: Number = 0
+    last: Number = 0
     derivation: Derivation | None = None
-    since: int = 0
+    since: Number = 0
     refused: str | None = None
     keep: Keep = "always"
-    first: int = 0
+    first: Number = 0
     gone: Position = NOWHERE
-    version: int = 0
-    until: int = 0
+    version: Number = 0
+    until: Time = 0
     is_watched: bool = False
 
     @property

@@ -2,29 +2,19 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable
 from dataclasses import astuple, replace
-from typing import Any
+from typing import Annotated, Any
+
+import msgspec
+from msgspec import Meta, Struct
 
 from ecode.limits import SOURCE_WORK
-from pbio_spark.channels.commits.checked import (
-    a_digest,
-    a_format,
-    a_keep,
-    a_list,
-    a_name,
-    a_number,
-    a_position,
-    a_text,
-    a_time,
-    bad,
-    parse,
-)
+from pbio_spark.channels.commits.checked import Digest, Number, Object, Time, a_name, a_position, bad, parse, typed
 from pbio_spark.channels.commits.commit import Commit, Create, Replace
-from pbio_spark.channels.commits.commit_json import json_to_states, states_to_json
-from pbio_spark.channels.commits.derivation import Derivation
-from pbio_spark.channels.commits.derivation_json import (
+from pbio_spark.channels.commits.commit_json import check_known, json_to_states, states_to_json
+from pbio_spark.channels.commits.derivation import (
+    Derivation,
     block_to_json,
     derivation_to_json,
     json_to_block,
@@ -36,22 +26,52 @@ from pbio_spark.errors import PbioError
 from pbio_spark.versions import CHECKPOINT, LaterVersionError
 
 
+class _Checkpoint(Struct, omit_defaults=True):
+    """The attributes of `State`. Channels, and reports after their channel and source, are lists of their fields."""
+
+    space: str
+    version: Number
+    commit: str
+    time: Time
+    control: Number
+    channels: list[Annotated[list[Any], Meta(min_length=13, max_length=16)]]
+    sequences: list[tuple[Number, str, Number]]
+    transactions: Object  # not `tuple[Number, Number] | Number`: with such a union msgspec crashes the interpreter
+    compactions: list[tuple[Number, Number, Number]]
+    format: int = 1
+    digest: Digest = ""
+    blocks: tuple[tuple[Number, str, Number, Object], ...] = ()
+    states: tuple[Any, ...] = ()
+    reports: tuple[Annotated[list[Any], Meta(min_length=12, max_length=13)], ...] = ()
+
+
 def state_to_json(state: State) -> bytes:
     """A checkpoint of the state; all programs make the same one of the same version."""
-    made = {
-        "space": state.space,
-        "version": state.version,
-        "commit": state.commit,
-        "digest": state.digest,
-        "time": state.time,
-        "control": state.control,
-        "channels": [_info_to_json(info) for info in state.channels.values()],
-        "sequences": [[channel, producer, last] for (channel, producer), last in state.sequences.items()],
-        "transactions": state.transactions,
-        "compactions": state.compactions,
-    }
-    made |= _derived_to_json(state)
-    return json.dumps(CHECKPOINT.marked(made), separators=(",", ":")).encode()
+    derived = state.derived
+    blocks = ((b.id, b.name, b.version, block_to_json("parameters", b.parameters)) for b in derived.blocks.values())
+    states = ((channel, *held) for channel, known in derived.states.items() for held in known.items())
+    reports = (
+        [channel, source, *astuple(report)]
+        for channel, known in derived.reports.items()
+        for source, report in known.items()
+    )
+    made = _Checkpoint(
+        state.space,
+        state.version,
+        state.commit,
+        state.time,
+        state.control,
+        [_info_to_json(info) for info in state.channels.values()],
+        [(channel, producer, last) for (channel, producer), last in state.sequences.items()],
+        dict(state.transactions),
+        state.compactions,
+        CHECKPOINT.version,
+        state.digest,
+        tuple(blocks),
+        tuple(states_to_json(states)),
+        tuple(reports),
+    )
+    return msgspec.json.encode(made)
 
 
 def is_checkpoint(data: bytes, state: State, commit_at: Callable[[int], Commit | None]) -> bool:
@@ -72,39 +92,36 @@ def is_checkpoint(data: bytes, state: State, commit_at: Callable[[int], Commit |
 
 def json_to_state(data: bytes, space: str, version: int, commit_at: Callable[[int], Commit | None]) -> State:
     """The state of a checkpoint. Raises PBIO_BAD_LOG."""
-    made = parse(data)
-    form = CHECKPOINT.version_of(made)
-    if made.get("space") != space or made.get("version") != version:
+    made = typed(parse(data, CHECKPOINT), _Checkpoint)
+    if (made.space, made.version) != (space, version):
         bad("the checkpoint belongs to another space or version")
     state = State(space)
-    state.version = version
-    state.commit = a_text(made.get("commit"))
-    state.digest = a_digest(made["digest"]) if "digest" in made else ""
-    state.time = a_time(made.get("time"))
-    state.control = a_number(made.get("control"), most=version)
+    state.version, state.commit, state.digest = version, made.commit, made.digest
+    state.time, state.control, state.compactions = made.time, made.control, made.compactions
+    state.sequences = {(channel, producer): last for channel, producer, last in made.sequences}
+    pairs = {name: own if isinstance(own, list) else (own, 0) for name, own in made.transactions.items()}
+    state.transactions = typed(pairs, dict[str, tuple[Number, Number]], "transactions")
+    check_known(version, made.control, *map(max, made.compactions), *(own for _, own in state.transactions.values()))
     newest = 0
-    for said in a_list(made.get("channels")):
-        info = _json_to_info(a_list(said), version)
+    for row in made.channels:
+        info = _json_to_info(row, version)
         # Each was created at a version of its own, after the channel that it is derived from.
         is_new = info.id > newest and info.name not in state.names
         newest = info.id
         if not is_new or not (info.derivation is None or info.derivation.parent in state.channels):
             bad(f"the channel {info.id} contradicts those before it")
         state.add(info)
-    for said in a_list(made.get("compactions")):
-        first, last, own = (a_number(number, most=version) for number in a_list(said, 3))
-        state.compactions.append((first, last, own))
-    for said in a_list(made.get("sequences")):
-        channel, producer, last = a_list(said, 3)
-        state.sequences[a_number(channel), a_text(producer)] = a_number(last)
-    transactions = made.get("transactions")
-    if not isinstance(transactions, dict):
-        bad("expected an object of transactions")
-    for application, said in transactions.items():
-        number, own = a_list(said, 2) if isinstance(said, list) else (said, 0)
-        state.transactions[application] = a_number(number), a_number(own, most=version)
-    _json_to_derived(made, state)
-    if form == 1:
+    for number, name, changed, values in made.blocks:
+        state.derived.blocks[number] = SharedBlock(number, a_name(name), json_to_block("parameters", values), changed)
+    for channel, producer, held in json_to_states(made.states, version):
+        state.derived.hold(channel, producer, held)
+    for row in made.reports:
+        report = typed(dict(zip(Report.__match_args__, row[2:], strict=False)), Report, "reports")
+        if len(row) == 12:  # those of the first version with reports lack the last number
+            report = replace(report, refused=max(0, report.seen - report.made - report.trapped))
+        state.derived.report(*typed(row[:2], tuple[Number, str], "reports"), report)
+    check_known(version, *state.derived.blocks, *state.derived.reports)
+    if made.format == 1:
         _restore_limits(state, commit_at)
     return state
 
@@ -126,49 +143,6 @@ def _restore_limits(state: State, commit_at: Callable[[int], Commit | None]) -> 
             state.channels[info.id] = replace(info, derivation=replace(first, parameters=how.parameters))
 
 
-def _derived_to_json(state: State) -> dict[str, Any]:
-    """States and reports of derivations, if any."""
-    derived = state.derived
-    blocks = [
-        [one.id, one.name, one.version, block_to_json("parameters", one.parameters)] for one in derived.blocks.values()
-    ]
-    states = states_to_json(
-        (channel, producer, held) for channel, known in derived.states.items() for producer, held in known.items()
-    )
-    reports = [
-        [channel, source, *astuple(report)]
-        for channel, known in derived.reports.items()
-        for source, report in known.items()
-    ]
-    made = {"blocks": blocks, "states": states, "reports": reports}
-    return {name: said for name, said in made.items() if said}
-
-
-def _json_to_derived(made: dict[str, Any], state: State) -> None:
-    derived, version = state.derived, state.version
-    for said in a_list(made.get("blocks", [])):
-        number, name, changed, values = a_list(said, 4)
-        block = SharedBlock(
-            a_number(number, most=version), a_name(name), json_to_block("parameters", values), a_number(changed)
-        )
-        derived.blocks[block.id] = block
-    for channel, producer, held in json_to_states(made.get("states", []), version):
-        derived.hold(channel, producer, held)
-    for said in a_list(made.get("reports", [])):
-        # Those of the first version with reports lack the last number.
-        length = 12 if isinstance(said, list) and len(said) == 12 else 13
-        channel, source, status, reason, since, time, *counts = a_list(said, length)
-        numbers = [a_number(count) for count in counts]
-        if length == 12:
-            numbers.append(max(0, numbers[0] - numbers[1] - numbers[2]))
-        report = Report(_text(status), _text(reason), a_number(since), a_time(time), *numbers)
-        derived.add_report(a_number(channel, most=version), _text(source), report)
-
-
-def _text(said: Any) -> str:
-    return a_text(said) if said else ""
-
-
 def _info_to_json(info: ChannelInfo) -> list[Any]:
     derivation = None if info.derivation is None else derivation_to_json(info.derivation)
     numbers = info.created, info.events, info.bytes, info.last
@@ -177,26 +151,14 @@ def _info_to_json(info: ChannelInfo) -> list[Any]:
     return [info.id, info.name, info.format, *numbers, derivation, info.since, info.refused, *kept, *later]
 
 
-def _json_to_info(said: Any, version: int) -> ChannelInfo:
-    # Checkpoints of earlier versions lack the last three.
-    said = [*said, said[8], 0, False] if len(said) == 13 else a_list(said, 16)
-    number, name, format_id, created, events, size, last, derivation, since, refused, keep, first, gone, *later = said
-    changed, until, is_watched = later
-    return ChannelInfo(
-        a_number(number, most=version),
-        a_name(name),
-        a_format(format_id),
-        a_time(created),
-        a_number(events),
-        a_number(size),
-        a_number(last, most=version),
-        None if derivation is None else json_to_derivation(derivation, version),
-        a_number(since, most=version),
-        None if refused is None else a_text(refused),
-        a_keep(keep),
-        a_number(first, most=version + 1),
-        a_position(gone),
-        a_number(changed, most=version),
-        a_time(until),
-        is_watched is True,
-    )
+def _json_to_info(row: list[Any], version: int) -> ChannelInfo:
+    said = dict(zip(ChannelInfo.__match_args__, row, strict=False))
+    said.setdefault("version", said["since"])  # checkpoints of earlier versions lack the last three
+    said["gone"] = a_position(said["gone"])
+    if said["derivation"] is not None:
+        said["derivation"] = json_to_derivation(said["derivation"])
+        check_known(version, said["derivation"].shared)
+    info = typed(said, ChannelInfo, "channels")
+    a_name(info.name)
+    check_known(version, info.id, info.last, info.since, info.version, info.first - 1)
+    return info

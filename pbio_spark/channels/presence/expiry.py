@@ -22,7 +22,7 @@ import json
 import logging
 from collections.abc import Iterable
 
-from pbio_spark.channels.commits.checked import a_number, parse
+from pbio_spark.channels.commits.checked import Number, parse, typed
 from pbio_spark.channels.layout import missing_path
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.presence.subscribers import Subscriber
@@ -61,7 +61,7 @@ def _missed_since(folder: Folder, subscriber: Subscriber) -> int | None:
         return None
     try:
         made = parse(data, ABSENCE)
-        seen, since = a_number(made.get("seen")), a_number(made.get("since"))
+        seen, since = typed((made.get("seen"), made.get("since")), tuple[Number, Number])
     except LaterVersionError as error:
         raise error.at(file=path) from None
     except PbioError:

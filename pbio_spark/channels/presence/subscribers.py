@@ -8,16 +8,11 @@ import uuid
 from collections.abc import Container
 from dataclasses import asdict, dataclass
 from datetime import timedelta
+from typing import Annotated
 
-from pbio_spark.channels.commits.checked import (
-    a_name,
-    a_number,
-    a_position,
-    a_time,
-    bad,
-    check_name,
-    parse,
-)
+from msgspec import Meta
+
+from pbio_spark.channels.commits.checked import MOST, Number, Time, a_name, a_position, bad, check_name, parse, typed
 from pbio_spark.channels.commits.commit import Data
 from pbio_spark.channels.layout import SUBSCRIBERS, is_subscriber_named, missing_path, name_to_channel, subscriber_path
 from pbio_spark.channels.log.files import Folder
@@ -50,11 +45,11 @@ class Subscriber:
         expires_after: how long it may stay away before it expires, in microseconds.
     """
 
-    channel: int
+    channel: Number
     name: str
     position: Position
-    seen: int
-    expires_after: int
+    seen: Time
+    expires_after: Annotated[int, Meta(ge=1, le=MOST)]
 
     @property
     def is_anonymous(self) -> bool:
@@ -150,14 +145,8 @@ def read_file(folder: Folder, path: str) -> Subscriber | None:
 
 def _json_to_subscriber(data: bytes, path: str) -> Subscriber:
     made = parse(data, SUBSCRIBER)
-    subscriber = Subscriber(
-        a_number(made.get("channel")),
-        a_name(made.get("name")),
-        a_position(made.get("position")),
-        a_time(made.get("seen")),
-        a_number(made.get("expires_after"), least=1),
-    )
-    if path != _path(subscriber.channel, subscriber.name):
+    subscriber = typed(made | {"position": a_position(made.get("position"))}, Subscriber)
+    if path != _path(subscriber.channel, a_name(subscriber.name)):
         bad("the file belongs to another subscriber")
     return subscriber
 

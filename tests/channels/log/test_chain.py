@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from pbio_spark.channels import ChannelSpace, Event
-from pbio_spark.channels.commits.chain import digest_of
+from pbio_spark.channels.commits.commit_json import digest_of
 from pbio_spark.channels.layout import commit_path
 from pbio_spark.channels.log import history
 from pbio_spark.channels.log import reader as log_reader

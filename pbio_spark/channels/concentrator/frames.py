@@ -77,37 +77,6 @@ def parsed(text: bytes | bytearray | memoryview) -> dict[str, Any]:
     return said
 
 
-def received(connection: socket.socket, count: int) -> bytearray | None:
-    """A number of bytes; None if the connection ended before the first one. Raises FrameError, OSError."""
-    made = bytearray(count)
-    view, at = memoryview(made), 0
-    while at < count:
-        got = connection.recv_into(view[at:])
-        if not got:
-            if at:
-                raise FrameError("the connection ends inside a message")
-            return None
-        at += got
-    return made
-
-
-def word(connection: socket.socket) -> dict[str, Any] | None:
-    """The next message, without bytes after its JSON; None if the connection has ended.
-
-    Raises FrameError, OSError.
-    """
-    prefix = received(connection, PREFIX.size)
-    if prefix is None:
-        return None
-    text, body = lengths(prefix)
-    if body or not 0 < text <= LONGEST_WORD:
-        raise FrameError("a message of impossible length")
-    said = received(connection, text)
-    if said is None:
-        raise FrameError("the connection ends inside a message")
-    return parsed(said)
-
-
 class Words:
     """The messages of a connection, without bytes after their JSON, a block at a time.
 

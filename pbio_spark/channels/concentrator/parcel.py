@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any, NoReturn, TypeAlias
+from typing import Annotated, Any, NoReturn, TypeAlias
 
+import msgspec
 import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
@@ -42,6 +43,21 @@ _LEAST, _MOST = (
 """The range of each column of a group; the other columns are checked against each other."""
 
 
+_Count: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=LARGEST)]
+
+
+class _Head(msgspec.Struct):
+    """What the JSON of a message says of a part; `sequences` and `event_times` have a group's index and length."""
+
+    format: str
+    producers: tuple[str, ...]
+    groups: _Count
+    events: _Count
+    bytes: _Count
+    sequences: list[tuple[_Count, _Count]] = []
+    event_times: list[tuple[_Count, _Count]] = []
+
+
 def prepared_to_message(events: Sequence[Prepared]) -> tuple[list[dict[str, Any]], list[Any]]:
     """Events as JSON values, and the buffers that these describe."""
     said, buffers = [], []
@@ -58,8 +74,8 @@ def prepared_to_message(events: Sequence[Prepared]) -> tuple[list[dict[str, Any]
                 **{name: [[i, len(values)] for i, values in known.items()] for name, known in own if known},
             }
         )
-        buffers += [_bytes_of(groups.rows), _bytes_of(one.encoded.offsets), one.encoded.buffer]
-        buffers += [_bytes_of(values) for _, known in own for values in known.values()]
+        buffers += [groups.rows.tobytes(), one.encoded.offsets.tobytes(), one.encoded.buffer]
+        buffers += [values.tobytes() for _, known in own for values in known.values()]
     return said, buffers
 
 
@@ -82,7 +98,7 @@ class Part:
         groups, events: how many there are.
         rows, offsets: int64s.
         items: the events.
-        own: the index of a group and the values of its events, for numbers and for times.
+        own: by the index of a group, the values of its events, for numbers and for times.
     """
 
     format: Format
@@ -92,7 +108,7 @@ class Part:
     rows: memoryview
     offsets: memoryview
     items: memoryview
-    own: tuple[list[tuple[int, Int64s]], ...]
+    own: Sequence[dict[int, Int64s]]
 
 
 def message_to_parts(said: Any, body: memoryview, lookup: Lookup) -> list[Part]:
@@ -100,11 +116,33 @@ def message_to_parts(said: Any, body: memoryview, lookup: Lookup) -> list[Part]:
 
     Raises PBIO_BAD_VALUE for lengths that do not add up, and PBIO_UNKNOWN_FORMAT.
     """
-    if not isinstance(said, list) or not said:
-        _bad("no events")
-    body_ = _Body(body)
-    made = [_part(one, body_, lookup) for one in said]
-    body_.end()
+    try:
+        heads = msgspec.convert(said, list[_Head])
+    except msgspec.ValidationError as error:
+        _bad(str(error)[:200])
+
+    def take(count: int) -> memoryview:
+        nonlocal body
+        if count > len(body):
+            _bad("the lengths add up to more bytes than there are")
+        taken, body = body[:count], body[count:]
+        return taken
+
+    made = []
+    for head in heads:
+        if not FORMAT_NAME.fullmatch(head.format) or not all(map(is_name, head.producers)):
+            _bad("a format without an ID, or producers without names")
+        if not head.groups or not head.events:
+            _bad("a part without events")
+        arrays = take(ROW.itemsize * head.groups), take(8 * head.events + 8), take(head.bytes)
+        own = []
+        for pairs in (head.sequences, head.event_times):
+            own.append({index: np.frombuffer(take(8 * count), np.int64).copy() for index, count in pairs})  # aligned
+            if len(own[-1]) < len(pairs) or max(own[-1], default=0) >= head.groups:
+                _bad("values of events of a group that does not exist")
+        made.append(Part(lookup(head.format), head.producers, head.groups, head.events, *arrays, own))
+    if not made or len(body):
+        _bad("no events, or the lengths add up to fewer bytes than there are")
     return made
 
 
@@ -124,58 +162,6 @@ def parts_to_prepared(messages: Sequence[Sequence[Part]]) -> list[list[Prepared]
         if len(messages) == 1:
             return [error]
     return [one for message in messages for one in parts_to_prepared([message])]
-
-
-class _Body:
-    """The bytes of a message, taken piece by piece."""
-
-    def __init__(self, body: memoryview) -> None:
-        self._body = body
-        self._at = 0
-
-    def take(self, count: int) -> memoryview:
-        end = self._at + count
-        if end > len(self._body):
-            _bad("the lengths add up to more bytes than there are")
-        taken = self._body[self._at : end]
-        self._at = end
-        return taken
-
-    def end(self) -> None:
-        if self._at != len(self._body):
-            _bad("the lengths add up to fewer bytes than there are")
-
-
-def _part(said: Any, body: _Body, lookup: Lookup) -> Part:
-    if not isinstance(said, dict):
-        _bad("a part is not an object")
-    format_id = said.get("format")
-    if not isinstance(format_id, str) or not FORMAT_NAME.fullmatch(format_id):
-        _bad("a format without an ID")
-    producers = said.get("producers")
-    if not isinstance(producers, list) or not all(map(is_name, producers)):
-        _bad("producers without names")
-    groups, events, size = (_count(said.get(name)) for name in ("groups", "events", "bytes"))
-    if not groups or not events:
-        _bad("a part without events")
-    rows, offsets, items = body.take(ROW.itemsize * groups), body.take(8 * events + 8), body.take(size)
-    own = tuple(_own(said.get(name, []), body, groups) for name in ("sequences", "event_times"))
-    return Part(lookup(format_id), tuple(producers), groups, events, rows, offsets, items, own)
-
-
-def _own(said: Any, body: _Body, groups: int) -> list[tuple[int, Int64s]]:
-    """The values of single events of some groups."""
-    made: dict[int, Int64s] = {}
-    if not isinstance(said, list):
-        _bad("values of events are not a list")
-    for pair in said:
-        if not isinstance(pair, list) or len(pair) != 2:
-            _bad("values of events are not pairs")
-        index, count = map(_count, pair)
-        if index >= groups or index in made:
-            _bad("values of events of a group that does not exist")
-        made[index] = np.frombuffer(body.take(8 * count), np.int64).copy()  # aligned
-    return list(made.items())
 
 
 def _checked(parts: Sequence[Part]) -> Iterator[Prepared]:
@@ -217,16 +203,16 @@ def _before(counts: Int64s) -> Int64s:
     return sums
 
 
-def _values(own: Sequence[tuple[int, Int64s]], rows: npt.NDArray[np.void], name: str) -> dict[int, Int64s]:
+def _values(own: dict[int, Int64s], rows: npt.NDArray[np.void], name: str) -> dict[int, Int64s]:
     """The values of single events of some groups. Raises PBIO_BAD_VALUE if they contradict these."""
-    for index, values in own:
+    for index, values in own.items():
         row = rows[index]
         is_right = len(values) == row["count"] and values[0] == row[name] != ABSENT[name]
         if is_right and name == "sequence":
             is_right = (np.diff(values) > 0).all() and values[-1] < SEQUENCES.stop
         if not is_right or (name == "event_time" and not are_dates(values).all()):
             _bad(f"the {name}s of events contradict their group")
-    return dict(own)
+    return own
 
 
 def _check_items(items: npt.NDArray[np.uint8], offsets: Int64s, form: Format) -> None:
@@ -270,16 +256,6 @@ def _check_rows(rows: npt.NDArray[np.void], offsets: Int64s, producers: Int64s) 
     )
     if wrong:
         _bad("a group has impossible values")
-
-
-def _bytes_of(values: npt.NDArray[Any]) -> bytes:
-    return values.tobytes()
-
-
-def _count(said: Any) -> int:
-    if type(said) is not int or not 0 <= said <= LARGEST:
-        _bad("an invalid length")
-    return said
 
 
 def _bad(reason: str) -> NoReturn:

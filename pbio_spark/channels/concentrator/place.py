@@ -141,14 +141,12 @@ class Occupied:
 
 
 def _make_private(folder: str) -> None:
-    with suppress(FileExistsError):
-        try:
+    try:
+        with suppress(FileExistsError):
             os.mkdir(folder, 0o700)
-        except FileExistsError:
-            raise
-        except OSError as error:
-            reason = f"cannot make the folder of sockets: {error.strerror}"
-            raise PbioError(CODE, reason, file=folder, hint=f"set {FOLDER} to another folder") from error
+    except OSError as error:
+        reason = f"cannot make the folder of sockets: {error.strerror}"
+        raise PbioError(CODE, reason, file=folder, hint=f"set {FOLDER} to another folder") from error
     if not is_private(folder):
         reason = "the folder of sockets is not private to you"
         hint = f"remove it, or make it yours with mode 0700; or set {FOLDER} to another folder, for the writers too"

@@ -6,7 +6,6 @@ import logging
 import os
 import socket
 import threading
-import time
 import uuid
 from collections.abc import Sequence
 from contextlib import suppress
@@ -23,6 +22,7 @@ from pbio_spark.channels.concentrator.visitor import Allowance, Visitor
 from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.channels.types import stored_format
 from pbio_spark.errors import PbioError
+from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.errors import PASSING
 
 if TYPE_CHECKING:
@@ -163,6 +163,7 @@ class Concentrator:
         self._occupied.close()
 
     def _listen(self) -> None:
+        backoff = Backoff(0.1)
         while not self._is_stopping:
             try:
                 connection, _ = self._occupied.listener.accept()
@@ -170,7 +171,7 @@ class Concentrator:
                 if self._is_stopping:
                     return
                 log.warning("concentrator: cannot accept a connection: %s", error)
-                time.sleep(0.1)  # too many files are open
+                backoff.sleep()  # too many files are open
                 continue
             visitor = Visitor(connection)
             with self._changed:

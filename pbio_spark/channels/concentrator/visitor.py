@@ -9,16 +9,7 @@ from collections import deque
 from contextlib import suppress
 from typing import Any
 
-from pbio_spark.channels.concentrator.frames import (
-    PREFIX,
-    PROTOCOL,
-    FrameError,
-    frame,
-    lengths,
-    parsed,
-    received,
-    word,
-)
+from pbio_spark.channels.concentrator.frames import LONGEST_WORD, PREFIX, PROTOCOL, FrameError, frame, lengths, parsed
 
 _AT_ONCE = 16 << 10
 """The most bytes that are read of a message before room for it is reserved."""
@@ -81,10 +72,10 @@ class Visitor:
 
     def greet(self, space: str, welcome: dict[str, Any]) -> bool:
         """Answer the first message; returns whether the visitor may stay. Raises FrameError, OSError."""
-        self._connection.settimeout(_PATIENCE)
-        hello = word(self._connection)
-        if hello is None:
-            return False
+        text, body = lengths(self._whole(PREFIX.size))
+        if body or text > LONGEST_WORD:
+            raise FrameError("a message of impossible length")
+        hello = parsed(self._whole(text))
         refused = None
         if hello.get("kind") != "hello":
             refused = "expected a hello"
@@ -93,7 +84,6 @@ class Visitor:
         elif hello.get("space") != space:
             refused = "it is the concentrator of another space"
         self.tell({"kind": "refused", "reason": refused} if refused else {"kind": "welcome", **welcome})
-        self._connection.settimeout(None)
         return refused is None
 
     def request(self, room: Allowance, most: int) -> tuple[dict[str, Any], memoryview, int] | None:
@@ -124,13 +114,16 @@ class Visitor:
         taken, self._rest = self._rest[:count], self._rest[count:]
         if len(taken) == count:
             return taken
+        made, at = bytearray(count), len(taken)
+        made[:at] = taken
         self._connection.settimeout(_PATIENCE)
-        more = received(self._connection, count - len(taken))
+        while at < count:
+            got = self._connection.recv_into(memoryview(made)[at:])
+            if not got:
+                raise FrameError("the connection ends inside a message")
+            at += got
         self._connection.settimeout(None)
-        if more is None:
-            raise FrameError("the connection ends inside a message")
-        more[:0] = taken
-        return more
+        return made
 
     def announce(self, message: bytes) -> bool:
         """Hand a message that is no answer to the system; returns as `tell`."""

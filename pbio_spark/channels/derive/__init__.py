@@ -3,7 +3,6 @@
     source      what a source grants and allows: services and limits
     modulator   `Modulator`, the part of a subscriber's handler that runs at the sources
     control     creating, changing and replacing derivations, each in one commit
-    parameters  the values of parameter blocks, as users give them
     check       whether programs suit their channels, and what they require
     step        one program compiled for one format: events -> events
     plain       an interpreted step: for services in Python, and to verify kernels

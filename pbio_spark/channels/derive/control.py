@@ -15,8 +15,7 @@ from pbio_spark.channels.commits.commit import Change, Create, Drop, Replace, Sh
 from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, When, derivation_to_json
 from pbio_spark.channels.derive.check import Checked, check_derivation
 from pbio_spark.channels.derive.deriver import Deriver
-from pbio_spark.channels.derive.modulator import Modulator
-from pbio_spark.channels.derive.parameters import changed_block, values_to_block
+from pbio_spark.channels.derive.modulator import Modulator, changed_block, values_to_block
 from pbio_spark.channels.log.derived import SharedBlock
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from typing import Any, TypedDict
 
 from ecode.limits import SOURCE_WORK
+from ecode.suggest import did_you_mean
 from pbio_spark.channels.commits.checked import check_word, is_text
-from pbio_spark.channels.commits.derivation import MOST_TRAPS, Derivation, ParameterBlock, When
-from pbio_spark.channels.derive.parameters import values_to_block
+from pbio_spark.channels.commits.derivation import MOST_TRAPS, NO_BLOCK, Derivation, ParameterBlock, When
 from pbio_spark.channels.derive.source import declared
 from pbio_spark.channels.types import AnyType, type_to_format
 from pbio_spark.errors import PbioError
@@ -196,3 +196,33 @@ def _whole(value: int, what: str, hint: str) -> int:
     if isinstance(value, bool) or not isinstance(value, int) or not 0 < value < _MOST_COST:
         raise PbioError("PBIO_BAD_OPTION", f"{what} cannot be {str(value)[:80]!r}", hint=hint)
     return value
+
+
+def values_to_block(values: Mapping[str, Any] | None, what: str = "parameters") -> ParameterBlock:
+    """The block of some values. Raises PBIO_BAD_OPTION."""
+    if values is None:
+        return NO_BLOCK
+    _check_mapping(values, what)
+    try:
+        return ParameterBlock.of(values)
+    except ValueError as error:
+        raise PbioError("PBIO_BAD_OPTION", f"{what}: {error}") from None
+
+
+def changed_block(block: ParameterBlock, values: Mapping[str, Any]) -> ParameterBlock:
+    """The block with other values for some of its names, of the types that they have. Raises PBIO_BAD_OPTION."""
+    _check_mapping(values, "parameters")
+    try:
+        return block.changed(values)
+    except KeyError as error:
+        name = str(error.args[0])
+        hint = did_you_mean(name, block) or (f"the parameters are {', '.join(block)}" if block else "it has none")
+        raise PbioError("PBIO_BAD_OPTION", f"unknown parameter {name[:80]!r}", hint=hint) from None
+    except ValueError as error:
+        raise PbioError("PBIO_BAD_OPTION", f"the parameter {error}") from None
+
+
+def _check_mapping(values: object, what: str) -> None:
+    if not isinstance(values, Mapping):
+        reason = f"not a mapping of {what}: {str(values)[:80]!r}"
+        raise PbioError("PBIO_BAD_OPTION", reason, hint='example: {"least": 70.0}')

@@ -14,8 +14,8 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack
-from dataclasses import dataclass, field, replace
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
@@ -172,9 +172,8 @@ class _Ordered:
         queue = self._through(self.enqueue, ENQUEUE, events, kept, tally)
         ran = held.ran
         if how.period is not None:
-            is_due = due(held.ran, how.every, self.now)
-            ran = is_due.ran
-            if is_due.runs:
+            is_due, ran = due(held.ran, how.every, self.now)
+            if is_due:
                 queue += self._period(kept, producer, tally)
         if self.dequeue is not None:
             queue = self._through(self.dequeue, DEQUEUE, queue, kept, tally)
@@ -259,32 +258,20 @@ class Kept:
         """All current state as text; `""` if there is none."""
         return json.dumps(self._made) if self._made else ""
 
-    def of(self, place: str, initial: Statics) -> _Statics:
+    @contextmanager
+    def of(self, place: str, initial: Statics) -> Iterator[Statics]:
         """The state of the programs of one place, in a context that stores the new state."""
-        return _Statics(self._made, place, initial, self._prefixes.get(place, ""))
-
-
-@dataclass(slots=True)
-class _Statics:
-    made: dict[str, Any]
-    place: str
-    initial: Statics
-    prefix: str
-    statics: Statics = field(default_factory=dict)
-
-    def __enter__(self) -> Statics:
-        own = self.made.get(self.place, {})
-        for name, value in self.initial.items():
-            kept = self.made[STATE] if name == STATE else own.get(self.prefix + name, value)
-            self.statics[name] = _from_json(kept)
-        return self.statics
-
-    def __exit__(self, *_: object) -> None:
-        own = {self.prefix + name: _to_json(value) for name, value in self.statics.items() if name != STATE}
-        if STATE in self.statics:
-            self.made[STATE] = _to_json(self.statics[STATE])
-        if own:
-            self.made[self.place] = own
+        made, prefix = self._made, self._prefixes.get(place, "")
+        own = made.get(place, {})
+        statics = {
+            name: _from_json(made[STATE] if name == STATE else own.get(prefix + name, value))
+            for name, value in initial.items()
+        }
+        yield statics
+        if STATE in statics:
+            made[STATE] = _to_json(statics[STATE])
+        if own := {prefix + name: _to_json(value) for name, value in statics.items() if name != STATE}:
+            made[place] = own
 
 
 def _to_json(value: Any) -> Any:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from copy import deepcopy
-from dataclasses import dataclass
 from typing import Any
 
 import ecode
@@ -21,32 +20,18 @@ MOST_EMITTED = 1000
 """The most events that one run may make."""
 
 
-@dataclass(frozen=True, slots=True)
-class Due:
-    """Whether `period` is due.
-
-    Attributes:
-        runs: whether it is.
-        ran: the time to record as its last run, in microseconds since 1970 UTC.
-    """
-
-    runs: bool
-    ran: int
-
-
-def due(ran: int, every: int, now: int) -> Due:
-    """Whether `period` is due at a time, after it ran at another (0: it never did).
+def due(ran: int, every: int, now: int) -> tuple[bool, int]:
+    """Whether `period` is due at a time, after it ran at another (0: it never did); and what to record as its last run.
 
     The first event only starts the clock. A clock that jumps ahead causes one run; a clock that goes back by more than
     a period starts again.
 
     >>> due(0, 60, 1000), due(1000, 60, 1059), due(1000, 60, 1060), due(1000, 60, 9999), due(1000, 60, 900)
-    (Due(runs=False, ran=1000), Due(runs=False, ran=1000), Due(runs=True, ran=1060), Due(runs=True, ran=9999), \
-Due(runs=False, ran=900))
+    ((False, 1000), (False, 1000), (True, 1060), (True, 9999), (False, 900))
     """
     if ran == 0 or now < ran - every:
-        return Due(False, now)
-    return Due(True, now) if now - ran >= every else Due(False, ran)
+        return False, now
+    return (True, now) if now - ran >= every else (False, ran)
 
 
 def run_period(program: ecode.Program, values: Mapping[str, Any], statics: Statics) -> list[dict[str, Any]]:

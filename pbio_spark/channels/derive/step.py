@@ -278,11 +278,6 @@ class NativeStep:
         return self.encoder is None and isinstance(self.converter, FilterConverter)
 
     def run(self, events: Lying, values: Mapping[str, Any], statics: Statics | None, tally: Tally) -> Iterator[Came]:
-        if self.selects and statics is None:
-            ((came, found),) = select([(self, values)], events)
-            tally.add(found.trapped, found.reason)
-            yield came
-            return
         decoder = self.given(values, statics).decoder()
         if self.encoder is None and isinstance(decoder, FilterDecoder):
             yield self._selected(decoder, events, tally)

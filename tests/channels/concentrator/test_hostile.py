@@ -21,7 +21,7 @@ import pytest
 from pbio_spark.channels import Channel, ChannelSpace, Columns, Concentrator, ConcentratorLimits, Prepared, Submission
 from pbio_spark.channels.commits.groups import ROW
 from pbio_spark.channels.concentrator import server, visitor
-from pbio_spark.channels.concentrator.frames import PREFIX, PROTOCOL, frame, word
+from pbio_spark.channels.concentrator.frames import PREFIX, PROTOCOL, Words, frame
 from pbio_spark.channels.concentrator.joint import Announce, Publication
 from pbio_spark.channels.concentrator.parcel import (
     Lookup,
@@ -63,7 +63,7 @@ def connected(concentrator: Concentrator, space: str) -> socket.socket:
     made.settimeout(60)
     made.connect(concentrator.place.socket)
     made.sendall(frame({"kind": "hello", "protocol": PROTOCOL, "space": space})[0])
-    assert (word(made) or {})["kind"] == "welcome"
+    assert (Words(made).next() or {})["kind"] == "welcome"
     return made
 
 
@@ -91,8 +91,9 @@ def opened(said: Any, buffers: list[Any], lookup: Lookup) -> list[Prepared]:
 
 def answer(connection: socket.socket) -> dict[str, Any] | None:
     """The last message; None if the connection ends."""
+    words = Words(connection)
     try:
-        while (said := word(connection)) is not None and said["kind"] == "trying":
+        while (said := words.next()) is not None and said["kind"] == "trying":
             pass
     except OSError:
         return None

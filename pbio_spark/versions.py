@@ -8,7 +8,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
@@ -50,6 +51,22 @@ class StoredFormat:
             reason = f"the {self.name} has format version {found}, but this release reads only up to {self.version}"
             raise LaterVersionError(self.code, reason, hint=UPGRADE)
         return found
+
+
+@contextmanager
+def reading_offset(said: object, stored: StoredFormat, problem: str, hint: str) -> Iterator[None]:
+    """For a block that converts the offset of a stream: raises PBIO_BAD_OFFSET if it has another form or version."""
+    from msgspec import ValidationError
+
+    # The versions of file streams are counted apart.
+    if isinstance(said, Mapping) and (stored is FILE_OFFSET or "files" not in said):
+        stored.version_of(said)
+    try:
+        yield
+    except (ValidationError, ValueError, PbioError) as error:
+        why = error.reason if isinstance(error, PbioError) else str(error)
+        why = f"it has another form ({why})" if isinstance(error, ValidationError) else why
+        raise PbioError(stored.code, f"the checkpoint's offset {str(said)[:200]} {problem}: {why}", hint=hint) from None
 
 
 FIELD_NOTES = StoredFormat("block of notes", 1, "PBIO_BAD_OPT_INFO")

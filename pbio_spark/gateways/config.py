@@ -8,16 +8,26 @@ from __future__ import annotations
 
 import ssl
 import tomllib
-from dataclasses import dataclass, fields
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import MISSING, dataclass, fields
+from typing import Any, TypeVar, get_args, get_type_hints
 
+import msgspec
+
+from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.access import OPEN, Access
-from pbio_spark.gateways.evpath.settings import ThinSettings, table_to_thin_settings
-from pbio_spark.gateways.grid import GridSettings, table_to_grid_settings
+from pbio_spark.gateways.evpath.settings import Stone, ThinSettings
+from pbio_spark.gateways.grid import GridSettings
 from pbio_spark.gateways.limits import GatewayLimits
-from pbio_spark.gateways.tables import check_keys, table_to_settings
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import saved_text
+
+Settings = TypeVar("Settings")
+
+_WORDS: dict[object, str] = {int: "a whole number from 0", float: "a number from 0", str: "text", bool: "true or false"}
+_POSITIVE_WORDS: dict[object, str] = {int: "a whole number from 1", float: "a number above 0"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,11 +109,78 @@ def text_to_config(text: str) -> Config:
             f"the gateway's configuration is not TOML: {why}",
             hint="docs/events/gateways.md has an example",
         ) from None
-    check_keys(said, [own.name for own in fields(Config)], "the top level")
+    _check_keys(said, [own.name for own in fields(Config)], "the top level")
+    evpath, grid = (_table(said.get(name, {}), f"[{name}]") for name in ("evpath", "grid"))
+    stones, names = _stones(evpath.pop("stones", {})), _names(grid.pop("events", {}))
     return Config(
-        table_to_settings(GatewayLimits, said.get("limits", {}), "limits"),
-        table_to_settings(Tls, said["tls"], "tls") if "tls" in said else None,
-        table_to_thin_settings(said.get("evpath", {})),
-        table_to_grid_settings(said.get("grid", {})),
-        table_to_settings(Access, said.get("access", {}), "access"),
+        _section(GatewayLimits, said.get("limits", {}), "limits"),
+        _section(Tls, said["tls"], "tls") if "tls" in said else None,
+        _section(ThinSettings, evpath, "evpath", "stones", stones=stones),
+        _section(GridSettings, grid, "grid", "events", names=names),
+        _section(Access, said.get("access", {}), "access"),
     )
+
+
+def _stones(said: object) -> dict[int, Stone]:
+    made: dict[int, Stone] = {}
+    for number, stone in _table(said, "[evpath.stones]", 'an entry is 3 = "channel"').items():
+        if not number.isascii() or not number.isdecimal() or len(number) > 9:
+            reason = f"[evpath.stones]: {number[:80]!r} is not the number of a stone"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint="name stones by their numbers: 0 = 'channel'")
+        if int(number) in made:
+            reason = f"[evpath.stones]: duplicate stone {int(number)}, once as {number!r}"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint="write the number without zeros before it")
+        table = {"channel": stone} if isinstance(stone, str) else stone
+        made[int(number)] = _section(Stone, table, f"evpath.stones.{number}")
+    return made
+
+
+def _names(said: object) -> dict[str, dict[str, str]]:
+    try:
+        return msgspec.convert(said, dict[str, dict[str, str]])
+    except msgspec.ValidationError as error:
+        reason = f"[grid.events] must hold tables of names of events and of channels: {error}"
+        hint = 'an example is [grid.events."http://www.example.org/events"]'
+        raise PbioError("PBIO_BAD_OPTION", reason, hint=hint) from None
+
+
+def _section(cls: type[Settings], said: object, where: str, *beside: str, **made: Any) -> Settings:
+    """A dataclass from a table that has some of its attributes.
+
+    Args:
+        beside: the keys of tables within it, which were taken out; `made` is what they became.
+    """
+    table = _table(said, f"[{where}]")
+    own = [one for one in fields(cls) if one.name not in made]  # type: ignore[arg-type]
+    _check_keys(table, [*(one.name for one in own), *beside], f"[{where}]")
+    for one in own:
+        if one.name not in table and one.default is MISSING:
+            raise PbioError("PBIO_BAD_OPTION", f"[{where}] lacks {one.name!r}", hint=f"add a line: {one.name} = ...")
+    kinds = get_type_hints(cls, include_extras=True)
+    return cls(**{name: _value(value, kinds[name], f"[{where}] {name}") for name, value in table.items()}, **made)
+
+
+def _value(said: Any, kind: Any, where: str) -> object:
+    """A value of an annotated type. Numbers are not negative; `Seconds` and `Bytes` bring their parsers."""
+    base, *notes = get_args(kind) if hasattr(kind, "__metadata__") else (kind,)
+    with suppress(ValueError, msgspec.ValidationError):
+        value = msgspec.convert(next((parse(said) for parse in notes if callable(parse)), said), kind)
+        if base not in (int, float) or 0 <= value < 2**62:
+            return value
+    words = _POSITIVE_WORDS if any(isinstance(note, msgspec.Meta) for note in notes) else _WORDS
+    reason = f"{where} is {str(said)[:80]!r}, and must be {words.get(base, 'a list of texts')}"
+    hint = "correct the value in the configuration" if base in words else 'write ["a", "b"], or [] for none'
+    raise PbioError("PBIO_BAD_OPTION", reason, hint=hint)
+
+
+def _table(said: object, where: str, hint: str = "") -> dict[str, Any]:
+    if not isinstance(said, dict):
+        raise PbioError("PBIO_BAD_OPTION", f"{where} is not a table", hint=hint or f"begin it with the line {where}")
+    return said
+
+
+def _check_keys(table: dict[str, Any], known: Sequence[str], where: str) -> None:
+    for key in table:
+        if key not in known:
+            hint = did_you_mean(key, known) or f"there are {', '.join(known)}"
+            raise PbioError("PBIO_UNKNOWN_OPTION", f"{where} of the gateway's configuration has no {key!r}", hint=hint)

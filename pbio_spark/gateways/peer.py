@@ -10,8 +10,7 @@ from typing import Any
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.access import OPEN, Access, Right
 from pbio_spark.gateways.arrival import check_sound, keep_alive, unconfirmed
-from pbio_spark.gateways.limits import GatewayLimits
-from pbio_spark.gateways.room import ByteBudget
+from pbio_spark.gateways.limits import ByteBudget, GatewayLimits
 from pbio_spark.gateways.text import address_to_text, system_reason
 
 

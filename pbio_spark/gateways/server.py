@@ -15,10 +15,9 @@ from typing import Protocol, Self, cast
 
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.access import OPEN, Access
-from pbio_spark.gateways.limits import GatewayLimits
+from pbio_spark.gateways.limits import ByteBudget, GatewayLimits
 from pbio_spark.gateways.monitoring import CONNECTIONS, REFUSALS, Refusals
 from pbio_spark.gateways.peer import Peer
-from pbio_spark.gateways.room import ByteBudget
 from pbio_spark.gateways.text import address_to_text, is_loopback, not_listening, one_line
 
 log = logging.getLogger("pbio_spark.gateways")

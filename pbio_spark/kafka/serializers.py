@@ -18,6 +18,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, TypeAlias
 
 import pyarrow as pa
+from cachetools import FIFOCache
 
 from ecode.types import Record
 from morph.units import NO_UNITS
@@ -121,8 +122,8 @@ class PbioDeserializer:
             _check(type)
         self._formats = to_store(store, settings, wait)
         self._type = type.record if isinstance(type, Format) else type
-        self._known: dict[bytes, tuple[Format, Shown | None]] = {}
-        self._readers: dict[bytes, ValueReader] = {}
+        self._known: FIFOCache[bytes, tuple[Format, Shown | None]] = FIFOCache(MOST_FORMATS)
+        self._readers: FIFOCache[bytes, ValueReader] = FIFOCache(MOST_FORMATS)
         self._units = NO_UNITS
 
     def __call__(self, value: bytes | None, context: Any = None) -> dict[str, Any] | None:
@@ -167,9 +168,6 @@ class PbioDeserializer:
             if format_id:
                 self._formats.get(format_id)  # raises the reason, if it knows one
             raise format_missing(value, self._formats)
-        if len(self._known) >= MOST_FORMATS:
-            self._known.clear()
-            self._readers.clear()
         self._known[format_id] = known = found[0], _shown(found[0])
         return known
 

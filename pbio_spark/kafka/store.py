@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import os
 import threading
-from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from copy import copy
 from dataclasses import dataclass
 from hashlib import blake2b
 from typing import Any
+
+from cachetools import FIFOCache, LRUCache
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import MAX_BODY
@@ -75,12 +76,15 @@ class KafkaStore:
     def _clear(self) -> None:
         """Forget what the topic held, and the producer, which for some time takes a topic that is new for missing."""
         self._known: dict[bytes, _Known] = {}
-        self._bodies: OrderedDict[bytes, Format] = OrderedDict()
-        self._size = 0
-        self._bad: OrderedDict[bytes, PbioError] = OrderedDict()
+        self._bodies: LRUCache[bytes, Format] = LRUCache(self._most_bytes, self._size)
+        self._bad: FIFOCache[bytes, PbioError] = FIFOCache(MOST_BAD)
         self._is_checked = False
         self._loss: str | None = None
         self._producer: Any = None
+
+    def _size(self, form: Format) -> int:
+        """A body that is too large for the cache is kept alone."""
+        return min(len(form.body), self._most_bytes)
 
     @property
     def place(self) -> str:
@@ -172,7 +176,7 @@ class KafkaStore:
         partition, offset = message.partition(), message.offset()
         if body is None:
             self._known.pop(key, None)
-            self._forget(key)
+            self._bodies.pop(key, None)
             return
         try:
             form = Format.from_body(body, key)
@@ -185,14 +189,12 @@ class KafkaStore:
             self._refuse(key, self._conflict(key, known), partition, offset)
             return
         self._known[key] = _Known(partition, offset, _digest(body))
-        self._remember(form)
+        self._bodies[form.id] = form
 
     def _refuse(self, key: bytes, error: PbioError, partition: int, offset: int) -> None:
         error.at(file=f"{self.address}, partition {partition}", offset=offset, format=key[:12].hex() or None)
         log.warning("a message of the format store is skipped: %s", error)
         self._bad[key[:12]] = error
-        if len(self._bad) > MOST_BAD:
-            self._bad.popitem(last=False)
 
     def _load(self, format_id: bytes) -> Format | None:
         """A format that is known, from memory or from the topic."""
@@ -201,30 +203,18 @@ class KafkaStore:
             if known is None:
                 return None
             if format_id in self._bodies:
-                self._bodies.move_to_end(format_id)
                 return self._bodies[format_id]
             message = self._reader.one(known.partition, known.offset)
             if message is not None and message.key() == format_id:
                 form = Format.from_body(message.value() or b"", format_id)
                 form.verify_id()
-                self._remember(form)
+                self._bodies[form.id] = form
                 return form
             # It was put again since, and compaction has removed this one; or the topic was created again.
             self._reader.close()
             self._known.clear()
             self._catch_up()
         return None
-
-    def _remember(self, form: Format) -> None:
-        self._forget(form.id)
-        self._bodies[form.id] = form
-        self._size += len(form.body)
-        while self._size > self._most_bytes and len(self._bodies) > 1:
-            self._forget(next(iter(self._bodies)))
-
-    def _forget(self, format_id: bytes) -> None:
-        gone = self._bodies.pop(format_id, None)
-        self._size -= 0 if gone is None else len(gone.body)
 
     def _produce(self, form: Format) -> None:
         topic = self.address.topic

@@ -104,7 +104,7 @@ def test_what_is_not_remembered_is_read_again(broker: str, topic: str) -> None:
     assert len(store._bodies) == 3
     assert [store.get(one.id) for one in forms] == forms
     assert len(store._bodies) == 3
-    assert store._size == sum(len(one.body) for one in store._bodies.values())
+    assert store._bodies.currsize == sum(len(one.body) for one in store._bodies.values())
     assert set(store) == set(forms)
 
 

@@ -15,9 +15,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+import msgspec
+
 from pbio_spark.channels.position import Position
 from pbio_spark.errors import PbioError
-from pbio_spark.versions import CHANNEL_OFFSET
+from pbio_spark.versions import CHANNEL_OFFSET, reading_offset
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +56,15 @@ class LogOffset:
         return max(self.position, self.starts.get(channel, self.position))
 
 
+class _Stored(msgspec.Struct, omit_defaults=True, rename={"starts": "from"}):
+    space: str
+    position: str
+    channels: list[int] | None = None
+    formats: list[str] | None = None
+    starts: dict[int, str] = {}
+    left: dict[int, str] = {}
+
+
 def offset_to_json(offset: LogOffset, space: str) -> dict[str, Any]:
     """
     >>> channels, formats = frozenset([3, 5]), frozenset(["02"])
@@ -61,39 +72,31 @@ def offset_to_json(offset: LogOffset, space: str) -> dict[str, Any]:
     >>> json_to_offset(offset_to_json(offset, "5ac1e0"), "5ac1e0") == offset
     True
     """
-    made = CHANNEL_OFFSET.marked({"space": space, "position": str(offset.position)})
-    if offset.channels is not None:
-        made["channels"] = sorted(offset.channels)
-    if offset.formats is not None:
-        made["formats"] = sorted(offset.formats)
-    for name, positions in (("from", offset.starts), ("left", offset.left)):
-        if positions:
-            made[name] = {str(channel): str(position) for channel, position in positions.items()}
-    return made
+    made = _Stored(
+        space,
+        str(offset.position),
+        None if offset.channels is None else sorted(offset.channels),
+        None if offset.formats is None else sorted(offset.formats),
+        *({channel: str(at) for channel, at in own.items()} for own in (offset.starts, offset.left)),
+    )
+    return CHANNEL_OFFSET.marked(msgspec.to_builtins(made, str_keys=True))
 
 
 def json_to_offset(said: Mapping[str, Any], space: str) -> LogOffset:
     """Raises PBIO_BAD_OFFSET for an offset that is invalid or belongs to another space."""
-    if isinstance(said, Mapping) and "files" not in said:  # the versions of file streams are counted apart
-        CHANNEL_OFFSET.version_of(said)
-    try:
+    hint = "the checkpoint is of another query; start with a new one"
+    with reading_offset(said, CHANNEL_OFFSET, "is not an offset of channels", hint):
+        made = msgspec.convert(said, _Stored, str_keys=True)
         starts, left = (
-            {int(channel): Position.parse(position) for channel, position in said.get(name, {}).items()}
-            for name in ("from", "left")
+            {channel: Position.parse(at) for channel, at in own.items()} for own in (made.starts, made.left)
         )
-        channels = frozenset(map(int, said["channels"])) if "channels" in said else None
-        formats = frozenset(map(str, said["formats"])) if "formats" in said else None
-        offset, other = LogOffset(Position.parse(said["position"]), starts, channels, left, formats), str(said["space"])
-    except (LookupError, TypeError, ValueError, AttributeError, PbioError) as error:
-        why = error.reason if isinstance(error, PbioError) else str(error)
-        why = why if isinstance(error, PbioError | ValueError) else "it has another form"
-        reason = f"the checkpoint's offset {str(said)[:200]} is not an offset of channels: {why}"
-        hint = "the checkpoint is of another query; start with a new one"
-        raise PbioError("PBIO_BAD_OFFSET", reason, hint=hint) from None
-    if other != space:
+        channels = None if made.channels is None else frozenset(made.channels)
+        formats = None if made.formats is None else frozenset(made.formats)
+        offset = LogOffset(Position.parse(made.position), starts, channels, left, formats)
+    if made.space != space:
         raise PbioError(
             "PBIO_BAD_OFFSET",
-            f"the checkpoint belongs to the space {other[:40]}, and this is {space}: two spaces are mixed up",
+            f"the checkpoint belongs to the space {made.space[:40]}, and this is {space}: two spaces are mixed up",
             hint="give the query its own checkpoint, or the path of its space",
         )
     return offset

@@ -14,9 +14,8 @@ from pbio_spark.formats import Format
 from pbio_spark.gateways.evpath.committer import Backlog, Committer, columns_of
 from pbio_spark.gateways.evpath.settings import Stone, ThinSettings
 from pbio_spark.gateways.evpath.stream import ThinStream
-from pbio_spark.gateways.limits import GatewayLimits
+from pbio_spark.gateways.limits import OWN, ByteBudget, GatewayLimits
 from pbio_spark.gateways.peer import Peer
-from pbio_spark.gateways.room import OWN, ByteBudget
 from pbio_spark.gateways.text import one_line
 
 log = logging.getLogger("pbio_spark.gateways")

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
 
 from pbio_spark.channels import check_name
 from pbio_spark.errors import PbioError
-from pbio_spark.gateways.tables import positive, table_to_settings
+from pbio_spark.gateways.limits import Positive
 from pbio_spark.quantities import Bytes, Seconds
 
 
@@ -58,27 +57,5 @@ class ThinSettings:
     linger: Seconds = 0.2
     batch_events: int = 50_000
     batch_bytes: Bytes = 8 << 20
-    formats: int = positive(1000)
+    formats: Positive[int] = 1000
     stones: Mapping[int, Stone] = field(default_factory=dict)
-
-
-def table_to_thin_settings(table: Any) -> ThinSettings:
-    """What the section says. Raises PBIO_BAD_OPTION and PBIO_UNKNOWN_OPTION."""
-    said = dict(table) if isinstance(table, dict) else table
-    stones = said.pop("stones", {}) if isinstance(said, dict) else {}
-    if not isinstance(stones, dict):
-        raise PbioError("PBIO_BAD_OPTION", "[evpath.stones] is not a table", hint='an entry is 3 = "channel"')
-    made: dict[int, Stone] = {}
-    for number, stone in stones.items():
-        if not number.isascii() or not number.isdecimal() or len(number) > 9:
-            raise PbioError(
-                "PBIO_BAD_OPTION",
-                f"[evpath.stones]: {number[:80]!r} is not the number of a stone",
-                hint="name stones by their numbers: 0 = 'channel'",
-            )
-        if int(number) in made:
-            reason = f"[evpath.stones]: duplicate stone {int(number)}, once as {number!r}"
-            raise PbioError("PBIO_BAD_OPTION", reason, hint="write the number without zeros before it")
-        where = f"evpath.stones.{number}"
-        made[int(number)] = table_to_settings(Stone, {"channel": stone} if isinstance(stone, str) else stone, where)
-    return table_to_settings(ThinSettings, said, "evpath", beside=["stones"], stones=made)

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pbio_spark.gateways.grid.peers.handed import Handed, text_to_handed
     from pbio_spark.gateways.grid.peers.producer import GridProducer
     from pbio_spark.gateways.grid.protocol.messages import EventName
-    from pbio_spark.gateways.grid.settings import GridSettings, table_to_grid_settings
+    from pbio_spark.gateways.grid.settings import GridSettings
 
 __all__ = [
     "EventName",
@@ -36,7 +36,6 @@ __all__ = [
     "GridSubscription",
     "Handed",
     "gateways",
-    "table_to_grid_settings",
     "text_to_handed",
 ]
 
@@ -48,7 +47,7 @@ _HOMES = {
     "peers.handed": ("Handed", "text_to_handed"),
     "peers.producer": ("GridProducer",),
     "protocol.messages": ("EventName",),
-    "settings": ("GridSettings", "table_to_grid_settings"),
+    "settings": ("GridSettings",),
 }
 
 

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
 
 from ecode.limits import SOURCE_WORK
 from pbio_spark.channels import check_name
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.protocol.messages import EVENTS, EventName
 from pbio_spark.gateways.grid.protocol.nodes import is_name
-from pbio_spark.gateways.tables import table_to_settings
 from pbio_spark.gateways.text import address_to_text, is_wildcard, to_address
 from pbio_spark.quantities import Bytes, Seconds
 
@@ -84,23 +82,6 @@ class GridSettings:
     def takes(self, name: EventName) -> bool:
         """Whether producers may hand over events of a name."""
         return self.archive.strip() == "*" or name.name in self.archive.split()
-
-
-def table_to_grid_settings(table: Any) -> GridSettings:
-    """The settings that a table says. Raises PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION."""
-    if not isinstance(table, dict):
-        raise PbioError(
-            "PBIO_BAD_OPTION", "[grid] is not a table", hint="write [grid] on a line of its own, and its settings below"
-        )
-    names = table.get("events", {})
-    others = {key: value for key, value in table.items() if key != "events"}
-    for namespace, channels in names.items() if isinstance(names, dict) else [("events", None)]:
-        if not isinstance(channels, dict) or not all(isinstance(channel, str) for channel in channels.values()):
-            reason = f"[grid.events.{namespace!r}] is not a table of names of events and of channels"
-            raise PbioError(
-                "PBIO_BAD_OPTION", reason, hint='an example is [grid.events."http://www.example.org/events"]'
-            )
-    return table_to_settings(GridSettings, others, "grid", beside=["events"], names=names)
 
 
 def channel_names(settings: GridSettings) -> dict[EventName, str]:

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import BinaryIO
 
+import msgspec
 import numpy as np
 
 from ecode.native.table import address_of
@@ -26,8 +27,7 @@ HEAD_BYTES, HEAD_DIGITS = 4096, 8
 """How many bytes of the first record distinguish most files."""
 
 
-@dataclass(frozen=True, slots=True)
-class Base:
+class Base(msgspec.Struct, frozen=True, array_like=True):
     """Where hashing can resume: an item boundary, the number of records before it, and their digest."""
 
     offset: int
@@ -38,8 +38,7 @@ class Base:
 START = Base(0, 0, "")
 
 
-@dataclass(frozen=True, slots=True)
-class Mark:
+class Mark(msgspec.Struct, frozen=True, array_like=True):
     """A place in a file up to which it has been read: the end of a record.
 
     Attributes:

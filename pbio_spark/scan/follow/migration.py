@@ -14,6 +14,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, BinaryIO
 
+import msgspec
+
 from pbio_spark.errors import PbioError
 from pbio_spark.scan.follow.digest import DIGITS, HEAD_DIGITS, Mark, read_marks
 from pbio_spark.scan.follow.folders import Folders
@@ -22,6 +24,20 @@ from pbio_spark.scan.follow.sight import Sight, key_of, open_sight
 
 _HASHED = 4096
 """How many bytes of the last record are hashed."""
+
+
+class _File(msgspec.Struct, rename={"start": "from"}):
+    to: tuple[int, int]
+    modified: float
+    start: tuple[int, int] | None = None
+    last: tuple[int, str] = (0, "")
+    damaged: int | None = None
+
+
+class _Stored(msgspec.Struct):
+    names: tuple[str, ...]
+    watermark: float
+    files: dict[str, _File]
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,12 +73,11 @@ def migrate(said: Mapping[str, Any], before: Mapping[str, Any], folders: Folders
     Raises PBIO_BAD_OFFSET, PBIO_FILE_CHANGED, PBIO_PATH_NOT_FOUND, and what `Folders.look` raises.
     """
     with parsing(said):
-        entries = {
-            key_of(path): _entry(path, file, is_read=file != before["files"].get(path))
-            for path, file in said["files"].items()
-        }
-        files = {key: entry.file for key, entry in entries.items()}
-        progress = Progress(tuple(said["names"]), (), float(said["watermark"]), tuple(files.values()))
+        made = msgspec.convert(said, _Stored)
+        copies = {path for path, file in said["files"].items() if file == before.get("files", {}).get(path)}
+    entries = {key_of(path): _entry(path, file, is_read=path not in copies) for path, file in made.files.items()}
+    files = {key: entry.file for key, entry in entries.items()}
+    progress = Progress(made.names, (), made.watermark, tuple(files.values()))
     formats: set[bytes] = set()
     sights = folders.look(progress)
     for path in folders.absent:  # all its files would count as new when it returns
@@ -77,23 +92,22 @@ def migrate(said: Mapping[str, Any], before: Mapping[str, Any], folders: Folders
     return replace(progress, formats=tuple(sorted(formats)), files=tuple(files.values()))
 
 
-def _entry(path: str, said: Mapping[str, Any], *, is_read: bool) -> _Entry:
+def _entry(path: str, said: _File, *, is_read: bool) -> _Entry:
     def mark(offset: int, ordinal: int) -> Mark:
-        return Mark(int(offset), int(ordinal), "0" * DIGITS if offset else "")
+        return Mark(offset, ordinal, "0" * DIGITS if offset else "")
 
     file = FileProgress(
         key_of(path),
-        mark(*said["to"]),
+        mark(*said.to),
         head="0" * HEAD_DIGITS,
         id="",
         stamp="",
-        modified=float(said["modified"]),
+        modified=said.modified,
         path=path,
-        start=mark(*said["from"]) if is_read and "from" in said else None,
-        damaged=said.get("damaged"),
+        start=mark(*said.start) if is_read and said.start else None,
+        damaged=said.damaged,
     )
-    last, hashed = said.get("last", (0, ""))
-    return _Entry(file, int(last), str(hashed))
+    return _Entry(file, *said.last)
 
 
 def _find(entries: Mapping[str, _Entry], sights: Sequence[Sight]) -> Iterator[tuple[FileProgress, Sight, BinaryIO]]:

@@ -15,17 +15,18 @@ that has vanished is forgotten after `maxFileAge`.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Mapping
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from typing import Any
 
+import msgspec
+
 from morph.units import NO_UNITS, Units
-from pbio_spark.errors import PbioError
-from pbio_spark.scan.follow.digest import Base, Mark
+from pbio_spark.scan.follow.digest import Mark
 from pbio_spark.scan.follow.remembered import NO_ID, Row, pack, unpack
 from pbio_spark.scan.follow.sight import key_of, short_id
-from pbio_spark.versions import FILE_OFFSET
+from pbio_spark.versions import FILE_OFFSET, reading_offset
 
 SHOWN = 100
 
@@ -86,8 +87,32 @@ class Progress:
     units: Units = NO_UNITS
 
 
+class _File(msgspec.Struct, rename={"start": "from"}):
+    to: Mark
+    head: str
+    id: str
+    stamp: str
+    modified: float
+    start: Mark | None = None
+    folders: tuple[tuple[str, str | None], ...] = ()
+    fresh: bool = False
+    more: bool = False
+    damaged: int | None = None
+
+
+class _Stored(msgspec.Struct):
+    names: tuple[str, ...]
+    formats: list[str]
+    watermark: float
+    files: dict[str, _File]
+    version: int = 1
+    remembered: str = ""
+    units: tuple[list[str], ...] = ()
+
+
 def progress_to_json(progress: Progress) -> dict[str, Any]:
     """
+    >>> from pbio_spark.scan.follow.digest import Base
     >>> mark = Mark(9, 2, "c0ffee", Base(4, 1, "aa"))
     >>> file = FileProgress(key_of("/a"), mark, "bead", short_id("1.2"), "f00d", 2.5, "/a", NOWHERE, has_more=True)
     >>> start = Progress(("reading",), (b"id",), 2.5, (file,))
@@ -150,55 +175,34 @@ def _to_row(file: FileProgress) -> Row:
 def progress_from_json(said: Mapping[str, Any]) -> Progress:
     """The progress in an offset of version 2 or later; `migration` reads version 1. Raises PBIO_BAD_OFFSET."""
     with parsing(said):
-        version = FILE_OFFSET.version_of(said)
-        files = [_file_from_json(path, file) for path, file in said["files"].items()]
-        rows = unpack(said.get("remembered", ""), has_ids=version > 2)
+        made = msgspec.convert(said, _Stored)
+        files = [_file_from_json(path, file) for path, file in made.files.items()]
+        rows = unpack(made.remembered, has_ids=made.version > 2)
         for key, id_, stamp, head, digest, modified, offset, ordinal, is_gone in rows:
             mark = Mark(offset, ordinal, digest)
             known = "" if id_ == NO_ID else id_
             files.append(FileProgress(key, mark, head, known, stamp, modified / 1e6, is_gone=is_gone))
-        formats = tuple(bytes.fromhex(form) for form in said["formats"])
-        watermark = float(said["watermark"])
-        if not math.isfinite(watermark):
-            raise ValueError(f"the watermark is {watermark}")
-        units = Units(tuple((tuple(path), unit) for *path, unit in said.get("units", ())))
-        return Progress(tuple(said["names"]), formats, watermark, tuple(files), units)
+        if not math.isfinite(made.watermark):
+            raise ValueError(f"the watermark is {made.watermark}")
+        units = Units(tuple((tuple(path), unit) for *path, unit in made.units))
+        return Progress(made.names, tuple(map(bytes.fromhex, made.formats)), made.watermark, tuple(files), units)
 
 
-@contextmanager
-def parsing(said: Mapping[str, Any]) -> Iterator[None]:
+def version_of(said: Mapping[str, Any]) -> int:
+    """The version of an offset. Raises PBIO_BAD_OFFSET."""
+    with parsing(said):
+        return FILE_OFFSET.version_of(msgspec.convert(said, dict[str, Any]))
+
+
+def parsing(said: Mapping[str, Any]) -> AbstractContextManager[None]:
     """Raises PBIO_BAD_OFFSET if the block finds that an offset has the wrong form."""
-    try:
-        yield
-    except (LookupError, TypeError, ValueError, AttributeError) as error:
-        why = str(error) if isinstance(error, ValueError) else "it has another form"
-        raise PbioError(
-            "PBIO_BAD_OFFSET",
-            f"the checkpoint's offset {str(said)[:200]} does not belong to this source: {why}",
-            hint="give the query a new checkpoint; it reads all existing files from their start",
-        ) from None
+    hint = "give the query a new checkpoint; it reads all existing files from their start"
+    return reading_offset(said, FILE_OFFSET, "does not belong to this source", hint)
 
 
-def _file_from_json(path: str, said: Mapping[str, Any]) -> FileProgress:
-    return FileProgress(
-        key_of(path),
-        _mark_from_json(said["to"]),
-        str(said["head"]),
-        short_id(str(said["id"])),
-        str(said["stamp"]),
-        float(said["modified"]),
-        path,
-        _mark_from_json(said["from"]) if "from" in said else None,
-        tuple((name, value) for name, value in said.get("folders", ())),
-        bool(said.get("fresh")),
-        bool(said.get("more")),
-        said.get("damaged"),
-    )
-
-
-def _mark_from_json(said: Any) -> Mark:
-    offset, ordinal, digest, *base = said
-    return Mark(int(offset), int(ordinal), str(digest), *(Base(*part) for part in base))
+def _file_from_json(path: str, said: _File) -> FileProgress:
+    known = key_of(path), said.to, said.head, short_id(said.id), said.stamp, said.modified
+    return FileProgress(*known, path, said.start, said.folders, said.fresh, said.more, said.damaged)
 
 
 def read_to(file: FileProgress, mark: Mark) -> FileProgress:

@@ -15,7 +15,7 @@ from pbio_spark.options.options import Options
 from pbio_spark.scan.follow.follower import FileFollower, refuse_loss
 from pbio_spark.scan.follow.matching import Comparer, match
 from pbio_spark.scan.follow.migration import migrate
-from pbio_spark.scan.follow.progress import FileProgress, Progress, parsing, progress_from_json, progress_to_json
+from pbio_spark.scan.follow.progress import FileProgress, Progress, progress_from_json, progress_to_json, version_of
 from pbio_spark.scan.follow.sight import Sight, look, look_at, open_sight
 from pbio_spark.scan.follower import Follower, Offset, Task, TriggerLimits
 from pbio_spark.scan.listing import ListedFile, list_files
@@ -24,7 +24,6 @@ from pbio_spark.scan.query.plan import Coming, QueryPlanner
 from pbio_spark.scan.query.schema import is_wanted
 from pbio_spark.scan.splits import read_splits
 from pbio_spark.storage.version import FileVersion
-from pbio_spark.versions import FILE_OFFSET
 
 ATTEMPTS = 5
 """How often to search for a file that is repeatedly renamed."""
@@ -85,9 +84,7 @@ class FileStream(Follower):
         return [partial(read, self._plan_for(group, progress), group) for group in pack(splits, self._options)]
 
     def _progress(self, offset: Offset, before: Offset) -> Progress:
-        with parsing(offset):
-            version = FILE_OFFSET.version_of(offset)
-        if version > 1:
+        if version_of(offset) > 1:
             return progress_from_json(offset)
         if self._migrated is None or self._migrated[0] != (offset, before):  # it reads files, and idle streams ask
             self._migrated = (offset, before), migrate(offset, before, self._follower.folders)

@@ -10,10 +10,9 @@ from typing import TYPE_CHECKING
 from pbio_spark.channels import Channel, ChannelSpace, Position
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.bindings.archive import Archive, Inflow, is_other, other_to_error
-from pbio_spark.gateways.grid.bindings.catalog import Catalog, Offered
+from pbio_spark.gateways.grid.bindings.catalog import Catalog, Offered, node_to_record
 from pbio_spark.gateways.grid.bindings.directory import DirectoryEntry
 from pbio_spark.gateways.grid.bindings.feed import Feed
-from pbio_spark.gateways.grid.bindings.made import node_to_record
 from pbio_spark.gateways.grid.bindings.named import NamedSubscribers
 from pbio_spark.gateways.grid.bindings.news import News
 from pbio_spark.gateways.grid.bindings.readings import SharedReadings, open_reading

@@ -32,9 +32,8 @@ from pbio_spark.gateways.grid.protocol.messages import (
 from pbio_spark.gateways.grid.protocol.nodes import XmlElement, to_text
 from pbio_spark.gateways.grid.values.plan import EventPlan
 from pbio_spark.gateways.grid.values.shapes import EventError, ReceivedEvent, ShapeReader
-from pbio_spark.gateways.limits import GatewayLimits
+from pbio_spark.gateways.limits import OWN, ByteBudget, GatewayLimits
 from pbio_spark.gateways.monitoring import Refusals
-from pbio_spark.gateways.room import OWN, ByteBudget
 
 log = logging.getLogger("pbio_spark.gateways")
 

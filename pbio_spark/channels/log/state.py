@@ -147,10 +147,6 @@ class State:
                 waiting += [child.id]
         return tuple(found)
 
-    def has_ordered(self, channels: Iterable[int]) -> bool:
-        """Whether some channel must be derived in order from these."""
-        return any(self.channels[child].is_ordered for child, _ in self.descendants(channels))
-
     def is_current(self, made: Iterable[Made], now: int) -> bool:
         """Whether events were derived as they must be at a time, in microseconds since 1970 UTC."""
         for one in made:

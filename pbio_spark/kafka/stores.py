@@ -6,6 +6,8 @@ import os
 from collections.abc import Iterable, Iterator, Mapping
 from typing import cast
 
+from cachetools import FIFOCache
+
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.store import FolderStore, FormatStore, missing_hint
@@ -93,7 +95,7 @@ class PatientStore:
     def __init__(self, store: FormatStore, wait: float) -> None:
         self.asked = store
         self._wait = wait
-        self._in_vain: set[bytes] = set()
+        self._in_vain: FIFOCache[bytes, None] = FIFOCache(MOST_IN_VAIN)
 
     def get(self, format_id: bytes) -> Format | None:
         return self.asked.get(format_id)
@@ -102,12 +104,10 @@ class PatientStore:
         wanted = list(format_ids)
         for _ in Backoff(_PAUSE).attempts(self._wait):
             found = self.asked.find(wanted)
-            missing = set(wanted) - {form.id for form in found} - self._in_vain
+            missing = {one for one in wanted if one not in self._in_vain} - {form.id for form in found}
             if not missing:
                 break
-        if len(self._in_vain) + len(missing) > MOST_IN_VAIN:
-            self._in_vain.clear()
-        self._in_vain |= missing
+        self._in_vain.update(dict.fromkeys(missing))
         return found
 
     def put(self, format: Format) -> None:  # noqa: A002

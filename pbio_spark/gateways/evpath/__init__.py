@@ -3,7 +3,6 @@
 settings    the settings of a gateway for them
 stream      bytes -> stone, formats, records
 committer   records of several connections -> one commit
-room        limits the memory of all connections
 inward      `ThinGateway`: connections -> events of channels
 outward     `ThinSender`: events of a channel -> a connection
 link        that connection: what has arrived, and whether the peer still responds

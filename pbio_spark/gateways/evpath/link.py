@@ -7,6 +7,8 @@ import socket
 import ssl
 import threading
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 
 import pyarrow as pa
 
@@ -55,15 +57,12 @@ class OutwardLink:
         rest = memoryview(data).cast("B")
         since = time.monotonic()
         while rest:
-            try:
-                sent = self._connection.send(rest[:_CHUNK])
-            except _NOT_YET:
-                select.select([], [self._connection], [], _LOOK)
-                self._check_patience(since)
-            except OSError as error:
-                raise self._lost(error) from None
-            else:
-                rest, since = rest[sent:], time.monotonic()
+            with self._translated():
+                try:
+                    rest, since = rest[self._connection.send(rest[:_CHUNK]) :], time.monotonic()
+                except _NOT_YET:
+                    select.select([], [self._connection], [], _LOOK)
+                    self._check_patience(since)
 
     def confirm(self) -> None:
         """Wait until the peer's machine has all sent bytes."""
@@ -88,21 +87,14 @@ class OutwardLink:
     def check_open(self) -> None:
         """Check whether the connection is broken, or the peer has closed it and reads nothing more."""
         self._check_sound()
-        try:
-            said = self._connection.recv(1 << 12)
-        except _NOT_YET:
-            return
-        except OSError as error:
-            raise self._lost(error) from None
-        if not said:
-            raise self._closed()
+        with self._translated(), suppress(*_NOT_YET):
+            if not self._connection.recv(1 << 12):
+                raise self._closed()
 
     def finish(self) -> None:
         """Tell the peer that nothing more will come."""
-        try:
+        with self._translated():
             self._connection.shutdown(socket.SHUT_WR)
-        except OSError as error:
-            raise self._lost(error) from None
 
     def close(self) -> None:
         """End the connection."""
@@ -115,10 +107,8 @@ class OutwardLink:
         self.close()
 
     def _check_sound(self) -> None:
-        try:
+        with self._translated():
             check_sound(self._connection)
-        except OSError as error:
-            raise self._lost(error) from None
 
     def _check_patience(self, since: float) -> None:
         """Raise after too long without progress."""
@@ -132,16 +122,16 @@ class OutwardLink:
             hint = "the program there does not read; the next send repeats what it has not received"
             raise PbioError("PBIO_DISCONNECTED", reason, file=self._place, hint=hint)
 
-    def _lost(self, error: OSError) -> PbioError:
-        if isinstance(error, ConnectionResetError | BrokenPipeError):
-            return self._closed()
-        reason = f"the connection broke: {system_reason(error)}"
-        return PbioError(
-            "PBIO_DISCONNECTED",
-            reason,
-            file=self._place,
-            hint="start it again: it resumes after the last acknowledged event",
-        )
+    @contextmanager
+    def _translated(self) -> Iterator[None]:
+        try:
+            yield
+        except (ConnectionResetError, BrokenPipeError):
+            raise self._closed() from None
+        except OSError as error:
+            reason = f"the connection broke: {system_reason(error)}"
+            hint = "start it again: it resumes after the last acknowledged event"
+            raise PbioError("PBIO_DISCONNECTED", reason, file=self._place, hint=hint) from None
 
     def _closed(self) -> PbioError:
         return PbioError("PBIO_DISCONNECTED", "the peer closed the connection", file=self._place, hint=self._hint)

@@ -17,6 +17,7 @@ from pbio_spark.gateways.grid.bindings.named import NamedSubscribers
 from pbio_spark.gateways.grid.bindings.news import News
 from pbio_spark.gateways.grid.bindings.readings import SharedReadings, open_reading
 from pbio_spark.gateways.grid.bindings.wishes import Wish, node_to_wish
+from pbio_spark.gateways.grid.peers.connecting import serve_session
 from pbio_spark.gateways.grid.peers.handed import Handed
 from pbio_spark.gateways.grid.peers.session import Session
 from pbio_spark.gateways.grid.peers.subscriptions import Incoming, Item, Outgoing
@@ -82,21 +83,7 @@ class GridGateway:
     async def serve(self, peer: Peer) -> None:
         """Serve a connection; when the gateway stops, end its subscriptions properly."""
         session = Session(peer, self)
-        running = asyncio.create_task(session.run())
-        stopping = asyncio.create_task(peer.stopping.wait())
-        try:
-            await asyncio.wait([running, stopping], return_when=asyncio.FIRST_COMPLETED)
-            if not running.done():
-                await self._dismiss(session)
-                running.cancel()
-                await asyncio.wait([running])
-            else:
-                running.result()
-        finally:
-            stopping.cancel()
-            if not running.done():
-                running.cancel()
-                await asyncio.wait([running])
+        await serve_session(peer, session, lambda: self._dismiss(session))
 
     async def _dismiss(self, session: Session) -> None:
         """Unsubscribe on both sides; what producers have sent becomes durable."""

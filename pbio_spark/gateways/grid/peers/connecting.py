@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 
 from pbio_spark.errors import PbioError
+from pbio_spark.gateways.grid.peers.answers import Role
 from pbio_spark.gateways.grid.peers.session import Session
 from pbio_spark.gateways.limits import GatewayLimits
 from pbio_spark.gateways.peer import Peer
@@ -57,31 +58,35 @@ class Connection:
             await self._running
 
 
-class SessionHalf:
-    """Serves sessions on a port; a half of a `Server`."""
+async def serve_session(peer: Peer, session: Session, dismiss: Callable[[], Awaitable[None]] | None = None) -> None:
+    """Run a session until it ends or the server stops; in that case `dismiss` is awaited while it still runs."""
+    running = asyncio.create_task(session.run())
+    stopping = asyncio.create_task(peer.stopping.wait())
+    try:
+        await asyncio.wait([running, stopping], return_when=asyncio.FIRST_COMPLETED)
+        if running.done():
+            running.result()
+        elif dismiss is not None:
+            await dismiss()
+    finally:
+        stopping.cancel()
+        if running.cancel():
+            await asyncio.wait([running])
 
-    def __init__(self, name: str, serve: Callable[[Peer], Awaitable[None]]) -> None:
-        self.name = name
-        self._serve = serve
+
+class _Half:
+    """Serves sessions of a role; a half of a `Server`."""
+
+    name = "grid"
+
+    def __init__(self, role: Role) -> None:
+        self._role = role
 
     async def start(self, address: str) -> None:
         """Nothing is to be done."""
 
     async def serve(self, peer: Peer) -> None:
-        """Deal with a connection until it ends or the server stops."""
-        serving = asyncio.ensure_future(self._serve(peer))
-        stopping = asyncio.create_task(peer.stopping.wait())
-        try:
-            await asyncio.wait([serving, stopping], return_when=asyncio.FIRST_COMPLETED)
-            if not serving.done():
-                serving.cancel()
-                with suppress(asyncio.CancelledError):
-                    await serving
-            else:
-                serving.result()
-        finally:
-            stopping.cancel()
-            serving.cancel()
+        await serve_session(peer, Session(peer, self._role))
 
     async def stop(self) -> None:
         """Nothing is to be done."""
@@ -89,9 +94,8 @@ class SessionHalf:
 
 @asynccontextmanager
 async def listening(
-    address: str, serve: Callable[[Peer], Awaitable[None]], limits: GatewayLimits, tls: ssl.SSLContext | None
+    address: str, role: Role, limits: GatewayLimits | None, tls: ssl.SSLContext | None
 ) -> AsyncIterator[str]:
     """Listen on `HOST:PORT` and return the address; port 0 takes any free port. Raises PBIO_NOT_LISTENING."""
-    host, port = to_address(address)
-    async with Server([Listener(SessionHalf("grid", serve), host, port)], limits, tls) as server:
+    async with Server([Listener(_Half(role), *to_address(address))], limits, tls) as server:
         yield address_to_text(*server.addresses["grid"])

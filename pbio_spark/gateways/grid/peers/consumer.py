@@ -33,10 +33,11 @@ from pbio_spark.keywords import suggesting
 
 if TYPE_CHECKING:
     from pbio_spark.gateways.grid.peers.blocking import BlockingConsumer
-    from pbio_spark.gateways.peer import Peer
 
 Types = Mapping["str | EventName", Record]
 """Record types by the name of the event: a string is one of the working group's name space."""
+
+_Plans = Mapping[EventName, EventPlan]
 
 
 class GridSubscription:
@@ -76,15 +77,9 @@ class GridSubscription:
             await self.unsubscribe()
 
 
-class _Plans:
-    """Plans of events by name."""
-
-    def __init__(self, types: Types | None) -> None:
-        names = {to_name(name): record for name, record in (types or {}).items()}
-        self.plans = {name: record_to_plan(record, name.name, name.namespace) for name, record in names.items()}
-
-    def find(self, name: EventName) -> EventPlan | None:
-        return self.plans.get(name)
+def _to_plans(types: Types | None) -> _Plans:
+    names = {to_name(name): record for name, record in (types or {}).items()}
+    return {name: record_to_plan(record, name.name, name.namespace) for name, record in names.items()}
 
 
 class GridConsumer:
@@ -115,7 +110,7 @@ class GridConsumer:
 
         Raises PBIO_NOT_LISTENING; PBIO_UNSUPPORTED_TYPE for a type that cannot be written in XML.
         """
-        plans = _Plans(types)
+        plans = _to_plans(types)
         peer = await connect(address, limits or GatewayLimits(), tls)
         session = Session(peer, _Refusing(), reply_time=reply_time, is_client=True)
         return cls(Connection(peer, session), plans)
@@ -144,7 +139,7 @@ class GridConsumer:
             accept: the names of the events that are taken; all if it is None.
             address, types: as for `connect`.
         """
-        return _archive(address, _Plans(types), accept, limits or GatewayLimits(), tls)
+        return _archive(address, _to_plans(types), accept, limits or GatewayLimits(), tls)
 
     async def names(self) -> list[EventName]:
         """The events that the producer has. Raises PBIO_REFUSED, PBIO_NO_REPLY, PBIO_DISCONNECTED."""
@@ -157,7 +152,7 @@ class GridConsumer:
         """One event. Args: as for `subscribe`. Raises what `names` raises, and PBIO_BAD_VALUE."""
         wanted = to_name(name, namespace)
         reply = await self._connection.session.ask(QueryRequest, to_parameters(wanted, parameters or {}))
-        return node_to_event(reply.event, self._plans.find(EventName(reply.event.name, reply.event.namespace)))
+        return node_to_event(reply.event, self._plans.get(EventName(reply.event.name, reply.event.namespace)))
 
     async def subscribe(
         self, name: str | EventName, parameters: Asked | None = None, *, namespace: str | None = None
@@ -172,7 +167,7 @@ class GridConsumer:
         Raises what `names` raises.
         """
         wanted, session = to_name(name, namespace), self._connection.session
-        plan = self._plans.find(wanted)
+        plan = self._plans.get(wanted)
         if plan is not None and "Fields" in (parameters or {}):
             plan = plan.relaxed()
         incoming = Incoming(wanted, session.new_id(), plan=plan)
@@ -257,7 +252,7 @@ class _Taking:
             names = [one.name for one in self._accept]
             hint = did_you_mean(name.name, names) or f"it takes {', '.join(sorted(names)) or 'none'}"
             raise PbioError("PBIO_REFUSED", f"this consumer takes no events {name.name[:80]!r}", hint=hint)
-        incoming = Incoming(name, own, plan=self._plans.find(name))
+        incoming = Incoming(name, own, plan=self._plans.get(name))
 
         async def take(item: Item, _: int) -> None:
             await self._archive.put(item, incoming)
@@ -288,11 +283,6 @@ async def _archive(
     tls: ssl.SSLContext | None,
 ) -> AsyncIterator[GridArchive]:
     archive = GridArchive("")
-    role = _Taking(archive, plans, accept)
-
-    async def serve(peer: Peer) -> None:
-        await Session(peer, role).run()
-
-    async with listening(address, serve, limits, tls) as bound:
+    async with listening(address, _Taking(archive, plans, accept), limits, tls) as bound:
         archive.address = bound
         yield archive

@@ -6,8 +6,8 @@ import asyncio
 import logging
 import ssl
 import time as clock
-from collections.abc import AsyncIterator, Mapping
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from collections.abc import Mapping
+from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Self
@@ -29,7 +29,6 @@ from pbio_spark.keywords import suggesting
 
 if TYPE_CHECKING:
     from pbio_spark.gateways.grid.peers.blocking import BlockingProducer
-    from pbio_spark.gateways.peer import Peer
 
 log = logging.getLogger("pbio_spark.gateways")
 
@@ -85,15 +84,7 @@ class GridProducer:
         self, address: str, *, limits: GatewayLimits | None = None, tls: ssl.SSLContext | None = None
     ) -> AbstractAsyncContextManager[str]:
         """Listen on `HOST:PORT`; port 0 takes any free port. The value of the context is the address."""
-        return self._listen(address, limits or GatewayLimits(), tls)
-
-    @asynccontextmanager
-    async def _listen(self, address: str, limits: GatewayLimits, tls: ssl.SSLContext | None) -> AsyncIterator[str]:
-        async def serve(peer: Peer) -> None:
-            await Session(peer, _Offering(self)).run()
-
-        async with listening(address, serve, limits, tls) as bound:
-            yield bound
+        return listening(address, _Offering(self), limits, tls)
 
     @suggesting
     async def connect(

@@ -10,7 +10,7 @@ import errno
 import os
 import uuid
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
 from pbio_spark.errors import PbioError
@@ -31,7 +31,7 @@ def create_file(fs: AbstractFileSystem, path: str, pieces: Sequence[Any]) -> boo
     Raises PBIO_OUTCOME_UNKNOWN, and PBIO_CANNOT_CREATE for a disk without hard links.
     """
     if is_local(fs):
-        return _filled(path, pieces).finish()
+        return _write_local(path, pieces, _link)
     backoff, retries = Backoff(0.05, 1.6, jitter=True), CONFLICT_RETRIES
     while True:
         try:
@@ -49,75 +49,36 @@ def create_file(fs: AbstractFileSystem, path: str, pieces: Sequence[Any]) -> boo
 def replace_file(fs: AbstractFileSystem, path: str, data: bytes) -> None:
     """Create a file durably, or replace it as a whole. Raises PBIO_OUTCOME_UNKNOWN."""
     if is_local(fs):
-        _filled(path, [data]).finish(overwrite=True)
+        _write_local(path, [data], os.replace)
         return
     with translated(path, is_sent=True):
         fs.pipe_file(path, data)
 
 
-def _filled(path: str, pieces: Sequence[Any]) -> NewFile:
-    file = NewFile(path)
-    try:
-        for piece in pieces:
-            file.write(piece)
-    except BaseException:
-        file.discard()
-        raise
-    return file
-
-
-class NewFile:
-    """A local file that grows under a temporary name, and gets its own when complete.
-
-    After `finish` or `discard` it can no longer be used.
-    """
-
-    def __init__(self, path: str) -> None:
-        self.path = path
-        self._temporary = f"{os.path.dirname(path)}/.{uuid.uuid4().hex}.tmp"
-        with ExitStack() as stack:
-            self._sync = stack.enter_context(_synced_folder(path))
-            self._file = stack.enter_context(open(self._temporary, "xb"))
-            self._open = stack.pop_all()
-
-    def write(self, data: Any) -> None:
-        """Append bytes, or a buffer."""
-        self._file.write(data)
-
-    def finish(self, *, overwrite: bool = False) -> bool:
-        """Sync the file to the disk and give it its name. Returns and raises as `create_file` does."""
+def _write_local(path: str, pieces: Sequence[Any], name: Callable[[str, str], None]) -> bool:
+    """Write and sync a file under a temporary name, and let `name` give it its own; False if that is taken."""
+    temporary = f"{os.path.dirname(path)}/.{uuid.uuid4().hex}.tmp"
+    with _synced_folder(path) as sync:
         try:
-            self._file.flush()
-            os.fsync(self._file.fileno())
-            self._file.close()
-            written = os.stat(self._temporary)
+            with open(temporary, "xb") as file:
+                for piece in pieces:
+                    file.write(piece)
+                file.flush()
+                os.fsync(file.fileno())
+            written = os.stat(temporary)
             try:
-                (os.replace if overwrite else _link)(self._temporary, self.path)
+                name(temporary, path)
             except FileExistsError:
                 return False
             except (OSError, PbioError):
                 # A network file system may report this although the file has its name.
-                if not _stands(self.path, written):
+                if not _stands(path, written):
                     raise
-            finally:
-                self._tidy()
-            self._sync()
         finally:
-            self.discard()
-        return True
-
-    def discard(self) -> None:
-        """Abandon the file, unless it has its name."""
-        with suppress(OSError):  # a disk may be so full that not even closing succeeds
-            self._open.close()
-        self._tidy()
-
-    def _tidy(self) -> None:
-        """Remove the temporary name. If that fails, a later cleanup treats it as a dead writer's."""
-        temporary, self._temporary = self._temporary, ""
-        if temporary:
-            with suppress(OSError):
+            with suppress(OSError):  # a later cleanup treats it as a dead writer's
                 os.unlink(temporary)
+        sync()
+    return True
 
 
 def _link(temporary: str, path: str) -> None:

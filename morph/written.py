@@ -1,4 +1,4 @@
-"""The part of a record type that transforms in a row really fill."""
+"""The part of a record type that transforms in a row really fill, and the fields that they only copy."""
 
 from __future__ import annotations
 
@@ -6,8 +6,25 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 
 import ecode
+from ecode.analysis.bounds import flat_statements
 from ecode.passes.written_fields import field_path
-from ecode.typed import AddressOf, Assign, CompoundAssign, Convert, CopyRecord, Parameter, Place, Read, root, walk
+from ecode.typed import (
+    AddressOf,
+    Assign,
+    CompoundAssign,
+    Convert,
+    CopyRecord,
+    Element,
+    Evaluate,
+    Goto,
+    Parameter,
+    Place,
+    Read,
+    Return,
+    StateMachine,
+    root,
+    walk,
+)
 from ecode.types import Record, Struct, references, referring_to
 from morph.units import Path
 
@@ -34,6 +51,27 @@ def unwritten_fields(steps: Iterable[tuple[ecode.Program, Record]]) -> tuple[Pat
                 elif path not in sized:
                     lacking.append(path)
     return tuple(lacking)
+
+
+def copied_fields(program: ecode.Program) -> dict[Path, Path]:
+    """The fields of a transform's output that always end with the value of a field of its input, and that field.
+
+    A null may become zero.
+    """
+    body = program.typed.body
+    writes = [node for node in walk(body) if isinstance(node, Assign | CompoundAssign | CopyRecord | AddressOf)]
+    written = [path for node in writes if (path := _path(node.place, ecode.Mode.OUT)) is not None]
+    copied: dict[Path, Path] = {}
+    for statement in flat_statements(body):
+        if any(isinstance(node, Return | Goto | StateMachine) for node in walk(statement)):
+            break
+        match statement:
+            case Evaluate(expression=Assign(place=place, value=Read(place=source))):
+                to, from_ = _path(place, ecode.Mode.OUT), _path(source, ecode.Mode.IN)
+                is_plain = not any(isinstance(node, Element) for node in walk(statement))
+                if to and from_ and is_plain and sum(path == to[: len(path)] for path in written) == 1:
+                    copied[to] = from_
+    return copied
 
 
 def _written(program: ecode.Program, lacking: Collection[Path]) -> tuple[set[Path], set[Path], set[Path]]:

@@ -68,6 +68,7 @@ CODES: dict[str, str] = {
     "PBIO_CHANNEL_EXISTS": "A channel with that name already exists.",
     "PBIO_EVENTS_GONE": "A subscriber is too far behind: events that it has not seen have been removed.",
     "PBIO_OUT_OF_ORDER": "The events of a producer are not in the order of their sequence numbers.",
+    "PBIO_NO_ADAPTER": "The optional JVM adapter cannot be compiled for this Spark.",
     "PBIO_OTHER_PYTHON": "Spark starts a Python other than the one that runs the program.",
     "PBIO_OTHER_BATCH": "A batch has the number of a published batch, but other events.",
     "PBIO_NOT_DELIVERED": "Events are published, but some subscribers have not acknowledged them in time.",

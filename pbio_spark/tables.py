@@ -24,7 +24,6 @@ from typing import Any, Self, TypeAlias
 import numpy as np
 import pyarrow as pa
 
-from ecode.suggest import did_you_mean
 from ecode.types import Record
 from pbio_spark.columns import Rows, RowWriter, check_rows, with_row
 from pbio_spark.errors import PbioError
@@ -35,10 +34,10 @@ from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.options.from_python import options_of, options_to_strings
 from pbio_spark.options.options import Options, Scope, machine_of, option_name
 from pbio_spark.output.write_format import formats_to_write
+from pbio_spark.pushdown.pruning import Pushdown, chosen
 from pbio_spark.scan.outlines import paths_to_formats
-from pbio_spark.scan.planning import plan_partitions, scan_files, scan_to_schema
+from pbio_spark.scan.planning import files_to_read, plan_partitions, scan_files, scan_to_schema
 from pbio_spark.scan.python_rows import batches_to_rows
-from pbio_spark.scan.query.request import is_request
 from pbio_spark.scan.query.store import store_of
 from pbio_spark.scan.splits import read_splits, scan_to_plan
 from pbio_spark.storage.errors import into_what_is_there, translated
@@ -101,8 +100,8 @@ def read_batches(
     Args:
         paths: files, folders or globs, or several of them.
         schema: the wanted columns with their types, as with `.schema(...)` in Spark.
-        columns: the names of the wanted columns, which keep their types.
-        options: reading options of the data source, such as `filter`, `readerFormat`, `mode`, `metadataColumn`.
+        columns: the names of the wanted columns, which keep their types; `a.b` is a part of a structure.
+        options: reading options of the data source, such as `predicate`, `filter`, `readerFormat` and `mode`.
 
     Raises:
         PbioError: PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNKNOWN_COLUMN, PBIO_PATH_NOT_FOUND, PBIO_SEVERAL_FORMATS,
@@ -118,16 +117,17 @@ def read_batches(
         reason = f"schema is a {type(schema).__name__}, not a pyarrow.Schema"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="name the columns alone with columns=[...]")
     try:
-        scan = scan_files(listed, parsed, all_formats=schema is None or is_request(parsed))
+        scan = scan_files(files_to_read(listed, parsed), parsed, schema)
     except PbioError as error:
         if error.code == "PBIO_CHANNEL_SPACE":
             error.hint = _SUBSCRIBE
         raise
-    chosen = _chosen(scan_to_schema(scan), columns) if schema is None else schema
-    plan = scan_to_plan(scan, chosen, is_projection=schema is not None)
+    table = scan_to_schema(scan) if schema is None else schema
+    pushdown = None if columns is None else Pushdown(chosen(table, _names(columns)))
+    plan = scan_to_plan(scan, table, is_projection=schema is not None, pushdown=pushdown)
     partitions = plan_partitions(scan.files, scan.outlines, parsed, plan)
     batches = read_splits(plan, [split for splits in partitions for split in splits], parsed)
-    return pa.RecordBatchReader.from_batches(chosen, batches)
+    return pa.RecordBatchReader.from_batches(plan.schema, batches)
 
 
 def read_formats(paths: Path | Sequence[Path]) -> list[Format]:
@@ -320,19 +320,12 @@ def _listed(paths: Path | Sequence[Path]) -> tuple[str, ...]:
     return tuple(os.fspath(path) for path in found)
 
 
-def _chosen(schema: pa.Schema, columns: Iterable[str] | None) -> pa.Schema:
-    if columns is None:
-        return schema
+def _names(columns: Iterable[str]) -> list[str]:
     if isinstance(columns, str):
         raise PbioError("PBIO_BAD_OPTION", "columns is a string", hint=f"give a list: [{columns!r}]")
     if not isinstance(columns, Iterable):
         raise PbioError("PBIO_BAD_OPTION", f"columns cannot be a {_kind(columns)}", hint="give a list of names")
-    names = list(columns)
-    for name in names:
-        if name not in schema.names:
-            hint = did_you_mean(str(name), schema.names) or f"the columns are {', '.join(schema.names)}"
-            raise PbioError("PBIO_UNKNOWN_COLUMN", f"unknown column {name!r}", hint=hint)
-    return pa.schema([schema.field(name) for name in dict.fromkeys(names)])
+    return list(map(str, columns))
 
 
 def _format_of(type_: RecordType, options: Options, given: Mapping[str, str]) -> Format:

@@ -22,7 +22,7 @@ from pbio_spark.columns.files.plan import Selection
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.options.options import Options
-from pbio_spark.scan.planning import plan_partitions, scan_files
+from pbio_spark.scan.planning import files_to_read, plan_partitions, scan_files
 from pbio_spark.scan.splits import read_splits, scan_to_plan
 from pbio_spark.wire import FileWriter
 
@@ -121,7 +121,7 @@ def many_formats(count: int) -> float:
                 writer.data(form, {"n": number, "x": 0.5, "s": "some", f"own{number}": 1})
         options = Options()
         schema = pa.schema([("n", pa.int64()), ("x", pa.float64()), ("s", pa.string())])
-        scan = scan_files([path], options, all_formats=False)
+        scan = scan_files(files_to_read([path], options), options, schema)
         plan = scan_to_plan(scan, schema, is_projection=True)
         splits = [split for some in plan_partitions(scan.files, scan.outlines, options, plan) for split in some]
         sent = pickle.dumps((plan, splits))

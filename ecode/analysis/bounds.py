@@ -9,10 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import pairwise
-from typing import Any, TypeAlias
-
-import numpy as np
-import numpy.typing as npt
 
 from ecode.typed import (
     Arithmetic,
@@ -39,7 +35,6 @@ from ecode.types import Basic, Kind
 _TURNED = {"<": ">", "<=": ">=", ">": "<", ">=": "<=", "==": "=="}
 _OPPOSITE = {"<": ">=", "<=": ">", ">": "<=", ">=": "<", "!=": "=="}
 _WHOLE = (Kind.INTEGER, Kind.UNSIGNED)
-Numbers: TypeAlias = "npt.NDArray[Any] | int | float"
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,28 +55,6 @@ class Bound:
     type: Basic
     common: Basic
 
-    def may_hold(self, least: Numbers, most: Numbers) -> npt.NDArray[np.bool_]:
-        """For each range of the field's values, whether any value in it can meet the bound. NaN excludes nothing."""
-        low, high = self._common(least), self._common(most)
-        known = (low == low) & (high == high)
-        match self.op:
-            case "<":
-                holds = low < self.value
-            case "<=":
-                holds = low <= self.value
-            case ">":
-                holds = high > self.value
-            case ">=":
-                holds = high >= self.value
-            case _:
-                holds = (low <= self.value) & (high >= self.value)
-        return np.asarray(holds | ~known)
-
-    def _common(self, values: Numbers) -> npt.NDArray[Any]:
-        kind = {Kind.INTEGER: "i", Kind.UNSIGNED: "u", Kind.FLOAT: "f"}[self.common.kind]
-        with np.errstate(over="ignore"):  # a value too large for a float becomes infinite, as in the program
-            return np.asarray(values).astype(f"{kind}{self.common.size}")
-
 
 def program_to_bounds(program: TypedProgram) -> tuple[Bound, ...]:
     """The comparisons with constants that every passing event meets; none for a program with state.
@@ -98,12 +71,13 @@ def program_to_bounds(program: TypedProgram) -> tuple[Bound, ...]:
     """
     if program.statics:
         return ()
-    return tuple(_of_statements(_flat(program.body)))
+    return tuple(_of_statements(flat_statements(program.body)))
 
 
-def _flat(statement: Statement) -> list[Statement]:
+def flat_statements(statement: Statement) -> list[Statement]:
+    """The statements that run one after another, without the blocks around them."""
     if isinstance(statement, Block):
-        return [one for inner in statement.statements for one in _flat(inner)]
+        return [one for inner in statement.statements for one in flat_statements(inner)]
     return [statement]
 
 
@@ -114,8 +88,8 @@ def _of_statements(statements: list[Statement]) -> Iterator[Bound]:
             case Return(value=value) if value is not None:
                 yield from _of(value, is_true=True)[0]
             case If(condition=condition, then=then, otherwise=otherwise):
-                rest = [*([] if otherwise is None else _flat(otherwise)), *statements[i + 1 :]]
-                if _returns_zero(_flat(then)):
+                rest = [*([] if otherwise is None else flat_statements(otherwise)), *statements[i + 1 :]]
+                if _returns_zero(flat_statements(then)):
                     bounds, is_safe = _of(condition, is_true=False)
                     yield from bounds
                     if is_safe:

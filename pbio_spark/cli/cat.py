@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Iterator
-from itertools import islice
-from typing import Annotated, TypeAlias
+from itertools import chain, islice
+from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 import typer
 
@@ -20,10 +20,15 @@ from pbio_spark.cli.console import (
     printable_lines,
     report,
 )
+from pbio_spark.cli.query import ColumnsFlag, PredicateFlag, queried
+from pbio_spark.cli.tables import batch_to_lines
 from pbio_spark.errors import PbioError
 from pbio_spark.wire import Item, ItemKind, Scanner, items_to_json, read_block, record_to_json
 from pbio_spark.wire.jsonl import to_text
 from pbio_spark.wire.resync import items_resumed
+
+if TYPE_CHECKING:
+    import pyarrow as pa
 
 Bad: TypeAlias = Callable[[Item, PbioError], None]
 """Takes a record that cannot be decoded, and the error."""
@@ -41,8 +46,12 @@ def cat(
     skip_bad: Annotated[
         bool, typer.Option("--skip-bad", help="Continue after bad records and damage; report them on standard error.")
     ] = False,
+    columns: ColumnsFlag = None,
+    predicate: PredicateFlag = None,
 ) -> None:
     """Print the records of files, in file order; times, dates, enumerations and chars as the stored numbers.
+
+    With --columns or --predicate, print the rows of one table as JSON lines instead; -n then counts all of them.
 
     \b
     Examples:
@@ -50,6 +59,9 @@ def cat(
       pbio cat --json readings.ffs
       pbio cat --skip-bad readings.ffs
     """
+    if columns is not None or predicate is not None:
+        _print_rows(queried(files, columns, predicate, mode="DROPMALFORMED" if skip_bad else None), number, everything)
+        return
     paths = list(expand(files))
     lines_of = _json_lines if json else _text_lines
     skipped = damages = 0
@@ -81,6 +93,13 @@ def cat(
         print(f"pbio: bad records skipped: {skipped}", file=sys.stderr)
     if damages:
         print(f"pbio: damaged places skipped: {damages}", file=sys.stderr)
+
+
+def _print_rows(table: pa.RecordBatchReader, number: int | None, everything: bool) -> None:
+    if everything:
+        raise typer.BadParameter("--all cannot be used with --columns or --predicate")
+    for line in islice(chain.from_iterable(map(batch_to_lines, table)), number):
+        print(line)
 
 
 def _json_lines(scanner: Scanner, found: Iterable[Item], everything: bool, bad: Bad) -> Iterator[str]:
@@ -115,13 +134,16 @@ def _block_line(scanner: Scanner, item: Item) -> str:
     return f"index block: {len(ordinals)} records from number {ordinals.start}"
 
 
-def count(files: Files) -> None:
+def count(files: Files, predicate: PredicateFlag = None) -> None:
     """Count records without decoding them, in each file and in all.
 
     \b
     Example:
       pbio count readings.ffs
     """
+    if predicate is not None:
+        print(sum(batch.num_rows for batch in queried(files, "", predicate)))
+        return
     paths = list(expand(files))
     total = 0
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated
 
@@ -13,6 +13,7 @@ import typer
 from pbio_spark.cli.console import Files, TypeText, each_file, expand, opened, printable, progress_bar, said_type
 from pbio_spark.cli.formats import Depth, FoundFormats, Name
 from pbio_spark.cli.matching import one_format
+from pbio_spark.cli.query import ColumnsFlag, PredicateFlag, queried
 from pbio_spark.cli.tables import FileKind, table_writer, target_of
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.locations import is_local, locate
@@ -20,6 +21,8 @@ from pbio_spark.wire import MAGIC
 from pbio_spark.wire.writer import format_to_item
 
 if TYPE_CHECKING:
+    import pyarrow as pa
+
     from pbio_spark.columns import ReadPlan
     from pbio_spark.formats import Format
     from pbio_spark.formats.body.opt_info import Nulls
@@ -71,6 +74,8 @@ def convert(
         bool,
         typer.Option("--guard-formulas", help="In CSV, put ' before text that a spreadsheet would take as a formula."),
     ] = False,
+    columns: ColumnsFlag = None,
+    predicate: PredicateFlag = None,
 ) -> None:
     """Write the records of all files, of any version and machine, into one file of columns; whole or not at all.
 
@@ -92,23 +97,36 @@ def convert(
     kind = target_of(output, to)
     if guard_formulas and kind is not FileKind.CSV:
         raise typer.BadParameter("--guard-formulas is for CSV")
-    paths = list(expand(files))
+    is_query = columns is not None or predicate is not None
+    paths = files if is_query else list(expand(files))
     _check_direction(paths, kind, output)
-    partial = f"{target}.partial"
-    try:
+    if kind is FileKind.PBIO and is_query:
+        raise typer.BadParameter("--columns and --predicate are for reading records")
+    if kind is not FileKind.PBIO and any(said is not None for said in (type_, like, nulls, null_value)):
+        raise typer.BadParameter("--type, --like, --nulls and --null-value need JSON lines")
+    with _whole(target) as partial:
         if kind is FileKind.PBIO:
             form = _record_type(paths, target, type_, like, nulls)
             is_inferred = type_ is None and like is None
             rows, what = _to_records(paths, partial, form, null_value, is_inferred=is_inferred), form.name
+        elif is_query:
+            table = queried(files, columns, predicate, formatName=name and [name], recursiveFieldMaxDepth=depth)
+            rows, what = _write(table, partial, kind, guard_formulas), "the query"
         else:
-            if any(said is not None for said in (type_, like, nulls, null_value)):
-                raise typer.BadParameter("--type, --like, --nulls and --null-value need JSON lines")
             rows, what = _to_columns(paths, partial, kind, name, depth, guard_formulas)
+    print(f"{printable(output)}: {rows} rows of {printable(what)}")
+
+
+@contextmanager
+def _whole(target: str) -> Iterator[str]:
+    """The path of a file that becomes the target when it is complete."""
+    partial = f"{target}.partial"
+    try:
+        yield partial
         os.replace(partial, target)
     finally:
         with suppress(FileNotFoundError):
             os.unlink(partial)
-    print(f"{printable(output)}: {rows} rows of {printable(what)}")
 
 
 def _local_file(output: str) -> str:
@@ -162,6 +180,18 @@ def _plan(paths: list[str], name: str | None, depth: int) -> ReadPlan:
     selection = Selection(record_to_arrow(unions[0], presentation), presentation, names=(unions[0].name,))
     coming = [form for form in found.formats.values() if found.records[form.id] and selection.has(form)]
     return plan_read(selection, coming=coming, limits=BatchLimits(most_bytes=2 << 20))
+
+
+def _write(table: pa.RecordBatchReader, partial: str, kind: FileKind, guards: bool) -> int:
+    """Write a table. Returns the number of its rows."""
+    rows = 0
+    with progress_bar() as bar, table_writer(partial, kind, table.schema, guards=guards) as writer:
+        task = bar.add_task("", total=None)
+        for batch in table:
+            writer.write_batch(batch)
+            rows += batch.num_rows
+            bar.update(task, description=f"{rows:,} rows")
+    return rows
 
 
 def _to_columns(

@@ -175,10 +175,15 @@ class _Lines:
         self._file = file
 
     def write_batch(self, batch: pa.RecordBatch) -> None:
-        from pbio_spark.values.json_lines import row_to_line
-        from pbio_spark.values.python_rows import batch_to_rows, time_to_text
+        self._file.writelines(f"{line}\n" for line in batch_to_lines(batch))
 
-        for number, row in enumerate(batch_to_rows(batch, time_to_text, maps_as_dicts=True)):
-            if isinstance(row, PbioError):
-                raise row.at(record=f"row {number} of its batch")  # a key twice in a map
-            self._file.write(row_to_line(row) + "\n")
+
+def batch_to_lines(batch: pa.RecordBatch) -> Iterator[str]:
+    """Rows as lines of JSON."""
+    from pbio_spark.values.json_lines import row_to_line
+    from pbio_spark.values.python_rows import batch_to_rows, time_to_text
+
+    for number, row in enumerate(batch_to_rows(batch, time_to_text, maps_as_dicts=True)):
+        if isinstance(row, PbioError):
+            raise row.at(record=f"row {number} of its batch")  # a key twice in a map
+        yield row_to_line(row)

@@ -33,7 +33,14 @@ if TYPE_CHECKING:
     from pbio_spark.columns.encoders import Encoders
     from pbio_spark.columns.files.batches import MODE_HINT, BatchMaker
     from pbio_spark.columns.files.chunks import UNKNOWN_FORMAT, Chunk, Chunker, Resumption
-    from pbio_spark.columns.files.compile import plan_read, plan_to_excluding, route_of, with_converters, with_units
+    from pbio_spark.columns.files.compile import (
+        plan_read,
+        plan_to_excluding,
+        route_of,
+        with_converters,
+        with_pushdown,
+        with_units,
+    )
     from pbio_spark.columns.files.decoders import AnyDecoder
     from pbio_spark.columns.files.names import renamed
     from pbio_spark.columns.files.plan import (
@@ -102,6 +109,7 @@ __all__ = [
     "plan_to_excluding",
     "route_of",
     "with_converters",
+    "with_pushdown",
     "with_units",
     "read_batches",
     "RangeFinder",
@@ -195,7 +203,7 @@ _HOMES = {
     "files.batches": ("MODE_HINT", "BatchMaker"),
     "files.decoders": ("AnyDecoder",),
     "files.chunks": ("Chunk", "Chunker", "Resumption", "UNKNOWN_FORMAT"),
-    "files.compile": ("plan_read", "plan_to_excluding", "route_of", "with_converters", "with_units"),
+    "files.compile": ("plan_read", "plan_to_excluding", "route_of", "with_converters", "with_pushdown", "with_units"),
     "files.names": ("renamed",),
     "files.plan": ("BatchLimits", "CORRUPT_TYPE", "ErrorPolicy", "METADATA_TYPE", "FilePart", "ReadPlan", "Selection"),
     "files.ranges": ("RangeFinder", "RangeMaker", "limited", "ranges_kernel"),

@@ -42,8 +42,9 @@ def options_to_strings(options: Mapping[str, Any]) -> dict[str, str]:
 
 
 def _option_to_string(name: str, value: Any) -> str:
-    if name.lower() in ("filter", "transform", "where") and not isinstance(value, str):
+    if name.lower() in ("filter", "transform", "where", "predicate") and not isinstance(value, str):
         hint = "give its text: path.read_text()" if isinstance(value, os.PathLike) else ""
+        hint = hint or ("give SQL text, such as x > 3" if name.lower() == "predicate" else "")
         raise PbioError(
             "PBIO_BAD_OPTION",
             f"option {name!r} cannot be of type {type(value).__name__}",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass, field, fields
+from datetime import tzinfo
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -18,6 +19,7 @@ from pbio_spark.options import values
 if TYPE_CHECKING:
     from ecode import Function
     from pbio_spark.channels import Modulator
+    from pbio_spark.pushdown.predicates import Predicate
 
 DEFAULT_NAME = "record"
 
@@ -122,6 +124,27 @@ class Options:
         doc="The name of a column with the origin of each row. Its `offset` and `length` are the item's, including "
         "the 8 bytes of its head.",
     )
+    columns: tuple[str, ...] = option(
+        values.names,
+        (),
+        Scope.READ,
+        doc="The columns to read, with the types that they have without this option; `a.b` is a part of a structure. "
+        "Others are not decoded, except in a lenient `mode`.",
+    )
+    predicate: Predicate | None = option(
+        values.predicate,
+        None,
+        *READS,
+        doc="The rows to read, by the values that the table shows; it may name partition columns, and columns that "
+        "`columns` leaves out. Folders, files, blocks and records that cannot meet it are skipped.",
+    )
+    time_zone: tzinfo | None = option(
+        values.time_zone,
+        None,
+        *READS,
+        doc="The zone of times without an offset in `predicate`, `modifiedBefore` and `modifiedAfter`; by default that "
+        "of the session with the JVM adapter, and otherwise UTC.",
+    )
     merge_schema: bool = option(
         values.boolean,
         True,
@@ -186,9 +209,9 @@ class Options:
         values.boolean,
         True,
         *READS,
-        doc="Whether to skip blocks in which no record can pass `filter`. The least and greatest values in a "
-        "file's outline, or at the end of a channel's data files, decide this. A damaged record in such a block "
-        "goes unnoticed. Streams of files skip nothing.",
+        doc="Whether to skip blocks in which no record can pass `filter` or a predicate, by the min/max statistics in "
+        "a file's sidecar index or at the end of a channel's data files, and to take counts from sidecars and logs. "
+        "A corrupt record in such a block goes unnoticed. Streams of files skip nothing.",
     )
     records_per_batch: int = option(values.positive, 32768, *READS, doc="The most records in one Arrow batch.")
     max_batch_bytes: int = option(

@@ -15,8 +15,9 @@ from __future__ import annotations
 
 import json
 import logging
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import Field, fields
+from datetime import tzinfo
 from json import JSONDecodeError
 from typing import Any
 
@@ -26,7 +27,7 @@ from ecode.text import TextError
 from pbio_spark.errors import PbioError
 from pbio_spark.kafka.address import is_kafka, parse_address
 from pbio_spark.options.options import KAFKA_PREFIX, READS, WRITES, Options, Scope, option_name
-from pbio_spark.options.values import NotAValue
+from pbio_spark.options.values import NotAValue, instant
 
 TOLERATED = frozenset(
     {"path", "paths", "checkpointlocation", "queryname", "outputmode"}
@@ -99,8 +100,9 @@ def parse_table(table: type[Any], given: Mapping[str, str], *scopes: Scope) -> d
     Raises PBIO_UNKNOWN_OPTION and PBIO_BAD_OPTION.
     """
     parsed: dict[str, object] = {}
+    times: dict[str, str] = {}
     for key, value in given.items():
-        entry = _entry(table, key, scopes)
+        entry = _entry(table, key, scopes, given)
         if entry is None:
             continue
         if entry.name == "kafka" and key.lower().startswith(KAFKA_PREFIX):
@@ -117,26 +119,34 @@ def parse_table(table: type[Any], given: Mapping[str, str], *scopes: Scope) -> d
         if parsed[entry.name] == () and entry.name not in (*MAY_BE_EMPTY, "transforms"):
             reason = f"option {option_name(entry.name)!r} names nothing: {value[:80]!r}"
             raise PbioError("PBIO_BAD_OPTION", reason, hint="leave it out for the default")
-    return parsed
+        if entry.metadata["parse"] is instant:
+            times[entry.name] = value
+    zone = parsed.get("time_zone")
+    return parsed | {name: instant(value, zone) for name, value in times.items() if isinstance(zone, tzinfo)}
 
 
-def check_known(names: Iterable[str], *scopes: Scope) -> None:
+def check_known(names: Collection[str], *scopes: Scope) -> None:
     """Raise PBIO_UNKNOWN_OPTION for the name of an unknown option, whatever its value."""
     for name in names:
-        _entry(Options, name, scopes)
+        _entry(Options, name, scopes, names)
 
 
-def _entry(table: type[Any], key: str, scopes: tuple[Scope, ...]) -> Field[Any] | None:
-    """The entry of an option in the table; None for options that Spark adds. Raises PBIO_UNKNOWN_OPTION."""
+def _entry(table: type[Any], key: str, scopes: tuple[Scope, ...], given: Collection[str]) -> Field[Any] | None:
+    """The entry of an option in the table; None for options that Spark adds. Raises PBIO_UNKNOWN_OPTION.
+
+    A table in the catalog has the options of reading and of writing together, so those of other scopes are None too.
+    """
     name = key.lower()
     if name in TOLERATED or name.startswith(TABLE_PROPERTY_PREFIX):
         return None
     entries = {option_name(f.name).lower(): f for f in fields(table)}
     is_setting = name.startswith(KAFKA_PREFIX) and name != KAFKA_PREFIX
     entry = entries.get(KAFKA_PREFIX[:-1] if is_setting else name)
-    if entry is None or not set(scopes) & set(entry.metadata["scopes"]):
+    if entry is not None and set(scopes) & set(entry.metadata["scopes"]):
+        return entry
+    if entry is None or TABLE_PROPERTY_PREFIX + name not in map(str.lower, given):
         raise _unknown(table, key, scopes)
-    return entry
+    return None
 
 
 def _bad_value(name: str, value: str, what: str, error: Exception) -> PbioError:
@@ -258,10 +268,9 @@ def paths_of(given: Mapping[str, str]) -> tuple[str, ...]:
         raise PbioError(
             "PBIO_NO_PATH",
             "the path is missing",
-            hint="give one to load() or save(); a table made with CREATE TABLE ... USING pbio loses its path and "
-            "options in Spark: use CREATE TEMPORARY VIEW, SELECT * FROM t WITH (path = '...'), or INSERT INTO t WITH "
-            "(path = '...') SELECT ...; instead of CREATE TABLE ... AS SELECT, create the table with columns first, "
-            "then INSERT INTO it so",
+            hint="give one to load() or save(); a table made with CREATE TABLE ... USING pbio keeps its path and "
+            "options only with the JVM adapter, which pbio_spark.register(spark) switches on; without it, use CREATE "
+            "TEMPORARY VIEW, SELECT * FROM t WITH (path = '...'), or INSERT INTO t WITH (path = '...') SELECT ...",
         )
     return paths
 

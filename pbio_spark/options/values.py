@@ -12,9 +12,10 @@ import math
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, tzinfo
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, TypeAlias
+from zoneinfo import ZoneInfo
 
 from ecode.json_text import parse_json
 from ecode.suggest import did_you_mean
@@ -30,6 +31,7 @@ from pbio_spark.storage.locations import full_path, locate
 if TYPE_CHECKING:
     from ecode import Function
     from pbio_spark.channels import Modulator
+    from pbio_spark.pushdown.predicates import Predicate
 
 
 class NotAValue(ValueError):  # noqa: N818 - what it says
@@ -198,10 +200,27 @@ def age(value: str) -> float:
     return seconds(value)
 
 
-def instant(value: str) -> float:
-    """a time such as `2026-01-31T12:00:00`, in UTC if it names no offset"""
+def instant(value: str, zone: tzinfo = UTC) -> float:
+    """a time such as `2026-01-31T12:00:00`, in `timeZone` if it names no offset"""
     moment = datetime.fromisoformat(value)
-    return (moment if moment.tzinfo else moment.replace(tzinfo=UTC)).timestamp()
+    return (moment if moment.tzinfo else moment.replace(tzinfo=zone)).timestamp()
+
+
+def time_zone(value: str) -> tzinfo:
+    """a region such as `Europe/Paris`, an offset such as `+01:00`, or `UTC`"""
+    if value in ("UTC", "Z") or value.startswith(("+", "-")):
+        return datetime.strptime(value.replace("UTC", "Z"), "%z").tzinfo or UTC
+    try:
+        return ZoneInfo(value)
+    except (KeyError, OSError):
+        raise NotAValue("no such time zone is known") from None
+
+
+def predicate(value: str) -> Predicate:
+    """a condition in SQL that compares columns with constants, such as `day = 3 AND load > 1`"""
+    from pbio_spark.pushdown.sql import sql_to_predicate
+
+    return sql_to_predicate(value)
 
 
 def aliases(value: str) -> dict[str, str]:

@@ -13,7 +13,7 @@ import logging
 import os
 import tempfile
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
@@ -52,11 +52,15 @@ CHUNKS = BatchLimits(1 << 16, 8 << 20)
 log = logging.getLogger("pbio_spark.source")
 
 
-def outline_files(files: Sequence[ListedFile], options: Options, *, all_formats: bool) -> list[Outline]:
+def outline_files(
+    files: Sequence[ListedFile], options: Options, *, all_formats: bool, unread: Collection[str] = ()
+) -> list[Outline]:
     """The outlines of files, in their order.
 
     Args:
         all_formats: whether every format of a file matters; otherwise, a file that needs no splitting is not walked.
+        unread: files whose rows are not wanted. Their formats still count, so that a predicate changes neither columns
+            nor routes; but a sidecar is taken without opening the file, and errors are tolerated.
 
     Raises PBIO_NOT_FFS and the other errors of a file as far as it is read, unless `mode` or `ignoreCorruptFiles`
     tolerates them; PBIO_PATH_NOT_FOUND unless `ignoreMissingFiles` does.
@@ -73,7 +77,7 @@ def outline_files(files: Sequence[ListedFile], options: Options, *, all_formats:
 
     def outline(file: ListedFile) -> Outline:
         try:
-            found, error = _outline(file, file.path in walked, options, store)
+            found, error = _outline(file, file.path in walked, options, store, is_read=file.path not in unread)
         except FileNotFoundError:
             found = Outline(file.size, file.modified, (), (), (), False)
             error = PbioError(
@@ -82,7 +86,7 @@ def outline_files(files: Sequence[ListedFile], options: Options, *, all_formats:
                 file=file.path,
                 hint="read again; write to folders other than those being read",
             )
-        if isinstance(error, TruncatedError) or error is None:
+        if isinstance(error, TruncatedError) or error is None or file.path in unread:
             return found
         match error.code:
             case "PBIO_PATH_NOT_FOUND":
@@ -115,7 +119,7 @@ def paths_to_formats(paths: Sequence[str]) -> tuple[Format, ...]:
 
 
 def _outline(
-    file: ListedFile, walk: bool, options: Options, store: FormatStore | None
+    file: ListedFile, walk: bool, options: Options, store: FormatStore | None, *, is_read: bool
 ) -> tuple[Outline, PbioError | None]:
     """The outline of a file, and why it is not more complete."""
     known = read_sidecar(*locate(file.path), file.version) if file.has_sidecar else None
@@ -123,6 +127,8 @@ def _outline(
         known = _recall(file)
     if known is not None and not (known.is_whole or not walk):
         known = None
+    if known is not None and not is_read:
+        return known, None
     with opened(file.path) as source:
         if known is not None and known.fits(source, cuts(known.points, file.size, options)):
             return known, None

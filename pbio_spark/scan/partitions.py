@@ -17,6 +17,8 @@ import pyarrow as pa
 
 from pbio_spark.columns import exactly, text_to_number
 from pbio_spark.errors import PbioError
+from pbio_spark.pushdown.predicates import FALSE, TRUE, Path, Predicate, conditions
+from pbio_spark.pushdown.pruning import assuming
 from pbio_spark.scan.listing import ListedFile
 
 _INTEGER = re.compile(r"[+-]?\d{1,38}", re.ASCII)
@@ -34,6 +36,42 @@ def partition_schema(files: Sequence[ListedFile]) -> pa.Schema:
             for name, _ in files[0].partition
         ]
     )
+
+
+def may_have_rows(files: Iterable[ListedFile], predicate: Predicate, schema: pa.Schema) -> list[bool]:
+    """For each file, whether the values of its folders let a row meet a predicate that is bound to a schema.
+
+    Raises what `partition_value` raises.
+    """
+    tested = {one.path[0].lower(): schema.field(one.path[0]) for one in conditions(predicate)}
+    known: dict[object, bool] = {}
+
+    def decide(file: ListedFile) -> bool:
+        if file.partition not in known:
+            folders = ((tested[name.lower()], text) for name, text in file.partition if name.lower() in tested)
+            values: dict[Path, pa.Scalar] = {
+                (one.name,): partition_value(text, one, file.path) for one, text in folders
+            }
+            known[file.partition] = assuming(predicate, values) != FALSE
+        return known[file.partition]
+
+    return list(map(decide, files))
+
+
+def with_tested_folders(schema: pa.Schema, files: Sequence[ListedFile], predicate: Predicate | None) -> pa.Schema:
+    """A schema with the columns of folders that only a predicate names."""
+    tested = {one.path[0].lower() for one in conditions(predicate or TRUE)} - {name.lower() for name in schema.names}
+    return (
+        pa.schema([*schema, *(one for one in partition_schema(files) if one.name.lower() in tested)])
+        if tested
+        else schema
+    )
+
+
+def partition_values(file: ListedFile, names: Iterable[str], schema: pa.Schema) -> tuple[pa.Scalar, ...]:
+    """The values of some columns of a schema, by a file's folders. Raises what `partition_value` raises."""
+    values = {name.lower(): value for name, value in file.partition}
+    return tuple(partition_value(values[name.lower()], schema.field(name), file.path) for name in names)
 
 
 def partition_value(text: str | None, field: pa.Field, path: str) -> pa.Scalar:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from itertools import compress
 
 import pyarrow as pa
 
@@ -15,15 +16,21 @@ from pbio_spark.columns import CORRUPT_TYPE, METADATA_TYPE, ReadPlan
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.options.options import Options
+from pbio_spark.pushdown.predicates import TRUE, rewritten
+from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.scan.listing import ListedFile, list_files, refuse_folder_of_spaces
 from pbio_spark.scan.outlines import PARTITION_BYTES, cuts, outline_files, outlines_to_formats
-from pbio_spark.scan.partitions import partition_schema
+from pbio_spark.scan.partitions import may_have_rows, partition_schema, with_tested_folders
+from pbio_spark.scan.query.plan import options_to_pushdown
+from pbio_spark.scan.query.request import is_request
 from pbio_spark.scan.query.schema import check_names, infer_schema, wanted_formats
-from pbio_spark.scan.skipping import Skip, excluded_blocks, joined, log_skips, with_skips
+from pbio_spark.scan.skipping import Pruner, Skip, counted_rows, joined, log_skips, with_skips
 from pbio_spark.wire.hints.sidecar import ChecksumBlock, Outline, Point
 
 OPEN_COST = 4 << 20
 """The cost of opening a file, in bytes that could be read instead, as in Spark."""
+LOOK_COST = 32 << 10
+"""The same of asking for its size and time."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +47,7 @@ class Split:
         skips: the parts without rows, by the outline, if it still belongs to the file.
         samples: places in the file, and the outline's checksums of the bytes there; at least `start` and the file's
             end, if the outline has samples.
+        counted: the number of rows, if it is a whole file of which a query needs nothing else.
     """
 
     file: ListedFile
@@ -52,6 +60,7 @@ class Split:
     blocks: tuple[ChecksumBlock, ...] = ()
     skips: tuple[Skip, ...] = ()
     samples: tuple[tuple[int, int], ...] = ()
+    counted: int | None = None
 
     @property
     def bytes(self) -> int:
@@ -68,17 +77,24 @@ def plan_partitions(
     is omitted, unless its outline has checksums, which a task must compare.
 
     Args:
-        plan: the plan of reading them, whose filter excludes blocks.
+        plan: the plan of reading them, whose filter and predicate exclude files and blocks.
     """
-    splits = _splits(files, outlines, options)
+    if plan is not None and plan.pushdown is not None:
+        are_read = may_have_rows(files, plan.pushdown.predicate, plan.selection.schema)
+        files, outlines = list(compress(files, are_read)), list(compress(outlines, are_read))
     if plan is None or not options.skip_blocks:
-        return pack(splits, options)
+        return pack(_splits(files, outlines, options), options)
+    splits = _splits(files, outlines, options, None if plan.needs_records else plan)
+    pruner = Pruner(plan)
     known = {
         file.path: (outline, excluded)
         for file, outline in zip(files, outlines, strict=True)
-        if outline.ranges and (excluded := excluded_blocks(plan, outline)).any()
+        if outline.ranges and (excluded := pruner.excluded_blocks(outline)).any()
     }
-    found = [with_skips(split, *known[path]) if (path := split.file.path) in known else split for split in splits]
+    found = [
+        with_skips(one, *known[one.file.path]) if one.file.path in known and one.counted is None else one
+        for one in splits
+    ]
     log_skips(found)
     return pack(joined(found, options.max_partition_bytes or PARTITION_BYTES), options)
 
@@ -88,7 +104,7 @@ def pack(splits: Iterable[Split], options: Options) -> list[tuple[Split, ...]]:
     partitions: list[list[Split]] = []
     room = 0
     for split in splits:
-        cost = split.bytes + OPEN_COST
+        cost = split.bytes + OPEN_COST if split.counted is None else LOOK_COST
         if cost > room or not partitions:
             partitions.append([])
             room = (options.max_partition_bytes or PARTITION_BYTES) + OPEN_COST
@@ -97,8 +113,14 @@ def pack(splits: Iterable[Split], options: Options) -> list[tuple[Split, ...]]:
     return [tuple(partition) for partition in partitions]
 
 
-def _splits(files: Iterable[ListedFile], outlines: Iterable[Outline], options: Options) -> Iterator[Split]:
+def _splits(
+    files: Iterable[ListedFile], outlines: Iterable[Outline], options: Options, counting: ReadPlan | None = None
+) -> Iterator[Split]:
+    """The splits of files; `counting` is a plan for which the number of records suffices."""
     for file, outline in zip(files, outlines, strict=True):
+        if counting is not None and (rows := counted_rows(counting, outline)) is not None:
+            yield Split(file, 0, file.size, 0, counted=rows)
+            continue
         start, sample_at = Point(0, 0), outline.sample_at
         for cut in (*cuts(outline.points, file.size, options), Point(file.size, None)):
             if start.offset < cut.offset:
@@ -126,6 +148,8 @@ class FileScan:
     files: tuple[ListedFile, ...]
     outlines: tuple[Outline, ...]
     formats: tuple[Format, ...]
+    unread: frozenset[str] = frozenset()
+    """The files in folders that a predicate excludes."""
 
     @property
     def described(self) -> tuple[Format, ...]:
@@ -134,7 +158,7 @@ class FileScan:
 
     def walked(self) -> FileScan:
         """The scan with files walked as far as `scanLimit` allows, for all their formats."""
-        outlines = outline_files(self.files, self.options, all_formats=True)
+        outlines = outline_files(self.files, self.options, all_formats=True, unread=self.unread)
         return replace(self, outlines=tuple(outlines), formats=tuple(wanted_formats(outlines, self.options)))
 
     @property
@@ -152,13 +176,31 @@ class FileScan:
         return counts
 
 
-def scan_files(paths: Sequence[str], options: Options, *, all_formats: bool) -> FileScan:
-    """List and outline files. Raises what `list_files`, `outline_files` and `wanted_formats` raise."""
+def scan_files(
+    files: Sequence[ListedFile], options: Options, schema: pa.Schema | None = None, pushdown: Pushdown | None = None
+) -> FileScan:
+    """Outline files. Raises what `outline_files`, `wanted_formats` and `options_to_pushdown` raise.
+
+    Args:
+        schema: the columns that the user named, if any.
+        pushdown: what a query needs of them.
+    """
+    table = with_tested_folders(pa.schema([]) if schema is None else schema, files, options.predicate)
+    folders = {name.lower() for file in files[:1] for name, _ in file.partition}
+    of_folders = rewritten(options.predicate or TRUE, lambda one: one if one.path[0].lower() in folders else TRUE)
+    known = options_to_pushdown(replace(options, predicate=of_folders), table, pushdown) or Pushdown(table)
+    are_read = may_have_rows(files, known.predicate, table)
+    unread = frozenset(file.path for file, is_read in zip(files, are_read, strict=True) if not is_read)
+    outlines = outline_files(files, options, all_formats=schema is None or is_request(options), unread=unread)
+    return FileScan(options, tuple(files), tuple(outlines), tuple(wanted_formats(outlines, options)), unread)
+
+
+def files_to_read(paths: Sequence[str], options: Options) -> list[ListedFile]:
+    """The files of a batch. Raises what `list_files` raises."""
     files = list_files(paths, options)
     if not files:
         refuse_folder_of_spaces(paths)
-    outlines = outline_files(files, options, all_formats=all_formats)
-    return FileScan(options, tuple(files), tuple(outlines), tuple(wanted_formats(outlines, options)))
+    return files
 
 
 def scan_to_schema(scan: FileScan) -> pa.Schema:

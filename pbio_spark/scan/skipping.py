@@ -1,4 +1,4 @@
-"""Skips blocks in which, by the outline of a file, no record passes the filter.
+"""Skips blocks in which, by the outline of a file, no record passes the filter or the predicate; and counts.
 
 Outlines are believed as far as docs/decisions/0017 says: a task skips only what the driver planned, and only if the
 file is still the one that the outline describes.
@@ -9,12 +9,15 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import cache, partial
 from typing import TYPE_CHECKING, BinaryIO
 
 import numpy as np
 import numpy.typing as npt
 
+from morph import Rejection
 from pbio_spark.columns import ReadPlan, plan_to_excluding
+from pbio_spark.scan.listing import ListedFile
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
 from pbio_spark.wire.hints.sidecar import Outline, Point, sample_of
@@ -43,23 +46,53 @@ class Skip:
     next: int
 
 
-def excluded_blocks(plan: ReadPlan, outline: Outline) -> npt.NDArray[np.bool_]:
-    """The blocks of a file that yield neither rows nor errors, as far as an outline can tell."""
-    selection = plan.selection
-    out = np.ones(len(outline.points) + 1, np.bool_)
-    has_filter = selection.request is not None and not selection.request.ordered
-    # If the file system does not tell when a file was modified, only checksums can confirm the outline.
+class Pruner:
+    """Finds the blocks of files that yield no rows under a plan."""
+
+    def __init__(self, plan: ReadPlan) -> None:
+        self._selection = plan.selection
+        self._excluding = cache(partial(plan_to_excluding, plan))
+        request = plan.selection.request
+        self._selects = bool(plan.stored) or (request is not None and not request.ordered)
+
+    def excluded_blocks(self, outline: Outline) -> npt.NDArray[np.bool_]:
+        """The blocks of a file that yield no rows, as far as an outline can tell."""
+        out = np.ones(len(outline.points) + 1, np.bool_)
+        if not self._selects or not _is_trusted(outline):
+            return ~out
+        for form, ranges in zip(outline.formats, outline.ranges, strict=True):
+            has_some = ranges.records > 0
+            if self._selection.only_name not in (None, form.name):
+                out &= ~has_some  # the presence of such records is an error
+            elif self._selection.has(form):
+                excluding = self._excluding(form)
+                out &= ~has_some if excluding is None else ~has_some | excluding.excluded(ranges)
+        return out
+
+
+def counted_rows(plan: ReadPlan, outline: Outline) -> int | None:
+    """The number of rows that a file yields, if its outline tells; one with checksums is to be compared."""
+    if not _is_trusted(outline) or outline.sums:
+        return None
+    rows = 0
+    for form, count in zip(outline.formats, outline.counts, strict=True):
+        if count and plan.selection.only_name not in (None, form.name):
+            return None
+        if count and plan.selection.has(form):
+            converter = plan.converters.get(form.id)
+            if isinstance(converter, Rejection | None) or converter.format != form:
+                return None
+            rows += count
+    return rows
+
+
+def _is_trusted(outline: Outline) -> bool:
+    """Whether an outline covers all records, all of which are valid.
+
+    If the file system does not tell when a file was modified, only checksums can confirm the outline.
+    """
     is_known = outline.is_whole and outline.ranges and (outline.modified or outline.sums)
-    if not has_filter or not is_known or any(point.ordinal is None for point in outline.points):
-        return ~out
-    for form, ranges in zip(outline.formats, outline.ranges, strict=True):
-        has_some = ranges.records > 0
-        if selection.only_name not in (None, form.name):
-            out &= ~has_some  # the presence of such records is an error
-        elif selection.has(form):
-            excluding = plan_to_excluding(plan, form)
-            out &= ~has_some if excluding is None else ~has_some | excluding.excluded(ranges)
-    return out
+    return bool(is_known) and all(point.ordinal is not None for point in outline.points)
 
 
 def with_skips(split: Split, outline: Outline, excluded: npt.NDArray[np.bool_]) -> Split:
@@ -132,12 +165,16 @@ def _with_next(split: Split, after: Split) -> Split:
     )
 
 
+def is_as_listed(file: ListedFile) -> bool:
+    """Whether a file has the size and the time that it had."""
+    entry = find_entry(*locate(file.path))
+    return entry is not None and (entry.version.size, entry.version.modified) == (file.size, file.modified)
+
+
 def is_as_planned(split: Split, source: BinaryIO) -> bool:
-    """Whether a file has the size and the time that it had, and the outline's bytes where blocks are skipped."""
-    entry = find_entry(*locate(split.file.path))
-    if entry is None or (entry.version.size, entry.version.modified) != (split.file.size, split.file.modified):
-        return False
-    return all(sample_of(source, place, split.file.size) == sample for place, sample in split.samples)
+    """Whether a file is as listed, and has the outline's bytes where blocks are skipped."""
+    size = split.file.size
+    return is_as_listed(split.file) and all(sample_of(source, place, size) == sample for place, sample in split.samples)
 
 
 def kept_parts(split: Split) -> Iterator[tuple[int, int, int | None]]:

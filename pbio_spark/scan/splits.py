@@ -14,12 +14,13 @@ import pyarrow as pa
 from pbio_spark.columns import BatchLimits, FilePart, ReadPlan, read_batches
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
+from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.scan.changed import check_planned, check_size, check_sums, check_unchanged
 from pbio_spark.scan.earlier import EarlierFormats
-from pbio_spark.scan.partitions import partition_value
+from pbio_spark.scan.partitions import partition_values, with_tested_folders
 from pbio_spark.scan.planning import FileScan, Split
 from pbio_spark.scan.query.plan import Coming, QueryPlanner
-from pbio_spark.scan.skipping import is_as_planned, kept_parts
+from pbio_spark.scan.skipping import is_as_listed, is_as_planned, kept_parts
 from pbio_spark.storage.files import opened
 from pbio_spark.storage.version import FileVersion
 
@@ -35,22 +36,29 @@ FILE_ERRORS = frozenset(
 """The errors that `ignoreCorruptFiles` tolerates: not an FFS file, broken formats, wrong checksums."""
 
 
-def scan_to_plan(scan: FileScan, schema: pa.Schema, *, is_projection: bool) -> ReadPlan:
+def scan_to_plan(
+    scan: FileScan, schema: pa.Schema, *, is_projection: bool, pushdown: Pushdown | None = None
+) -> ReadPlan:
     """The plan of reading the files of a scan, compiled and checked.
 
     Args:
         is_projection: the user named the columns.
+        pushdown: what the query needs of them.
 
     Raises what `QueryPlanner.plan` raises.
     """
-    planner = QueryPlanner(scan.options, schema, is_projection)
+    pushdown = pushdown or Pushdown(schema)
+    schema = with_tested_folders(schema, scan.files, scan.options.predicate)
+    planner = QueryPlanner(scan.options, schema, is_projection, pushdown=pushdown)
     try:
         return _plan(scan, planner)
     except PbioError as error:
         if error.code != "PBIO_UNFILLED" or scan.is_whole:
             raise
         scan = scan.walked()  # expensive, but it may find a format that fills the column
-        return _plan(scan, QueryPlanner(scan.options, schema, is_projection, is_open=not scan.is_whole))
+        return _plan(
+            scan, QueryPlanner(scan.options, schema, is_projection, is_open=not scan.is_whole, pushdown=pushdown)
+        )
 
 
 def _plan(scan: FileScan, planner: QueryPlanner) -> ReadPlan:
@@ -104,11 +112,10 @@ def _read_split(
     is_stream: bool,
 ) -> Iterator[pa.RecordBatch]:
     path = split.file.path
-    values = {name.lower(): value for name, value in split.file.partition}
-    partition = tuple(
-        partition_value(values[name.lower()], plan.schema.field(name), path)
-        for name in plan.selection.partition_columns
-    )
+    partition = partition_values(split.file, plan.selection.partition_columns, plan.selection.schema)
+    if split.counted is not None and is_as_listed(split.file):
+        yield from plan.counted(split.counted, partition)
+        return
     # A split that ends inside its file must end at an item boundary, or records would be lost or repeated.
     within = replace(plan.errors, tail="planned")
     # Formats of other files help to find a route for an unplanned one, if their IDs are hashes.

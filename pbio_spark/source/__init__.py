@@ -2,6 +2,8 @@
 
 session       a Spark that finds this package
 datasource    `PbioDataSource`, which Spark calls
+table         what it shares with the source "bp5"
+adapter       the optional JVM adapter, for pushdown
 reader        reading files as a batch
 being_read    the files that a query reads, so that it cannot overwrite them
 stream        reading files, channels or BP5 folders as a stream

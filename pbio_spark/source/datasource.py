@@ -5,21 +5,25 @@ Light to import, since Spark imports it in processes that may never use it; the 
 
 from __future__ import annotations
 
-import json
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
+from functools import cached_property
+from typing import TYPE_CHECKING, Any
 
-from pyspark.sql.datasource import DataSource, DataSourceStreamReader
+from pyspark.sql.datasource import DataSourceStreamReader
 
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Scope
-from pbio_spark.options.parse import parse_options, paths_of, space_of
+from pbio_spark.options.parse import check_known, parse_options, paths_of, space_of
 from pbio_spark.source.reason_first import says_reason_first
+from pbio_spark.source.table import TableSource
 
 if TYPE_CHECKING:
+    import pyarrow as pa
     from pyspark.sql.types import StructType
 
+    from pbio_spark.options.options import Options
+    from pbio_spark.pushdown.pruning import Pushdown
     from pbio_spark.scan.follower import Follower
-    from pbio_spark.scan.planning import FileScan
     from pbio_spark.source.channels.reader import ChannelReader
     from pbio_spark.source.channels.writer import ChannelStreamWriter, ChannelWriter
     from pbio_spark.source.reader import PbioReader
@@ -27,55 +31,48 @@ if TYPE_CHECKING:
 
 
 @says_reason_first
-class PbioDataSource(DataSource):
-    """PBIO/FFS files as a Spark data source: `spark.read.format("pbio")`, `spark.readStream`, `df.write`.
-
-    Spark pickles it after `schema()` and calls the other methods on the copy.
-    """
-
-    _scan: FileScan | None = None
-    """The files that `schema()` found; None if the user gave a schema, or channels are read."""
-
-    _is_inferred = False
-    """Whether `schema()` was called: the user gave none."""
+class PbioDataSource(TableSource):
+    """PBIO/FFS files as a Spark data source: `spark.read.format("pbio")`, `spark.readStream`, `df.write`."""
 
     @classmethod
     def name(cls) -> str:
         return "pbio"
 
-    def schema(self) -> StructType:
-        """The columns of the files, if the user gave none. Raises what `scan_files` and `scan_to_schema` raise."""
-        from pyspark.sql.types import StructType
+    @cached_property
+    def _reading(self) -> Options:
+        return parse_options(self.options, Scope.READ, Scope.STREAM)
 
-        from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
-        from pbio_spark.scan.planning import scan_files, scan_to_schema
+    def infer(self) -> pa.Schema:
+        """Raises what `scan_files` and `scan_to_schema` raise."""
+        from pbio_spark.scan.planning import files_to_read, scan_files, scan_to_schema
 
-        options = parse_options(self.options, Scope.READ, Scope.STREAM)
-        self._is_inferred = True
+        options = self._reading
         if options.reads_channels:
             from pbio_spark.scan.channels.plan import channels_to_schema
 
-            columns = channels_to_schema(space_of(self.options), options)
-        else:
-            self._scan = scan_files(paths_of(self.options), options, all_formats=True)
-            columns = scan_to_schema(self._scan)
-        return StructType.fromJson(json.loads(arrow_to_spark_json(columns)))
+            return channels_to_schema(space_of(self.options), options)
+        self._scan = scan_files(files_to_read(paths_of(self.options), options), options)
+        return scan_to_schema(self._scan)
 
-    def reader(self, schema: StructType) -> PbioReader | ChannelReader:
-        from pbio_spark.scan.planning import scan_files
-        from pbio_spark.scan.query.request import is_request
-        from pbio_spark.source.arrow import spark_to_arrow
+    def chosen_columns(self) -> Sequence[str]:
+        return self._reading.columns
+
+    def plan(self, table: pa.Schema, pushdown: Pushdown, snapshot: Any) -> PbioReader | ChannelReader:
+        from pbio_spark.scan.planning import files_to_read, scan_files
         from pbio_spark.source.reader import PbioReader
 
-        options = parse_options(self.options, Scope.READ)
+        check_known(self.options, Scope.READ)
+        options, is_projection = self._reading, self._inferred is None
         if options.reads_channels:
             from pbio_spark.source.channels.reader import ChannelReader
 
-            return ChannelReader(
-                space_of(self.options), options, spark_to_arrow(schema), is_projection=not self._is_inferred
-            )
-        scan = self._scan or scan_files(paths_of(self.options), options, all_formats=is_request(options))
-        return PbioReader(scan, spark_to_arrow(schema), is_projection=self._scan is None)
+            root = space_of(self.options)
+            return ChannelReader(root, options, table, is_projection=is_projection, pushdown=pushdown, latest=snapshot)
+        scan = self._scan
+        if scan is None:
+            files = files_to_read(paths_of(self.options), options) if snapshot is None else snapshot
+            scan = scan_files(files, options, table, pushdown)
+        return PbioReader(scan, table, is_projection=is_projection, pushdown=pushdown)
 
     def streamReader(self, schema: StructType) -> DataSourceStreamReader:  # noqa: N802 - Spark's name
         from pbio_spark.source.stream import stream_reader
@@ -92,7 +89,7 @@ class PbioDataSource(DataSource):
             from pbio_spark.source.stream import stop_in_order
 
             root, columns = space_of(self.options), spark_to_arrow(schema)
-            return ChannelFollower(root, options, columns, is_projection=not self._is_inferred, attached=stop_in_order)
+            return ChannelFollower(root, options, columns, is_projection=self._inferred is None, attached=stop_in_order)
         from pbio_spark.scan.follow.stream import FileStream
 
         if self._scan is not None:

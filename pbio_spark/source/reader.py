@@ -10,6 +10,7 @@ from collections.abc import Iterator
 import pyarrow as pa
 from pyspark.sql.datasource import DataSourceReader, InputPartition
 
+from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.scan.planning import FileScan, Split, plan_partitions
 from pbio_spark.scan.splits import read_splits, scan_to_plan
 from pbio_spark.source.being_read import note_files
@@ -29,24 +30,29 @@ class PbioPartition(InputPartition):
 class PbioReader(DataSourceReader):
     """Reads files in batches. The constructor plans everything, because Spark pickles the reader before it calls it."""
 
-    def __init__(self, scan: FileScan, schema: pa.Schema, *, is_projection: bool) -> None:
+    def __init__(
+        self, scan: FileScan, schema: pa.Schema, *, is_projection: bool, pushdown: Pushdown | None = None
+    ) -> None:
         """Plan.
 
         Args:
             is_projection: the user named the columns.
+            pushdown: what the query needs of them.
 
         Raises what `scan_to_plan` raises.
         """
         self._options = scan.options
-        self._plan = scan_to_plan(scan, schema, is_projection=is_projection)
+        self._plan = scan_to_plan(scan, schema, is_projection=is_projection, pushdown=pushdown)
         found = plan_partitions(scan.files, scan.outlines, scan.options, self._plan)
         read = {split.file.path for splits in found for split in splits}
         spared = tuple(file.path for file in scan.files if file.size and file.path not in read)
+        self.snapshot = scan.files
+        self.size = sum(split.bytes for splits in found for split in splits)
         first = found[0] if found else ()
         self._partitions = [PbioPartition(first, spared), *map(PbioPartition, found[1:])] if found or spared else []
 
     def __getstate__(self) -> dict[str, object]:
-        return {**self.__dict__, "_partitions": []}  # each task gets its own
+        return {**self.__dict__, "_partitions": [], "snapshot": ()}  # each task gets its own
 
     def partitions(self) -> list[InputPartition]:
         return list(self._partitions)

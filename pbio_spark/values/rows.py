@@ -101,7 +101,7 @@ def _plain(given: pa.RecordBatch) -> pa.RecordBatch:
 def columns_to_batch(columns: list[pa.Array], schema: pa.Schema, count: int) -> pa.RecordBatch:
     """Columns as a batch of so many rows, also if there is none, from which Arrow would take the number of rows."""
     if not columns:
-        return pa.RecordBatch.from_struct_array(pa.array([{}] * count, pa.struct([])))
+        return pa.RecordBatch.from_struct_array(pa.Array.from_buffers(pa.struct([]), count, [None], children=[]))
     return pa.RecordBatch.from_arrays(columns, schema=schema)
 
 

@@ -17,7 +17,7 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.options.options import Options
 from pbio_spark.scan.listing import list_files
 from pbio_spark.scan.outlines import outline_files
-from pbio_spark.scan.planning import plan_partitions, scan_files, scan_to_schema
+from pbio_spark.scan.planning import files_to_read, plan_partitions, scan_files, scan_to_schema
 from pbio_spark.scan.splits import read_splits
 from pbio_spark.storage import files as storage_files
 from pbio_spark.wire import Scanner
@@ -55,7 +55,7 @@ def flip(path: Path, offset: int) -> None:
 
 
 def read(path: Path, options: Options = SPLIT) -> list[int]:
-    scan = scan_files([str(path)], options, all_formats=True)
+    scan = scan_files(files_to_read([str(path)], options), options)
     plan = plan_of(scan_to_schema(scan))
     splits = [split for part in plan_partitions(scan.files, scan.outlines, options) for split in part]
     assert len(splits) > 2

@@ -28,6 +28,7 @@ from ecode.types import (
     Struct,
     record,
 )
+from pbio_spark.pushdown.statistics import Statistics, bound_to_predicate, may_hold
 from tests.selection import LONG
 
 TYPES = {
@@ -93,6 +94,10 @@ def found(text: str) -> list[tuple[str, str, float]]:
     return [(".".join(b.path), b.op, b.value) for b in program_to_bounds(ecode.compile(text, [INPUT]).typed)]
 
 
+def holds(bound, least, most):
+    return may_hold(bound_to_predicate(bound, ()), lambda _: Statistics(least, most), len(least))
+
+
 @settings(max_examples=10_000 if LONG else 60)
 @given(PROGRAMS, st.lists(st.tuples(PART, PART), min_size=1, max_size=8))
 def test_what_passes_meets_all_bounds(text: str, parts: list[tuple[dict[str, Any], dict[str, Any]]]) -> None:
@@ -109,7 +114,7 @@ def test_what_passes_meets_all_bounds(text: str, parts: list[tuple[dict[str, Any
             value: Any = event
             for name in bound.path:
                 value = value[name]
-            assert bound.may_hold(value, value), (text, bound, event)
+            assert holds(bound, np.array([value]), np.array([value])), (text, bound, event)
 
 
 @pytest.mark.parametrize(
@@ -136,9 +141,9 @@ def test_nan_excludes_nothing() -> None:
     (bound,) = program_to_bounds(ecode.compile("{ return input.d > 3; }", [INPUT]).typed)
     least = np.array([math.nan, 0.0, 0.0, 0.0, 4.0])
     most = np.array([math.nan, 3.0, 3.5, math.nan, 5.0])
-    assert bound.may_hold(least, most).tolist() == [True, False, True, True, True]
+    assert holds(bound, least, most).tolist() == [True, False, True, True, True]
 
 
 def test_a_value_too_large_for_a_float_is_infinite() -> None:
     (bound,) = program_to_bounds(ecode.compile("{ return input.f < 2.0f; }", [INPUT]).typed)
-    assert bound.may_hold(np.array([-1e300, 1e300]), np.array([1.0, 1e300])).tolist() == [True, False]
+    assert holds(bound, np.array([-1e300, 1e300]), np.array([1.0, 1e300])).tolist() == [True, False]

@@ -23,4 +23,5 @@ _READERS: dict[str, Callable[[DatasetPart, Wanted], Iterator[pa.RecordBatch]]] =
 
 def read_part(part: DatasetPart, wanted: Wanted) -> Iterator[pa.RecordBatch]:
     """The rows of a part, as batches of the wanted schema. Raises what is wrong with the dataset under FAILFAST."""
-    return _READERS[wanted.rows](part, wanted)
+    batches = _READERS[wanted.rows](part, wanted)
+    return batches if wanted.pushdown is None else map(wanted.pushdown.result, batches)

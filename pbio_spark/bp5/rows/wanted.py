@@ -12,7 +12,8 @@ from pbio_spark.bp5.dataset import Dataset
 from pbio_spark.bp5.meta.index import Step
 
 if TYPE_CHECKING:
-    from pbio_spark.bp5.rows.where import Where
+    from pbio_spark.bp5.rows.where import Bounds, Where
+    from pbio_spark.pushdown.pruning import Pushdown
 
 Mode: TypeAlias = Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"]
 RowShape: TypeAlias = Literal["steps", "elements", "blocks", "variables", "attributes"]
@@ -71,6 +72,8 @@ class Wanted:
         uncovered: the value of an element that no block has.
         where: which steps or elements are wanted.
         trust_statistics: the variables whose least and greatest values are believed, so that blocks can be skipped.
+        bounds: of `elements`, by `where` and the predicate.
+        pushdown: what becomes of the batches.
     """
 
     schema: pa.Schema
@@ -91,6 +94,8 @@ class Wanted:
     max_batch_bytes: int = 16 << 20
     where: Where | None = None
     trust_statistics: Literal["none", "integers", "all"] = "integers"
+    bounds: Bounds = ()
+    pushdown: Pushdown | None = None
 
     @property
     def is_table(self) -> bool:

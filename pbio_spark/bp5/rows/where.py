@@ -6,13 +6,13 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice, product
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 import numpy as np
 import numpy.typing as npt
 
 import ecode
-from ecode.analysis.bounds import Bound, program_to_bounds
+from ecode.analysis.bounds import program_to_bounds
 from ecode.columns import Column
 from ecode.errors import valid_text
 from ecode.syntax.mentions import fields_named
@@ -22,6 +22,8 @@ from pbio_spark.bp5.meta.scalars import Scalars, lowest
 from pbio_spark.bp5.rows.arrow.leaves import scaled
 from pbio_spark.columns import check_says_something
 from pbio_spark.errors import PbioError
+from pbio_spark.pushdown.predicates import Condition, all_of, required
+from pbio_spark.pushdown.statistics import bound_to_predicate
 
 if TYPE_CHECKING:
     from ecode.columns import BatchProgram
@@ -59,13 +61,17 @@ class Given:
         return Basic(_KINDS[kind.kind], kind.itemsize)
 
 
+Bounds: TypeAlias = tuple[tuple[Given, Condition], ...]
+"""Conditions on numbers that each wanted row meets."""
+
+
 @dataclass(frozen=True, slots=True)
 class Where:
-    """A program, compiled for columns; its inputs, by field of `input`; bounds that a row which passes must keep."""
+    """A program, compiled for columns; its inputs, by field of `input`; what a row that passes meets."""
 
     program: BatchProgram
     fields: tuple[tuple[str, Given], ...]
-    bounds: tuple[tuple[Given, Bound], ...] = ()
+    bounds: Bounds = ()
 
     @property
     def reads(self) -> tuple[Given, ...]:
@@ -104,7 +110,8 @@ def compile_where(source: str, given: Iterable[Given], step_column: str = "step"
         if fields[name].is_mixed:
             reason = f"where: {name!r} is a string in some datasets or steps, and a number in others"
             raise PbioError("PBIO_BAD_PROGRAM", reason, hint="read them by themselves")
-    bounds = tuple((fields[one.path[0]], one) for one in program_to_bounds(program.typed) if len(one.path) == 1)
+    known = all_of(bound_to_predicate(one, one.path) for one in program_to_bounds(program.typed) if len(one.path) == 1)
+    bounds = tuple((fields[one.path[0]], one) for one in required(known))
     return Where(compiled, tuple((name, fields[name]) for name in read), bounds)
 
 

@@ -155,6 +155,14 @@ class Decoded:
     refused: npt.NDArray[np.bool_] | None = None
     errors: Mapping[int, PbioError] = field(default_factory=dict)
 
+    def among(self, kept: Int64s, count: int) -> Decoded:
+        """The same for `count` records, of which those that were decoded are `kept`, and the others refused."""
+        status, rows, refused = np.zeros(count, np.int32), np.full(count, -1, np.int64), np.ones(count, np.bool_)
+        status[kept] = self.status
+        rows[kept] = np.arange(len(kept)) if self.rows is None else self.rows
+        refused[kept] = False if self.refused is None else self.refused
+        return Decoded(self.batch, status, rows, refused, {int(kept[at]): error for at, error in self.errors.items()})
+
 
 class Decoder:
     """Runs a compiled plan over records of any formats that have it.

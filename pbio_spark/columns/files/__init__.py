@@ -6,7 +6,7 @@ plan        `ReadPlan`: selection, error policy, limits, and what reading takes;
 compile     a selection and formats -> the plan, with converters
 decoders    the decoder of each format, one for all that are decoded alike
 batches     chunks -> batches, bad records by mode
-left_out    what reading left out, for the log
+prefilter   decodes the columns of a predicate first
 read        all of this together
 names       renamed columns, and columns that a schema lacks
 ranges      the least and greatest values of blocks, which outlines record

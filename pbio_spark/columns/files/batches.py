@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 import numpy as np
@@ -18,7 +18,6 @@ from pbio_spark.columns.decode.converter import Decoded
 from pbio_spark.columns.decode.explain import explain
 from pbio_spark.columns.files.chunks import DAMAGE, Chunk
 from pbio_spark.columns.files.decoders import AnyDecoder, Decoders
-from pbio_spark.columns.files.left_out import LeftOut
 from pbio_spark.columns.files.null_check import forbids_nulls, unexpected_nulls
 from pbio_spark.columns.files.plan import FilePart, ReadPlan
 from pbio_spark.columns.programs.routes import rejection_to_error
@@ -27,6 +26,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.store import missing_hint
 from pbio_spark.wire import TruncatedError
 from pbio_spark.wire.foreign import unknown_format
+from pbio_spark.wire.resync import damage_to_text, numbered
 
 log = logging.getLogger("pbio_spark.columns")
 
@@ -42,9 +42,9 @@ class BatchMaker:
         self.plan = plan
         self.part = part
         self.formats = formats
-        self._left_out = LeftOut()
+        self._left_out = _LeftOut()
         self._data_schema = plan.selection.data_schema
-        self._decoders = Decoders(plan, part.name, self._data_schema)
+        self._decoders = Decoders(plan, part.name)
         self._forbids_nulls = forbids_nulls(self._data_schema)
 
     def chunk_to_batches(self, chunk: Chunk) -> Iterator[pa.RecordBatch]:
@@ -57,7 +57,7 @@ class BatchMaker:
                 others = np.flatnonzero(chunk.formats[first:stop] != chunk.formats[first])
                 stop = first + int(others[0]) if len(others) else stop
             batch, done = self._some_to_batch(chunk, first, stop)
-            yield batch
+            yield self.plan.result(batch)
             # Records are repeated only a few times when others of the chunk were too much.
             first, step = done, max(2 * (done - first), 1)
 
@@ -309,7 +309,7 @@ class BatchMaker:
     def _corrupt(self, chunk: Chunk, kept: npt.NDArray[np.int64], bad: _Bad) -> pa.Array:
         column = self.plan.selection.corrupt_column
         assert column is not None
-        type_ = self.plan.schema.field(column).type
+        type_ = self.plan.selection.schema.field(column).type
         if (bad.row_of[kept] >= 0).all():
             return pa.nulls(len(kept), type_)
         values = [self._corrupt_value(chunk, int(e), type_, bad) if bad.row_of[e] < 0 else None for e in kept]
@@ -337,7 +337,7 @@ class BatchMaker:
         column = self.plan.selection.metadata_column
         assert column is not None
         makers = self.metadata_arrays(chunk, kept)
-        parts = list(self.plan.schema.field(column).type)
+        parts = list(self.plan.selection.schema.field(column).type)
         return pa.StructArray.from_arrays([makers[part.name]() for part in parts], fields=parts)
 
     def metadata_arrays(self, chunk: Chunk, kept: npt.NDArray[np.int64]) -> dict[str, Callable[[], pa.Array]]:
@@ -382,3 +382,36 @@ class _Bad:
     row_of: npt.NDArray[np.int64]
     status: npt.NDArray[np.int32]
     errors: Mapping[int, PbioError]
+
+
+@dataclass(slots=True)
+class _LeftOut:
+    """What has been left out of a file so far.
+
+    Attributes:
+        bad: how many bad records `DROPMALFORMED` dropped.
+        rejected: how many records reach no wanted type.
+        tail: the bytes of an incomplete item at the end; None if the file ends with an item.
+        damages: for each damaged place, the skipped bytes, and the number of records if known.
+    """
+
+    bad: int = 0
+    rejected: int = 0
+    tail: int | None = None
+    damages: list[tuple[int, int | None]] = field(default_factory=list)
+
+    def log(self, name: str) -> None:
+        """Log what a file leaves out."""
+        if self.bad:
+            log.warning("%s: %s dropped", name, numbered(self.bad, "bad record"))
+        if self.tail is not None:
+            log.warning(
+                "%s ends inside an item: truncatedTail leaves out its last %s",
+                name,
+                numbered(self.tail, "byte"),
+            )
+        if self.damages:
+            log.warning("%s: %s", name, damage_to_text(self.damages))
+        if self.rejected:
+            count = "1 record that reaches" if self.rejected == 1 else f"{self.rejected} records that reach"
+            log.warning("%s: %s no wanted type left out", name, count)

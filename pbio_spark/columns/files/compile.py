@@ -15,16 +15,19 @@ from morph import Problem, Rejection, Transform
 from morph.units import Units, has_units, record_to_paths
 from pbio_spark.columns.decode.converter import Converter, SharedPlans, format_to_converter
 from pbio_spark.columns.files.plan import BatchLimits, ErrorPolicy, ReadPlan, Selection
+from pbio_spark.columns.files.prefilter import Prefilter
 from pbio_spark.columns.files.walk import walk_kernel
+from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED, Excluding, stored_predicate
 from pbio_spark.columns.programs.routes import RecordRoute, find_route, rejection_to_error
 from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import nested_fields, schema_to_units
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.pushdown.predicates import FALSE, TRUE, Predicate, conditions, rewritten
+from pbio_spark.pushdown.pruning import Pushdown, assuming, leaves, pruned
 
 if TYPE_CHECKING:
     from pbio_spark.columns.programs.converter import AnyConverter
-    from pbio_spark.columns.programs.excluded import Excluding
 
 log = logging.getLogger("pbio_spark.columns")
 
@@ -70,6 +73,51 @@ def with_converters(plan: ReadPlan, coming: Iterable[Format], *, fused: bool, is
     return replace(plan, converters=converters)
 
 
+def with_pushdown(plan: ReadPlan, pushdown: Pushdown, *, fused: bool) -> ReadPlan:
+    """A plan that decodes only what a query needs. Routes and units stay those of the reader's whole type.
+
+    In a lenient mode all fields are decoded, since any of them may make a record bad.
+    """
+    whole, mode = plan.selection, plan.errors.mode
+    data = whole.data_schema
+    lenient = leaves(data) if mode != "FAILFAST" else ()
+    schema = pruned(whole.schema, {*leaves(pushdown.needed(whole.schema)), *lenient})
+    selection = replace(
+        whole,
+        schema=schema,
+        unpruned=data,
+        corrupt_column=whole.corrupt_column if whole.corrupt_column in schema.names else None,
+        metadata_column=whole.metadata_column if whole.metadata_column in schema.names else None,
+        partition_columns=tuple(name for name in whole.partition_columns if name in schema.names),
+    )
+    rejected = {id_: one for id_, one in plan.converters.items() if isinstance(one, Rejection)}
+    formats = [one.format for one in plan.converters.values() if not isinstance(one, Rejection)]
+    plan = replace(plan, selection=selection, pushdown=pushdown, converters=rejected)
+    plan = with_converters(plan, formats, fused=fused)
+    predicate = rewritten(pushdown.predicate, lambda one: one if one.path[0] in data.names else TRUE)
+    nulls = {one.path: pa.scalar(None) for one in conditions(predicate)}
+    if predicate == TRUE or (mode == "PERMISSIVE" and assuming(predicate, nulls) != FALSE):
+        return plan  # the row of a bad record, which has only nulls, may be wanted
+    return _with_predicate(plan, formats, predicate, fused=fused)
+
+
+def _with_predicate(plan: ReadPlan, formats: Iterable[Format], predicate: Predicate, *, fused: bool) -> ReadPlan:
+    """A plan that skips blocks and records which cannot meet a predicate on fields of records."""
+    spec, shared = plan.selection.columns, SharedPlans()
+    tested = replace(spec, schema=pruned(spec.schema, {one.path for one in conditions(predicate)}))
+    has_more = len(list(leaves(spec.schema))) > len(list(leaves(tested.schema))) + 1
+    prefilters, stored = {}, {}
+    for form in formats:
+        route, converter = _route(plan, form, {}), plan.converters[form.id]
+        if isinstance(route, Rejection) or isinstance(converter, Rejection) or route.text != converter.route:
+            continue  # the best route could not be compiled
+        stored[form.id] = stored_predicate(predicate, form, route, tested)
+        if has_more and isinstance(converter, Converter):
+            first = format_to_converter(form, route.fill(tested), shared, target=None, fused=fused)
+            prefilters[form.id] = Prefilter(predicate, first.compiled)
+    return replace(plan, prefilters=prefilters, stored=stored)
+
+
 def with_units(plan: ReadPlan, coming: Iterable[Format]) -> ReadPlan:
     """A plan in which each column has one unit, which all formats must then reach.
 
@@ -77,7 +125,7 @@ def with_units(plan: ReadPlan, coming: Iterable[Format]) -> ReadPlan:
     fills it: transforms lead from newer formats to older ones. Raises what `find_route` raises.
     """
     selection, request = plan.selection, plan.selection.request
-    columns = pa.schema([]) if request is not None and request.make is not None else selection.data_schema
+    columns = pa.schema([]) if request is not None and request.make is not None else selection.reader_schema
     targets = [record for _, record in request.targets] if request is not None else []
     noted, stated = [form for form in coming if has_units(form.record)], schema_to_units(columns)
     if not (noted or stated.wanted or selection.units.wanted or any(map(has_units, targets))):
@@ -211,11 +259,11 @@ def _route(plan: ReadPlan, form: Format, unusable: Mapping[Transform, Problem]) 
 
 
 def plan_to_excluding(plan: ReadPlan, form: Format) -> Excluding | None:
-    """The records of a format that a plan's filter certainly refuses; None if unknown."""
-    selection = plan.selection
-    converter = plan.converters.get(form.id)
-    if selection.request is None or selection.request.ordered or isinstance(converter, Rejection | Converter | None):
+    """The records of a format that a plan's filter or predicate certainly refuses; None if unknown."""
+    selection, converter = plan.selection, plan.converters.get(form.id)
+    if isinstance(converter, Rejection | None) or (selection.request is not None and selection.request.ordered):
         return None
     is_read = selection.only_name in (None, form.name) and selection.has(form) and converter.format == form
-    excluding = converter.programs.excluding
-    return excluding if is_read and excluding.bounds else None
+    excluding = NOTHING_EXCLUDED if isinstance(converter, Converter) else converter.programs.excluding
+    excluding = replace(excluding, predicate=plan.stored.get(form.id, TRUE))
+    return excluding if is_read and excluding != NOTHING_EXCLUDED else None

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, TypeAlias
 
-import pyarrow as pa
-
 from ecode.outcome import Statics
 from morph import Rejection
 from pbio_spark.columns.decode.converter import Converter, Decoder, SharedPlans
@@ -13,24 +11,24 @@ from pbio_spark.columns.decode.plan import Plan
 from pbio_spark.columns.files.compile import compile_converter, plan_to_shared, with_units
 from pbio_spark.columns.files.names import warn_of_new_columns
 from pbio_spark.columns.files.plan import ReadPlan
+from pbio_spark.columns.files.prefilter import PrefilterDecoder
 from pbio_spark.formats import Format
 
 if TYPE_CHECKING:
     from pbio_spark.columns.programs.converter import AnyConverter, FilterDecoder, ProgramDecoder
 
-AnyDecoder: TypeAlias = "Decoder | FilterDecoder | ProgramDecoder"
+AnyDecoder: TypeAlias = "Decoder | PrefilterDecoder | FilterDecoder | ProgramDecoder"
 
 
 class Decoders:
     """The decoders of one file's records, by the number of their format; made when the first record needs them."""
 
-    def __init__(self, plan: ReadPlan, name: str, data_schema: pa.Schema) -> None:
+    def __init__(self, plan: ReadPlan, name: str) -> None:
         """
         Args:
             name: of the file.
-            data_schema: the columns from fields of records.
         """
-        self._plan, self._name, self._data_schema = plan, name, data_schema
+        self._plan, self._name = plan, name
         self._converters: dict[int, AnyConverter | Rejection] = {}
         self._decoders: dict[tuple[int, ...], AnyDecoder] = {}
         self._shared: SharedPlans | None = None
@@ -45,11 +43,12 @@ class Decoders:
             converter = self._converters[number] = self._converter(form)
         if isinstance(converter, Rejection):
             return converter
-        key = _key(converter)
+        prefilter = self._plan.prefilters.get(form.id) if converter is self._plan.converters.get(form.id) else None
+        key = (*_key(converter), id(prefilter and prefilter.compiled))
         decoder = self._decoders.get(key)
         if decoder is None:
             if isinstance(converter, Converter):
-                decoder = converter.decoder()
+                decoder = converter.decoder() if prefilter is None else PrefilterDecoder(prefilter, converter.decoder())
             else:
                 decoder = converter.decoder(self._plan.limits.most_bytes)
             self._decoders[key] = decoder
@@ -82,7 +81,12 @@ class Decoders:
         if converter is None or (not isinstance(converter, Rejection) and converter.format != form):
             if selection.query:
                 warn_of_new_columns(
-                    selection.query, self._name, form, self._data_schema, selection.presentation, selection.aliases
+                    selection.query,
+                    self._name,
+                    form,
+                    selection.reader_schema,
+                    selection.presentation,
+                    selection.aliases,
                 )
             self._shared = self._shared or plan_to_shared(plan)
             self._plan = plan = with_units(plan, [form])

@@ -6,7 +6,7 @@ A plan has three values from the caller: the `Selection` (which records, as whic
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal
 
@@ -21,9 +21,13 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.schema import DEFAULT, Presentation
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.pushdown.predicates import Predicate
+from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.values.rows import columns_to_batch
 from pbio_spark.wire.hints.sidecar import Point
 
 if TYPE_CHECKING:
+    from pbio_spark.columns.files.prefilter import Prefilter
     from pbio_spark.columns.programs.converter import AnyConverter
 
 CORRUPT_TYPE = pa.struct(
@@ -70,6 +74,7 @@ class Selection:
         query: a name for the query, if its columns should be all those of the formats seen in planning: other fields
             then cause a warning.
         units: of the columns, as far as they are settled; see `with_units`.
+        unpruned: the reader's columns from fields of records, if `schema` has only those that a query needs.
     """
 
     schema: pa.Schema
@@ -86,6 +91,12 @@ class Selection:
     request: Request | None = None
     query: str = ""
     units: Units = NO_UNITS
+    unpruned: pa.Schema | None = None
+
+    @property
+    def reader_schema(self) -> pa.Schema:
+        """The columns from fields of records that the reader has, whichever a query needs."""
+        return self.data_schema if self.unpruned is None else self.unpruned
 
     @property
     def columns(self) -> ColumnSpec:
@@ -138,6 +149,9 @@ class ReadPlan:
         store: for formats that files do not describe.
         converters: compiled beforehand, by format ID; the others are compiled when their format appears.
         walk: the kernel that finds records; by default each process gets its own.
+        pushdown: what becomes of the selection's batches; see `with_pushdown`.
+        prefilters: by format ID, what finds the records that are worth decoding.
+        stored: by format ID, what the predicate requires of stored fields.
     """
 
     selection: Selection
@@ -147,11 +161,35 @@ class ReadPlan:
     store: FormatStore | None = None
     converters: Mapping[bytes, AnyConverter | Rejection] = field(default_factory=dict)
     walk: Kernel | None = None
+    pushdown: Pushdown | None = None
+    prefilters: Mapping[bytes, Prefilter] = field(default_factory=dict)
+    stored: Mapping[bytes, Predicate] = field(default_factory=dict)
 
     @property
     def schema(self) -> pa.Schema:
         """The columns of the batches."""
-        return self.selection.schema
+        return self.selection.schema if self.pushdown is None else self.pushdown.schema
+
+    @property
+    def needs_records(self) -> bool:
+        """Whether rows depend on more than the number of records and the values of partition columns."""
+        selection, request = self.selection, self.selection.request
+        if self.pushdown is None or self.errors.mode != "FAILFAST" or (request and (request.keep or request.make)):
+            return True
+        return not set(selection.schema.names) <= set(selection.partition_columns)
+
+    def result(self, batch: pa.RecordBatch) -> pa.RecordBatch:
+        """What becomes of a batch of the selection's columns."""
+        return batch if self.pushdown is None else self.pushdown.result(batch)
+
+    def counted(self, rows: int, partition: tuple[pa.Scalar, ...] = ()) -> Iterator[pa.RecordBatch]:
+        """The batches of so many records, unless it `needs_records`."""
+        values = dict(zip(self.selection.partition_columns, partition, strict=True))
+        most = self.limits.most_records if values else 1 << 30
+        for start in range(0, rows, most):
+            count = min(most, rows - start)
+            columns = [pa.repeat(values[name], count) for name in self.selection.schema.names]
+            yield self.result(columns_to_batch(columns, self.selection.schema, count))
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,7 @@
 """The least and greatest values of number fields in the blocks of a file, found in the records' bytes.
 
 One kernel serves all formats. What it finds is what a program that reads the record sees: a null is zero. NaN, which no
-comparison lets pass, is left out.
+comparison lets pass, is noted apart.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ _LOADS = tuple(
     if bits > 8 or not order
 )
 _TABLE = ("starts", "fields", "many", "base", "room", "zeros")
-_ROW = ("at", "code", "null_at", "null_bit", "least", "most")
+_ROW = ("at", "code", "null_at", "null_bit", "least", "most", "nan")
 _FROM = {"i": EMPTY, "u": EMPTY, "f": (0x7FF << 52, -1 << 52)}
 """Least and most of no values, as the kernel has them: of floating-point numbers the bits, of infinities."""
 
@@ -69,13 +69,14 @@ def _source() -> str:
 def _loop(lines: Lines, load: str) -> None:
     """Compares each number as it is loaded; NaN is neither less nor more than another."""
     value = f"load_{load}(load_int64(own + 8 * i) + at)"
-    least, most = (f"row + {8 * _ROW.index(name)}" for name in ("least", "most"))
+    least, most, nan = (f"row + {8 * _ROW.index(name)}" for name in ("least", "most", "nan"))
     if load.startswith("float"):
-        lines.line(f"low = load_float64({least})", f"high = load_float64({most})")
+        lines.line(f"low = load_float64({least})", f"high = load_float64({most})", f"nan = load_int64({nan})")
         with lines.block("for i in range(here):"):
             lines.line(f"value = as_float64({value})")
             lines.line("low = value if value < low else low", "high = value if value > high else high")
-        lines.line(f"store_float64({least}, low)", f"store_float64({most}, high)")
+            lines.line("nan = 1 if value != value else nan")
+        lines.line(f"store_float64({least}, low)", f"store_float64({most}, high)", f"store_int64({nan}, nan)")
         return
     lines.line(f"least = load_int64({least})", f"most = load_int64({most})")
     with lines.block("for i in range(here):"):
@@ -146,12 +147,12 @@ class RangeMaker:
         self._fields = format_to_range_fields(form)
         self._kernel = kernel
         self._counts: list[int] = []
-        rows = [(*field.row, *_FROM[field.kind]) for field in self._fields]
+        rows = [(*field.row, *_FROM[field.kind], 0) for field in self._fields]
         self._rows = np.array(rows, np.int64).reshape(-1, len(_ROW))
-        self._nothing = self._rows[:, -2:].copy()
+        self._nothing = self._rows[:, -3:].copy()
         self._blocks: list[npt.NDArray[np.int64]] = []
-        """int64[fields, 2] of each block before the last: least and most, as the kernel has them; the last one's are in
-        the rows."""
+        """int64[fields, 3] of each block before the last: least, most and NaN, as the kernel has them; the last one's
+        are in the rows."""
         room = np.zeros(TILE + 1, np.int64)  # the last one is what a null reads as
         self._table = Table([0, self._rows, len(self._fields), 0, room, address_of(room[TILE:])])
 
@@ -173,21 +174,21 @@ class RangeMaker:
     def _reach(self, blocks: int) -> None:
         while len(self._counts) < blocks:
             if self._counts:
-                self._blocks.append(self._rows[:, -2:].copy())
-                self._rows[:, -2:] = self._nothing
+                self._blocks.append(self._rows[:, -3:].copy())
+                self._rows[:, -3:] = self._nothing
             self._counts.append(0)
 
     def made(self, blocks: int) -> Ranges:
         """The ranges of a file of so many blocks."""
         self._reach(blocks)
-        keys = np.stack([*self._blocks, self._rows[:, -2:]], axis=-1)  # fields, least and most, blocks
+        keys = np.stack([*self._blocks, self._rows[:, -3:]], axis=-1)  # fields, least and most and NaN, blocks
         for row, field in zip(keys, self._fields, strict=True):
             if field.kind == "f":
-                row[:] = _bits_to_keys(row)
-        fields, least, most = self._fields, keys[:, 0], keys[:, 1]
+                row[:2] = _bits_to_keys(row[:2])
+        fields, least, most = self._fields, keys[:, 0].astype("<i8"), keys[:, 1].astype("<i8")
         paths, kinds = tuple(field.path for field in fields), "".join(field.kind for field in fields)
         counts = np.array(self._counts[:blocks], "<i8").tobytes()
-        return Ranges(counts, paths, kinds, least.astype("<i8").tobytes(), most.astype("<i8").tobytes())
+        return Ranges(counts, paths, kinds, least.tobytes(), most.tobytes(), (keys[:, 2] != 0).tobytes())
 
 
 def _bits_to_keys(bits: npt.NDArray[np.int64]) -> npt.NDArray[np.int64]:
@@ -208,8 +209,8 @@ def limited(ranges: Sequence[Ranges]) -> tuple[Ranges, ...]:
     for one in ranges:
         kept = min(len(one.paths), room // max(one.blocks, 1))
         room -= kept * one.blocks
-        size = kept * len(one.counts)
-        made.append(Ranges(one.counts, one.paths[:kept], one.kinds[:kept], one.least[:size], one.most[:size]))
+        size, nans = kept * len(one.counts), one.nans[: kept * one.blocks]
+        made.append(Ranges(one.counts, one.paths[:kept], one.kinds[:kept], one.least[:size], one.most[:size], nans))
     return tuple(made)
 
 

@@ -27,7 +27,6 @@ from pbio_spark.columns.decode.converter import Converter, Decoded, SharedPlans,
 from pbio_spark.columns.decode.runner import Int64s
 from pbio_spark.columns.programs.binding import WireBinding
 from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED, Excluding, program_to_excluding
-from pbio_spark.columns.programs.kept_state import KeptState
 from pbio_spark.columns.programs.output import ProgramOutput
 from pbio_spark.columns.programs.routes import RecordRoute
 from pbio_spark.errors import PbioError
@@ -235,6 +234,27 @@ class Programs:
         )
 
 
+class KeptState:
+    """The state that outlives decoders: only what has been decoded for good changes it."""
+
+    def __init__(self, initial: Statics, kept: Statics | None) -> None:
+        """
+        Args:
+            initial: what programs begin with.
+            kept: the caller's dict, which is updated; None for one of its own.
+        """
+        self._initial = initial
+        self._kept: Statics = {} if kept is None else kept
+
+    def copy(self) -> Statics:
+        """The state now, for programs to change."""
+        return {name: self._kept[name] if name in self._kept else deepcopy(v) for name, v in self._initial.items()}
+
+    def keep(self, statics: Statics) -> None:
+        """Take what they made of it."""
+        self._kept.update(statics)
+
+
 @dataclass(frozen=True, slots=True)
 class FilterConverter:
     """Decodes the records that a filter keeps; the others are not looked at any further. Only the filter may keep state
@@ -375,16 +395,11 @@ def _with_rows(decoded: Decoded, kept: Int64s | None, programs: Programs, result
     count = len(result.passed)
     if kept is None or len(kept) == count:
         return decoded
-    status, rows, refused = np.zeros(count, np.int32), np.full(count, -1, np.int64), np.ones(count, np.bool_)
-    status[kept] = decoded.status
-    rows[kept] = np.arange(len(kept)) if decoded.rows is None else decoded.rows
-    refused[kept] = False if decoded.refused is None else decoded.refused
-    errors = {int(kept[event]): error for event, error in decoded.errors.items()}
-    for event, error in programs.traps(result).items():
-        status[event], refused[event] = -1, False
-        if error is not None:
-            errors[event] = error
-    return Decoded(decoded.batch, status, rows, refused, errors)
+    decoded = decoded.among(kept, count)
+    assert decoded.refused is not None
+    traps = programs.traps(result)
+    decoded.status[list(traps)], decoded.refused[list(traps)] = -1, False
+    return replace(decoded, errors={**decoded.errors, **{at: error for at, error in traps.items() if error}})
 
 
 def _output(program: ecode.Program) -> Record:

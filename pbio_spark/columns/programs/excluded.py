@@ -1,25 +1,36 @@
-"""Which blocks of a file hold no record that a filter lets pass: by what must hold of fields, and their values there.
+"""Which blocks of a file hold no record that a filter or a predicate lets pass, by the ranges of stored fields.
 
-The rules are those by which a program reads a record (see `binding`): names, aliases and defaults, nulls as zero. A
-block in which a value would not fit the program's type is read, so that the error is met.
+A filter's rules are those by which a program reads a record (see `binding`): names, aliases and defaults, nulls as
+zero. A block in which a value would not fit the program's type is read, so that the error is met. A predicate speaks
+of columns, so it proves something only of those that are stored fields, unchanged.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from dataclasses import dataclass
-from typing import Any
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
 
 import numpy as np
 import numpy.typing as npt
+import pyarrow as pa
 
 import ecode
 from ecode.analysis.bounds import Bound, program_to_bounds
 from ecode.semantics.arithmetic import limits
 from ecode.typed import FieldOf, Parameter, Read, TypedProgram, walk
 from ecode.types import FLOAT32, Array, Basic, Kind, Record
+from morph.transforms import record_to_meaning
+from morph.written import copied_fields
+from pbio_spark.columns.defaults import default_of
+from pbio_spark.columns.numbers import field_to_conversion
+from pbio_spark.columns.programs.routes import RecordRoute
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.mapping import ColumnSpec, FieldRule, Mapped, map_columns
 from pbio_spark.formats.arrow.names import Names, Path, struct_to_counts, walk_path
+from pbio_spark.pushdown.predicates import FALSE, TRUE, Condition, Predicate, all_of, rewritten
+from pbio_spark.pushdown.pruning import assuming
+from pbio_spark.pushdown.statistics import Statistics, bound_to_predicate, may_hold
 from pbio_spark.wire.hints.ranges import Ranges
 
 _EXACT = {4: 2**24, 8: 2**53}
@@ -42,21 +53,14 @@ class Seen:
     found: Basic | None = None
     value: int | float = 0
 
-    def range(self, ranges: Ranges) -> tuple[npt.NDArray[Any], npt.NDArray[Any]] | None:
-        """Least and most in each block, in the values of the format; None if that is not known."""
-        if self.path is not None:
-            return ranges.of(self.path)
-        values = np.full(ranges.blocks, self.value)
-        return values, values
-
     def fits(self, ranges: Ranges) -> npt.NDArray[np.bool_]:
         """In which blocks all values certainly have the program's type, too."""
         every = np.ones(ranges.blocks, np.bool_)
-        if self.found is None or self.found == self.wanted:
+        if self.path is None or self.found is None or self.found == self.wanted:
             return every
         if self.found.kind is Kind.FLOAT:
             return every & (self.wanted.kind is Kind.FLOAT and self.wanted.size > self.found.size)
-        known = self.range(ranges)
+        known = ranges.of(self.path)
         if known is None:
             return ~every
         low, high = limits(self.wanted) if self.wanted.kind in _WHOLE else (0, _EXACT[self.wanted.size])
@@ -67,26 +71,29 @@ class Seen:
 
 @dataclass(frozen=True, slots=True)
 class Excluding:
-    """What a filter's first comparisons say of records of a format.
+    """What the stored fields of a record must meet, if it is to become a row.
 
     Attributes:
-        bounds: what must hold of which field.
-        reads: all number fields that the program may read.
+        bounds: by a filter's first comparisons.
+        reads: all number fields that the filter may read.
+        predicate: by the predicate of the query.
     """
 
-    bounds: tuple[tuple[Seen, Bound], ...] = ()
+    bounds: Predicate = TRUE
     reads: tuple[Seen, ...] = ()
+    predicate: Predicate = TRUE
 
     def excluded(self, ranges: Ranges) -> npt.NDArray[np.bool_]:
-        """Blocks of which no record passes, and none has a number that the program could not read."""
-        out = np.zeros(ranges.blocks, np.bool_)
-        for seen, bound in self.bounds:
-            known = seen.range(ranges)
-            if known is not None:
-                out |= ~bound.may_hold(*known) | (known[0] > known[1])
+        """Blocks of which no record passes; for the filter, only if none has a number that it could not read."""
+
+        def statistics(path: Path, *, with_nan: bool = True) -> Statistics | None:
+            known = ranges.of(path)
+            return known and Statistics(*known, with_nan and ranges.has_nan(path))
+
+        out = ~may_hold(self.bounds, partial(statistics, with_nan=False), ranges.blocks)
         for seen in self.reads if out.any() else ():
             out &= seen.fits(ranges)
-        return out
+        return out | ~may_hold(self.predicate, statistics, ranges.blocks)
 
 
 NOTHING_EXCLUDED = Excluding()
@@ -94,17 +101,80 @@ NOTHING_EXCLUDED = Excluding()
 
 def program_to_excluding(program: ecode.Program, form: Format, names: Names) -> Excluding:
     """What the bounds of a filter, the first program that sees records of a format, exclude."""
-    bounds = program_to_bounds(program.typed)
     first = program.params[0]
-    if not bounds or not isinstance(first.type, Record):
+    if not isinstance(first.type, Record):
         return NOTHING_EXCLUDED
-    known = [(_seen(first.type, bound.path, bound.type, form, names), bound) for bound in bounds]
-    usable = tuple((seen, bound) for seen, bound in known if seen is not None)
-    if not usable:
+    known = ((_seen(first.type, one.path, one.type, form, names), one) for one in program_to_bounds(program.typed))
+    bounds = all_of(_required(seen, bound) for seen, bound in known if seen is not None)
+    if bounds == TRUE:
         return NOTHING_EXCLUDED
     paths = dict(_reads(program.typed, first.name))
     reads = (_seen(first.type, path, type_, form, names) for path, type_ in paths.items())
-    return Excluding(usable, tuple(seen for seen in reads if seen is not None))
+    return Excluding(bounds, tuple(seen for seen in reads if seen is not None))
+
+
+def _required(seen: Seen, bound: Bound) -> Predicate:
+    predicate = bound_to_predicate(bound, seen.path or ())
+    if seen.path is not None:
+        return predicate
+    value = np.full(1, seen.value)
+    return TRUE if may_hold(predicate, lambda _: Statistics(value, value), 1)[0] else FALSE
+
+
+def stored_predicate(predicate: Predicate, form: Format, route: RecordRoute, spec: ColumnSpec) -> Predicate:
+    """What the stored fields of a record meet, if its row meets a predicate on some columns."""
+    if route.make is not None or (route.hops and route.keep is not None and not route.keeps_first):
+        return TRUE
+    spec = route.fill(spec)
+    columns = map_columns(route.reached.flattened() if route.hops and route.reached else form.record, spec)
+    copies = [copied_fields(program) for _, program in route.transforms]
+
+    def stored(condition: Condition) -> Predicate:
+        nodes = _nodes(columns, condition.path)
+        last = nodes[-1] if nodes else None
+        is_masked = any(node.notes.null_bit is not None for node in nodes)
+        if last is not None and last.rule is FieldRule.ABSENT:
+            value = default_of(last)
+            if value is not None and (is_masked or (route.hops and len(nodes) > 1)):
+                return TRUE  # the structure around it may be null
+            return assuming(condition, {condition.path: pa.scalar(value, last.arrow if value is not None else None)})
+        if last is None or not _is_as_stored(last, spec):
+            return TRUE
+        if "null" in condition.op:
+            return FALSE if condition.op == "is null" and not (is_masked or route.hops) else TRUE
+        path: Path | None = tuple(node.field.name for node in nodes if node.field is not None)
+        for copied in reversed(copies):
+            path = copied.get(path or ())
+        return TRUE if path is None else replace(condition, path=path)
+
+    if route.hops and record_to_meaning(_input(route.transforms[0][1])) != record_to_meaning(form.record):
+        copies.append({})  # the first transform's fields may be others than the format's
+    return rewritten(predicate, stored)
+
+
+def _input(program: ecode.Program) -> Record:
+    (record,) = (param.type for param in program.params if param.mode is ecode.Mode.IN)
+    assert isinstance(record, Record)
+    return record
+
+
+def _nodes(columns: Sequence[Mapped], path: Path) -> list[Mapped]:
+    """The nodes along a path through structures in place, up to one that is absent; none for another path."""
+    node = next((column for column in columns if column.name == path[0]), None)
+    if node is None or len(path) == 1 or node.rule is FieldRule.ABSENT:
+        return [] if node is None else [node]
+    below = _nodes(node.parts, path[1:]) if node.rule is FieldRule.STRUCT else []
+    return [node, *below] if below else []
+
+
+def _is_as_stored(node: Mapped, spec: ColumnSpec) -> bool:
+    """Whether the constants of a predicate on a column are in the units of its field. Conversions lose nothing."""
+    if node.rule is not FieldRule.NUMBER or not isinstance(node.type, Basic) or pa.types.is_boolean(node.arrow):
+        return False
+    conversion = field_to_conversion(node.type, node.notes, node.arrow, spec.presentation.unsigned_long_as)
+    if isinstance(conversion, str) or conversion.store in ("bool", "binary"):
+        return False
+    return conversion.scale == getattr(node.arrow, "scale", 0)
 
 
 def _reads(program: TypedProgram, name: str) -> Iterator[tuple[Path, Basic]]:

@@ -7,6 +7,7 @@ elements   rows=elements: the columns of elements
 selection  the option where -> a compiled program
 fitting    whether variables fit the types of columns
 plan       what to read, and the parts for tasks
+pruning    the variables, steps and blocks that a query does not need
 check      everything that is wrong with a dataset
 follower   folders that are being written, from one offset of a stream to the next
 progress   the offsets of a stream

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, fields
+from datetime import tzinfo
 from typing import Any, Literal
 
 from pbio_spark.errors import PbioError
 from pbio_spark.options import values
 from pbio_spark.options.options import READS, Options, Scope, option, option_name
 from pbio_spark.options.parse import parse_table
+from pbio_spark.pushdown.predicates import Predicate
 
 _SHARED = {entry.name: entry for entry in fields(Options)}
 
@@ -39,8 +41,14 @@ class Bp5Options:
         "otherwise the default is all.",
     )
     columns: tuple[str, ...] = option(
-        values.names, (), *READS, doc="For `elements` of one table of two dimensions, the names of its columns."
+        values.names,
+        (),
+        *READS,
+        doc="For `elements`, the names of the columns of one table of two dimensions. For other rows of a batch, the "
+        "columns to read.",
     )
+    predicate: Predicate | None = shared("predicate")  # noqa: RUF009 - a field
+    time_zone: tzinfo | None = shared("time_zone")  # noqa: RUF009
     column_attributes: str | None = option(
         values.text,
         None,
@@ -67,8 +75,8 @@ class Bp5Options:
         values.one_of("none", "integers", "all"),
         "integers",
         *READS,
-        doc="Variables for which `where` skips blocks by their writer's least and greatest values. ADIOS2 records "
-        "wrong values for floating-point blocks that contain a NaN, so `all` loses rows of such blocks.",
+        doc="Variables for which `where` and predicates skip blocks by their writer's min/max statistics. ADIOS2 "
+        "records wrong values for floating-point blocks that contain a NaN, so `all` loses rows of such blocks.",
     )
     from_step: int = option(values.whole, 0, Scope.READ, doc="The first step to read.")
     to_step: int | None = option(values.whole, None, Scope.READ, doc="The step before which to stop.")
@@ -144,7 +152,7 @@ def parse_bp5_options(given: Mapping[str, str], *scopes: Scope) -> Bp5Options:
             f"toStep {options.to_step} comes before fromStep {options.from_step}",
             hint="swap the two",
         )
-    for name in ("columns", "column_attributes", "index_columns"):
+    for name in ("column_attributes", "index_columns", *(() if Scope.READ in scopes else ("columns",))):
         if getattr(options, name) and options.rows != "elements":
             raise _other_rows(option_name(name), options, "rows=elements has such columns; else leave it out")
     if options.variables and options.rows == "attributes":
@@ -159,11 +167,11 @@ def parse_bp5_options(given: Mapping[str, str], *scopes: Scope) -> Bp5Options:
             "rows=elements needs the option variables",
             hint='name arrays of equal shapes, .option("variables", "x,y,id"); rows=variables lists all',
         )
-    if options.trust_statistics != "integers" and (options.rows != "elements" or options.where is None):
+    if options.trust_statistics != "integers" and options.rows != "elements":
         raise PbioError(
             "PBIO_BAD_OPTION",
-            "option 'trustStatistics' needs rows=elements and the option where",
-            hint="add both, or leave it out",
+            "option 'trustStatistics' needs rows=elements",
+            hint="add it, or leave the option out",
         )
     if options.apply_unit_si and options.rows not in ("steps", "elements"):
         raise _other_rows("applyUnitSI", options, "leave it out; these rows show what writers put")

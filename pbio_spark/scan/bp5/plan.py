@@ -17,14 +17,16 @@ from pbio_spark.bp5.rows.read import read_part
 from pbio_spark.bp5.rows.survey import Survey, columns_of, element_type, scales_of
 from pbio_spark.bp5.rows.wanted import CORRUPT_TYPE, METADATA_TYPE, ColumnOf, DatasetPart, Wanted
 from pbio_spark.errors import PbioError
+from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.scan.bp5.elements import check_shapes, element_fields, plan_elements
 from pbio_spark.scan.bp5.fitting import check_blocks, check_fixed, check_variables
 from pbio_spark.scan.bp5.options import Bp5Options
+from pbio_spark.scan.bp5.pruning import pushed_down, wanted_steps
 from pbio_spark.scan.bp5.resolve import resolve
 from pbio_spark.scan.bp5.scan import DatasetScan, Scanned, is_ignored
 from pbio_spark.scan.bp5.selection import scan_to_where
-from pbio_spark.scan.partitions import partition_schema, partition_value
-from pbio_spark.scan.query.plan import check_special
+from pbio_spark.scan.partitions import partition_schema, partition_values, with_tested_folders
+from pbio_spark.scan.query.plan import check_special, options_to_pushdown
 from pbio_spark.scan.query.schema import check_names
 
 PARTITION_BYTES = 128 << 20
@@ -110,12 +112,22 @@ def _check_columns(schema: pa.Schema, options: Bp5Options) -> None:
         raise
 
 
-def scan_to_wanted(scan: DatasetScan, schema: pa.Schema, *, is_stream: bool = False) -> Wanted:
-    """What to read from the datasets.
+def scan_to_wanted(
+    scan: DatasetScan, schema: pa.Schema, *, is_stream: bool = False, pushdown: Pushdown | None = None
+) -> Wanted:
+    """What to read from the datasets, for what a query needs of a schema.
 
-    Raises PBIO_INCOMPATIBLE_TYPE for a special column of a wrong type, and what `resolve` raises.
+    Raises PBIO_INCOMPATIBLE_TYPE for a special column of a wrong type, and what `resolve` and `options_to_pushdown`
+    raise.
     """
-    scan = looked_at(scan)
+    table = with_tested_folders(schema, scan.files, scan.options.predicate)
+    wanted = _all_wanted(looked_at(scan), table, is_stream=is_stream)
+    wanted = replace(wanted, bounds=() if wanted.where is None else wanted.where.bounds)
+    pushdown = options_to_pushdown(scan.options, table, pushdown or Pushdown(schema))
+    return wanted if pushdown is None else pushed_down(wanted, pushdown)
+
+
+def _all_wanted(scan: DatasetScan, schema: pa.Schema, *, is_stream: bool) -> Wanted:
     options = scan.options
     variables = _variables(scan) if options.rows in ("steps", "elements") else []
     corrupt = as_asked(options.column_name_of_corrupt_record, schema, variables)
@@ -272,12 +284,9 @@ def plan_parts(scan: DatasetScan, wanted: Wanted) -> list[tuple[DatasetPart, ...
 
 def _parts(scan: DatasetScan, wanted: Wanted, most: int) -> Iterator[_Sized]:
     scan, scaled = looked_at(scan), _scaled(wanted)
-    for i, one in enumerate(scan.found):
-        values = {name.lower(): value for name, value in one.file.partition}
-        partition = tuple(
-            partition_value(values[name.lower()], wanted.schema.field(name), one.file.path)
-            for name in wanted.partition_columns
-        )
+    for i, found in enumerate(scan.found):
+        partition = partition_values(found.file, wanted.partition_columns, wanted.schema)
+        one = replace(found, steps=wanted_steps(found, wanted, partition))
         scales = scales_of(scan.surveys[i], scaled) if scan.options.apply_unit_si else {}
         for steps, size in _ranges(one, wanted, most):
             # A step that is too large for one task is divided, if it has more than one row.

@@ -7,6 +7,7 @@ import time
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from itertools import chain
 
 import pyarrow as pa
 
@@ -33,9 +34,16 @@ from pbio_spark.columns import (
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.options.options import Options
+from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.scan.channels.log import ChannelLog, channels_hint, read_formats
 from pbio_spark.scan.planning import OPEN_COST, with_special_columns
-from pbio_spark.scan.query.plan import options_to_selection, selection_to_plan, with_formats
+from pbio_spark.scan.query.plan import (
+    options_to_pushdown,
+    options_to_selection,
+    pushed_down,
+    selection_to_plan,
+    with_formats,
+)
 from pbio_spark.scan.query.request import options_to_request
 from pbio_spark.scan.query.schema import announce, infer_schema, new_format
 from pbio_spark.scan.query.unfilled import Unfilled
@@ -48,7 +56,7 @@ PARTITION_BYTES = 32 << 20
 """How many bytes of events one task reads by default: half a second's work for Spark."""
 
 FILTERED_BYTES = 128 << 20
-"""The same with a filter, which leaves Spark few rows: a task of fewer bytes costs more than its work."""
+"""The same with a filter or pushdown, which leave Spark less: a task of fewer bytes costs more than its work."""
 
 LOCAL_OPEN_COST = 256 << 10
 """The cost of opening a file on a local disk, in bytes that could be read instead."""
@@ -56,9 +64,18 @@ LOCAL_OPEN_COST = 256 << 10
 
 @dataclass(frozen=True, slots=True)
 class TaskReading:
-    """What one task reads: stretches in the order of the log, each with the number of its `ReadPlan`."""
+    """What one task reads: stretches in the order of the log, each with the number of its `ReadPlan`.
+
+    `counted` are more events, of which a query needs only the number.
+    """
 
     stretches: tuple[tuple[int, Stretch], ...] = ()
+    counted: int = 0
+
+    @property
+    def bytes(self) -> int:
+        """The size of the events, by which Spark weighs joins."""
+        return self.counted + sum(int((one.runs["end"] - one.runs["start"]).sum()) for _, one in self.stretches)
 
     @property
     def numbers(self) -> set[int]:
@@ -69,10 +86,19 @@ class TaskReading:
 class ChannelPlanner:
     """Plans the reading of channels, and caches what it compiled for a stream's next batches."""
 
-    def __init__(self, log: ChannelLog, options: Options, schema: pa.Schema, *, is_projection: bool) -> None:
+    def __init__(
+        self,
+        log: ChannelLog,
+        options: Options,
+        schema: pa.Schema,
+        *,
+        is_projection: bool,
+        pushdown: Pushdown | None = None,
+    ) -> None:
         """
         Args:
             is_projection: the user named the columns.
+            pushdown: what the query needs of them.
 
         Raises what `options_to_selection` and `options_to_request` raise.
         """
@@ -81,6 +107,7 @@ class ChannelPlanner:
         self._is_projection = is_projection
         selection = options_to_selection(self._options, schema, (), EVENT_TYPE)
         self._base = replace(selection_to_plan(selection, self._options), store=log.space.formats)
+        self._pushdown = options_to_pushdown(options, schema, pushdown)
         self._footers = Footers(log.space.folder, logging.INFO)
         self._unfilled = Unfilled(self._options, is_projection)
         self._met: set[str] = set()
@@ -88,7 +115,10 @@ class ChannelPlanner:
         """By ID, the formats of channels' types, and the plans that read them."""
         self._numbers: dict[str, int] = {}
         """By a channel's format, the number of the plan for its events."""
+        self._whole: list[ReadPlan] = []
+        """The plans of all columns, which are checked."""
         self.plans: list[ReadPlan] = []
+        """The same for what the query needs."""
         for info in log.infos.values():
             self._number(info)
 
@@ -104,13 +134,23 @@ class ChannelPlanner:
         """
         found = list(pieces)
         self._learn(found, known, is_stream=is_stream)
-        if self._options.skip_blocks and self._options.filter is not None:
+        if self._options.skip_blocks and not is_stream and found and all(map(self._is_counted, found)):
+            return [TaskReading(counted=sum(piece.events for piece in found))]
+        if self._options.skip_blocks and (self._options.filter is not None or self._pushdown is not None):
             found = self._footers.kept(found, self._excluding)
         local = self._log.space.folder.is_local
-        by_default = PARTITION_BYTES if self._options.filter is None else FILTERED_BYTES
+        by_default = PARTITION_BYTES if self._options.filter is None and self._pushdown is None else FILTERED_BYTES
         most = self._options.max_partition_bytes or by_default
         packed = _share(found, most) if is_stream else pack(found, most, LOCAL_OPEN_COST if local else OPEN_COST)
         return [TaskReading(tuple(self._stretches(part))) for part in packed]
+
+    def _is_counted(self, piece: Piece) -> bool:
+        """Whether each event of a piece is a row, which needs nothing else of it."""
+        plan = self.plans[self._number(self._log.infos[piece.group.channel])]
+        converter = plan.converters[bytes.fromhex(piece.group.format)]
+        if plan.needs_records or isinstance(converter, Rejection):
+            return False
+        return plan.selection.has(converter.format) and plan.selection.only_name in (None, converter.format.name)
 
     def _excluding(self, piece: Piece) -> Excluding | None:
         """What the filter certainly refuses among events of a piece's format."""
@@ -132,11 +172,13 @@ class ChannelPlanner:
                     if self._options.on_new_format == "fail":
                         raise new_format(form)
                     announce(form, self._options)
-            plan = self.plans[number]
+            plan = self._whole[number]
             if any(form.id not in plan.converters for form in known):
                 plan = replace(plan, formats=tuple(dict.fromkeys((*plan.formats, *known))))
-                self.plans[number] = with_formats(plan, known, sum(sizes.values()))
-            pairs += [(self.plans[number], form) for form in known]
+                size = sum(sizes.values())
+                self._whole[number] = with_formats(plan, known, 0 if self._pushdown else size)
+                self.plans[number] = pushed_down(self._whole[number], self._pushdown, size)
+            pairs += [(self._whole[number], form) for form in known]
         # A channel without events counts with its type, whose fields events will fill. In a stream all are to come.
         found = set() if is_stream else {piece.group.channel for piece in pieces}
         awaited = self._own_pairs({info.format for info in self._log.infos.values() if info.id not in found})
@@ -145,7 +187,7 @@ class ChannelPlanner:
         pairs += [(plan, form) for plan, form in awaited if form.id not in ids]
         if not found:
             self._refuse_unreached(awaited)
-        self._unfilled.check(pairs, self.plans, has_all=not awaited)
+        self._unfilled.check(pairs, self._whole, has_all=not awaited)
         self._met |= {format_id for sizes in formats.values() for format_id in sizes}
 
     def check_types(self) -> None:
@@ -153,7 +195,7 @@ class ChannelPlanner:
         self._unfilled.is_open = True
         own = self._own_pairs({info.format for info in self._log.infos.values()})
         self._refuse_unreached(own)
-        self._unfilled.check(own, self.plans, has_all=False)
+        self._unfilled.check(own, self._whole, has_all=False)
 
     def _refuse_unreached(self, own: Sequence[tuple[ReadPlan, Format]]) -> None:
         """Raise PBIO_REJECTED if neither a channel's type nor any other format of the space reaches a wanted type."""
@@ -173,7 +215,7 @@ class ChannelPlanner:
         """The formats of channels' types, with the plans that read them."""
         for info in self._log.infos.values():
             if info.format in ids and info.format not in self._own:
-                plan, form = self.plans[self._number(info)], channel_format(info, self._log.space.formats)
+                plan, form = self._whole[self._number(info)], channel_format(info, self._log.space.formats)
                 if plan.selection.request is not None:
                     plan = _with_request(plan, replace(plan.selection.request, on_reject="drop"))
                 self._own[info.format] = with_formats(plan, [form], 0), form
@@ -188,11 +230,12 @@ class ChannelPlanner:
             # One plan may serve all channels.
             plan = with_units(_with_request(self._base, request), [own])
             self._base = replace(self._base, selection=replace(self._base.selection, units=plan.selection.units))
-            if self.plans and self.plans[0].selection.request == plan.selection.request:
+            if self._whole and self._whole[0].selection.request == plan.selection.request:
                 self._numbers[info.format] = 0
             else:
                 self._numbers[info.format] = len(self.plans)
-                self.plans.append(plan)
+                self._whole.append(plan)
+                self.plans.append(pushed_down(plan, self._pushdown, 0))
         return self._numbers[info.format]
 
     def _stretches(self, pieces: Sequence[Piece]) -> Iterator[tuple[int, Stretch]]:
@@ -290,7 +333,8 @@ def read_stretches(
     began, rows = time.monotonic(), 0
     files = DataFiles(root, fail_on_loss=fail_on_loss)
     found = (batch for number, stretch in reading.stretches for batch in files.read(plans[number], stretch))
-    for batch in gather(found, next(iter(plans.values())).limits):
+    first = next(iter(plans.values()))
+    for batch in chain(gather(found, first.limits), first.counted(reading.counted)):
         rows += batch.num_rows
         yield batch
     took = 1000 * (time.monotonic() - began)

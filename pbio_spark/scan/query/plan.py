@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from datetime import UTC, tzinfo
+from typing import Protocol
 from uuid import uuid4
 
 import pyarrow as pa
@@ -19,12 +21,16 @@ from pbio_spark.columns import (
     plan_read,
     schema_to_symbols,
     with_converters,
+    with_pushdown,
     with_units,
 )
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
 from pbio_spark.options.options import Options
+from pbio_spark.pushdown.binding import bound
+from pbio_spark.pushdown.predicates import Predicate, all_of
+from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.scan.query.request import options_to_request
 from pbio_spark.scan.query.schema import presentation_of
 from pbio_spark.scan.query.store import store_of
@@ -64,6 +70,7 @@ class QueryPlanner:
         is_projection: the user named the columns.
         is_stream: formats that the options name may appear later.
         is_open: unknown formats may appear, and fill what known ones do not.
+        pushdown: what the query needs of the columns, besides the option `predicate`; None for everything.
     """
 
     options: Options
@@ -71,10 +78,12 @@ class QueryPlanner:
     is_projection: bool
     is_stream: bool = False
     is_open: bool = False
+    pushdown: Pushdown | None = None
     unfilled: Unfilled = field(init=False)
 
     def __post_init__(self) -> None:
         self.unfilled = Unfilled(self.options, self.is_projection, self.is_open)
+        self.pushdown = options_to_pushdown(self.options, self.schema, self.pushdown)
 
     def plan(self, coming: Coming, folders: Sequence[str] = ()) -> ReadPlan:
         """The plan of reading records, compiled and checked.
@@ -85,9 +94,9 @@ class QueryPlanner:
         Raises PBIO_INCOMPATIBLE_TYPE, PBIO_AMBIGUOUS_NAME and PBIO_NAME_COLLISION for impossible columns,
         PBIO_UNFILLED, and what `options_to_request` and `with_formats` raise.
         """
-        plan = with_formats(self._uncompiled(coming, folders), coming.formats, coming.size)
+        plan = with_formats(self._uncompiled(coming, folders), coming.formats, 0 if self.pushdown else coming.size)
         self.unfilled.check([(plan, form) for form in coming.formats], [plan], coming.counts)
-        return plan
+        return pushed_down(plan, self.pushdown, coming.size)
 
     def units(self, coming: Coming) -> Units:
         """The units of the columns once some records have come."""
@@ -108,6 +117,37 @@ class QueryPlanner:
         is_union = not (self.is_projection or self.options.reader_format) and self.options.merge_schema
         selection = replace(selection, request=request, query=uuid4().hex if is_union else "", units=coming.units)
         return selection_to_plan(selection, self.options, described)
+
+
+class PredicateOptions(Protocol):
+    """The options that select rows."""
+
+    @property
+    def predicate(self) -> Predicate | None: ...
+    @property
+    def time_zone(self) -> tzinfo | None: ...
+
+
+def options_to_pushdown(options: PredicateOptions, table: pa.Schema, asked: Pushdown | None) -> Pushdown | None:
+    """What a query needs of a table, with the option `predicate`; None for all of it. Raises what `bound` raises."""
+    pushdown = asked or Pushdown(table)
+    if options.predicate is not None:
+        own = bound(options.predicate, table, options.time_zone or UTC)
+        pushdown = replace(pushdown, predicate=all_of([own, pushdown.predicate]))
+    return None if pushdown == Pushdown(table) else pushdown
+
+
+def pushed_down(plan: ReadPlan, pushdown: Pushdown | None, size: int) -> ReadPlan:
+    """A plan of all columns, which has been checked, for what a query needs of so many bytes of records."""
+    if pushdown is None:
+        return plan
+    table = plan.selection.schema
+    decoded = size * len(pushdown.needed(table)) // max(len(table), 1)
+    return with_pushdown(plan, pushdown, fused=_is_fused(decoded, table))
+
+
+def _is_fused(size: int, columns: pa.Schema) -> bool:
+    return size >= max(FUSED, FUSED_COLUMN * len(columns))
 
 
 def options_to_selection(
@@ -172,8 +212,7 @@ def with_formats(plan: ReadPlan, formats: Sequence[Format], size: int) -> ReadPl
     for form in coming:
         _check_collision(form, selection)
     is_strict = request is not None and request.on_reject == "fail"
-    fused = size >= max(FUSED, FUSED_COLUMN * len(selection.data_schema))
-    plan = with_converters(plan, coming, fused=fused, is_strict=is_strict)
+    plan = with_converters(plan, coming, fused=_is_fused(size, selection.data_schema), is_strict=is_strict)
     is_named = bool(selection.names or selection.ids or request is not None)
     only_name = None if is_named else next((form.name for form in formats), None)
     return replace(plan, selection=replace(plan.selection, only_name=only_name))

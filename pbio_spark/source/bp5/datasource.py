@@ -2,60 +2,60 @@
 
 from __future__ import annotations
 
-import json
-from typing import TYPE_CHECKING, NoReturn
+from collections.abc import Sequence
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, NoReturn
 
-from pyspark.sql.datasource import DataSource, DataSourceStreamReader
+from pyspark.sql.datasource import DataSourceStreamReader
 
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import paths_of
 from pbio_spark.source.reason_first import says_reason_first
+from pbio_spark.source.table import TableSource
 
 if TYPE_CHECKING:
+    import pyarrow as pa
     from pyspark.sql.types import StructType
 
-    from pbio_spark.scan.bp5.scan import DatasetScan
+    from pbio_spark.pushdown.pruning import Pushdown
+    from pbio_spark.scan.bp5.options import Bp5Options
     from pbio_spark.scan.follower import Follower
     from pbio_spark.source.bp5.reader import Bp5Reader
 
 
 @says_reason_first
-class Bp5DataSource(DataSource):
-    """ADIOS2's BP5 folders as a Spark data source: `spark.read.format("bp5")`, `spark.readStream`.
-
-    Spark pickles it after `schema()` and calls the other methods on the copy.
-    """
-
-    _scan: DatasetScan | None = None
-    """What `schema()` found; None if the user gave a schema."""
+class Bp5DataSource(TableSource):
+    """ADIOS2's BP5 folders as a Spark data source: `spark.read.format("bp5")`, `spark.readStream`."""
 
     @classmethod
     def name(cls) -> str:
         return "bp5"
 
-    def schema(self) -> StructType:
-        """The columns, if the user gave none. Raises what `scan_datasets` and `scan_to_schema` raise."""
-        from pyspark.sql.types import StructType
-
-        from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
+    @cached_property
+    def _reading(self) -> Bp5Options:
         from pbio_spark.scan.bp5.options import parse_bp5_options
+
+        return parse_bp5_options(self.options, Scope.READ, Scope.STREAM)
+
+    def infer(self) -> pa.Schema:
+        """Raises what `scan_datasets` and `scan_to_schema` raise."""
         from pbio_spark.scan.bp5.plan import scan_to_schema
         from pbio_spark.scan.bp5.scan import scan_datasets
 
-        options = parse_bp5_options(self.options, Scope.READ, Scope.STREAM)
-        self._scan = scan_datasets(paths_of(self.options), options).surveyed()
-        return StructType.fromJson(json.loads(arrow_to_spark_json(scan_to_schema(self._scan))))
+        self._scan = scan_datasets(paths_of(self.options), self._reading).surveyed()
+        return scan_to_schema(self._scan)
 
-    def reader(self, schema: StructType) -> Bp5Reader:
+    def chosen_columns(self) -> Sequence[str]:
+        return () if self._reading.rows == "elements" else self._reading.columns
+
+    def plan(self, table: pa.Schema, pushdown: Pushdown, snapshot: Any) -> Bp5Reader:
         from pbio_spark.scan.bp5.options import parse_bp5_options
         from pbio_spark.scan.bp5.scan import scan_datasets
-        from pbio_spark.source.arrow import spark_to_arrow
         from pbio_spark.source.bp5.reader import Bp5Reader
 
         options = parse_bp5_options(self.options, Scope.READ)
-        scan = self._scan or scan_datasets(paths_of(self.options), options)
-        return Bp5Reader(scan, spark_to_arrow(schema))
+        return Bp5Reader(self._scan or snapshot or scan_datasets(paths_of(self.options), options), table, pushdown)
 
     def writer(self, schema: StructType, overwrite: bool) -> NoReturn:
         raise _only_read()

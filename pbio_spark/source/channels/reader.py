@@ -11,6 +11,7 @@ from pyspark.sql.datasource import DataSourceReader, InputPartition
 from pbio_spark.channels import OF_BATCHES, Position
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
+from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.scan.channels.log import ChannelLog
 from pbio_spark.scan.channels.plan import ChannelPlanner, TaskReading, read_stretches
 from pbio_spark.source.reason_first import says_reason_first
@@ -31,17 +32,30 @@ class ChannelReader(DataSourceReader):
     """Reads events of channels. The constructor plans everything, because Spark pickles the reader before it calls
     it."""
 
-    def __init__(self, root: str, options: Options, schema: pa.Schema, *, is_projection: bool) -> None:
+    def __init__(
+        self,
+        root: str,
+        options: Options,
+        schema: pa.Schema,
+        *,
+        is_projection: bool,
+        pushdown: Pushdown | None = None,
+        latest: Position | None = None,
+    ) -> None:
         """Plan.
 
         Args:
             is_projection: the user named the columns.
+            pushdown: what the query needs of them.
+            latest: the end of the log when the DataFrame was first read.
 
         Raises what `ChannelLog` and `ChannelPlanner` raise.
         """
         channels = ChannelLog(root, options, OF_BATCHES)
         try:
-            self._plan(channels, root, options, schema, is_projection)
+            self.snapshot = channels.end if latest is None else latest
+            planner = ChannelPlanner(channels, options, schema, is_projection=is_projection, pushdown=pushdown)
+            self._plan(channels, root, options, planner)
         except BaseException:
             if channels.eager is not None and channels.eager.is_new:
                 channels.eager.leave()
@@ -49,10 +63,9 @@ class ChannelReader(DataSourceReader):
         if channels.eager is not None and channels.eager.is_new:
             log.warning("%s: sources run this code for %r from now on, so it has no events yet", root, options.channel)
 
-    def _plan(self, channels: ChannelLog, root: str, options: Options, schema: pa.Schema, is_projection: bool) -> None:
+    def _plan(self, channels: ChannelLog, root: str, options: Options, planner: ChannelPlanner) -> None:
         said = options.ending_offsets
-        end = channels.end if isinstance(said, str) else Position(*said)
-        planner = ChannelPlanner(channels, options, schema, is_projection=is_projection)
+        end = self.snapshot if isinstance(said, str) else Position(*said)
         self._root = root
         self._fail = options.fail_on_data_loss
         first = channels.first("earliest")
@@ -60,6 +73,7 @@ class ChannelReader(DataSourceReader):
             reason = f"endingOffsets {end} comes before startingOffsets {first.position}"
             raise PbioError("PBIO_BAD_OPTION", reason, hint="exchange the two")
         self._partitions = planner.partitions(channels.pieces(first, end))
+        self.size = sum(reading.bytes for reading in self._partitions)
         self._plans = dict(enumerate(planner.plans))
 
     def __getstate__(self) -> dict[str, object]:

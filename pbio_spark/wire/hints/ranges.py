@@ -34,6 +34,7 @@ class Ranges:
         kinds: of each field: `i`, `u` or `f`.
         least, most: int64[fields, blocks] of keys (see `keys_to_values`). NaN does not count; a null counts as zero, as
             programs see it.
+        nans: bool[fields, blocks]: whether there is a NaN; empty if that is not known.
 
     All are bytes, little-endian, so that ranges can be compared and sent.
     """
@@ -43,6 +44,7 @@ class Ranges:
     kinds: str = ""
     least: bytes = b""
     most: bytes = b""
+    nans: bytes = b""
 
     @property
     def blocks(self) -> int:
@@ -65,6 +67,13 @@ class Ranges:
         least, most = (np.frombuffer(keys, _WORD)[row] for keys in (self.least, self.most))
         return keys_to_values(least, self.kinds[at]), keys_to_values(most, self.kinds[at])
 
+    def has_nan(self, path: Path) -> npt.NDArray[np.bool_]:
+        """In which blocks a known field may be NaN."""
+        at = self.paths.index(path)
+        if not self.nans:
+            return np.full(self.blocks, self.kinds[at] == "f")
+        return np.frombuffer(self.nans, np.uint8)[at * self.blocks : (at + 1) * self.blocks].astype(np.bool_)
+
     def unlike(self, other: Ranges) -> Iterator[tuple[str, int]]:
         """The differences from other ranges of the same blocks: what differs, and in which block."""
         for block in np.flatnonzero(self.records != other.records).tolist():
@@ -76,6 +85,8 @@ class Ranges:
                 differs = np.ones(self.blocks, np.bool_) if true is None else own != true
                 for block in np.flatnonzero(differs).tolist():
                     yield f"the {name} {'.'.join(path)}", block
+            for block in np.flatnonzero(other.has_nan(path) & ~self.has_nan(path)).tolist() if theirs else ():
+                yield f"the NaN in {'.'.join(path)}", block
 
 
 def keys_to_values(keys: npt.NDArray[np.int64], kind: str) -> npt.NDArray[Any]:
@@ -105,6 +116,7 @@ def ranges_to_json(ranges: Ranges) -> dict[str, Any]:
         "fields": [[kind, *path] for kind, path in zip(ranges.kinds, ranges.paths, strict=True)],
         "least": b64encode(ranges.least).decode(),
         "most": b64encode(ranges.most).decode(),
+        "nans": b64encode(ranges.nans).decode(),
     }
 
 
@@ -114,11 +126,12 @@ def ranges_from_json(said: Any, blocks: int) -> Ranges | None:
         fields = [(str(kind), tuple(map(str, path))) for kind, *path in said["fields"]]
         values = (b64decode(said[name], validate=True) for name in ("counts", "least", "most"))
         counts, least, most = values
+        nans = b64decode(said.get("nans", ""), validate=True)
     except (ValueError, LookupError, TypeError):
         return None
     size = _WORD.itemsize * blocks
     if len(counts) != size or len(least) != size * len(fields) or len(most) != len(least):
         return None
-    if not all(kind in ("i", "u", "f") and path for kind, path in fields):
+    if len(nans) not in (0, blocks * len(fields)) or not all(kind in ("i", "u", "f") and path for kind, path in fields):
         return None
-    return Ranges(counts, tuple(path for _, path in fields), "".join(kind for kind, _ in fields), least, most)
+    return Ranges(counts, tuple(path for _, path in fields), "".join(kind for kind, _ in fields), least, most, nans)

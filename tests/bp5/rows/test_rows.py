@@ -146,7 +146,10 @@ def test_columns_that_cannot_be_are_errors(tmp_path: Path, column: pa.Field, cod
         ({"rows": "elements", "variables": "z"}, "PBIO_UNFILLED"),
         ({"where": "{ return input.nothing; }"}, "PBIO_BAD_PROGRAM"),
         ({"where": "{ return 1 / (input.step - input.step); }"}, "PBIO_TRAP"),
-        ({"columns": "a"}, "PBIO_BAD_OPTION.*does not apply to rows=steps(.|\n)*hint: rows=elements has such columns"),
+        (
+            {"indexColumns": "a"},
+            "PBIO_BAD_OPTION.*does not apply to rows=steps(.|\n)*hint: rows=elements has such columns",
+        ),
         ({"rows": "attributes", "variables": "x"}, "PBIO_BAD_OPTION.*'variables' does not apply to rows=attributes"),
         ({"where": "{ }"}, "PBIO_BAD_PROGRAM.*the where is empty, which keeps nothing"),
         ({"where": "@file"}, "PBIO_BAD_PROGRAM(.|\n)*hint: @FILE is for command lines"),

@@ -15,7 +15,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
 from pbio_spark.scan.listing import list_files
 from pbio_spark.scan.partitions import partition_schema, partition_value
-from pbio_spark.scan.planning import scan_files
+from pbio_spark.scan.planning import files_to_read, scan_files
 
 
 @pytest.fixture
@@ -118,7 +118,10 @@ def test_a_folder_of_channel_spaces_names_one(tmp_path: Path, recursive: str) ->
     for name in ("a", "b"):
         ChannelSpace.create(str(tmp_path / name))
     with pytest.raises(PbioError, match=r"\[PBIO_CHANNEL_SPACE\]") as caught:
-        scan_files([str(tmp_path)], Options(recursive_file_lookup=recursive == "true"), all_formats=True)
+        scan_files(
+            files_to_read([str(tmp_path)], Options(recursive_file_lookup=recursive == "true")),
+            Options(recursive_file_lookup=recursive == "true"),
+        )
     assert caught.value.file == str(tmp_path / "a")
 
 

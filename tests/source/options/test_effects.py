@@ -110,6 +110,9 @@ READS = {
     "onReject": ("drop", "versions", {"readerFormat": N.record, "diffThreshold": 0}, {"n": [1]}),
     "onUnfilled": ("ignore", "one", {"schema": M}, {"m": [None]}),
     "filter": (ABOVE, "four", {}, {"n": [2, 3, 4]}),
+    "columns": (["m"], "versions", {}, {"m": [None, 7]}),
+    "predicate": ("n IN (1, 4)", "four", {}, {"n": [1, 4]}),
+    "timeZone": ("+02:00", "versions", {"modifiedBefore": "2001-09-09T02:00:00"}, "PBIO_NO_SCHEMA"),
     "transform": ("{ output.m = -input.n; }", "one", {"schema": M}, {"m": [-1]}),
 }
 """By option: its value, the path, other options, and the outcome."""
@@ -319,6 +322,14 @@ def test_statistics(spark, dataset):
     options = {"rows": "elements", "variables": "table", "columns": "a,b", "where": "{ return input.a > 3; }"}
     assert read_bp5(spark.read, dataset, **options)["step"] == [0, 3]
     assert read_bp5(spark.read, dataset, **options, trustStatistics="all")["step"] == [3]
+
+
+@sees("predicate timeZone", Bp5Options)
+def test_a_predicate_on_datasets(spark, dataset):
+    assert read_bp5(spark.read, dataset, predicate="step BETWEEN 1 AND 2", columns="step") == {"step": [1, 2]}
+    os.utime(dataset / "md.idx", (1e9, 1e9))
+    options = {"modifiedAfter": "2001-09-09T02:00:00", "timeZone": "Europe/Paris"}
+    assert read_bp5(spark.read, dataset, **options)["step"] == [0, 1, 2, 3]
 
 
 @sees("mode columnNameOfCorruptRecord metadataColumn unsignedLongAs onUnfilled", Bp5Options)

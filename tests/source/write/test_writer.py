@@ -17,7 +17,7 @@ from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
 from pbio_spark.output.folders import FolderColumns
-from pbio_spark.scan.planning import scan_files
+from pbio_spark.scan.planning import files_to_read, scan_files
 from pbio_spark.source.reader import PbioPartition, PbioReader
 from pbio_spark.source.writer import PbioWriter, TaskMessage
 from pbio_spark.storage.version import FileVersion
@@ -183,7 +183,9 @@ def test_files_of_one_block_have_outlines_that_leave_them_out(spark: SparkSessio
     def kept(**options: object) -> tuple[list[int], int]:
         parsed = Options(filter="{ return input.id >= 19000 && input.id < 19990; }", **options)  # type: ignore[arg-type]
         reader = PbioReader(
-            scan_files([str(tmp_path)], parsed, all_formats=True), pa.schema([("id", pa.int64())]), is_projection=True
+            scan_files(files_to_read([str(tmp_path)], parsed), parsed),
+            pa.schema([("id", pa.int64())]),
+            is_projection=True,
         )
         splits = [split for part in reader.partitions() if isinstance(part, PbioPartition) for split in part.splits]
         batches = [batch for part in reader.partitions() for batch in reader.read(part)]

@@ -11,12 +11,14 @@ from typing import TypeAlias
 import numpy as np
 import numpy.typing as npt
 
-from ecode.analysis.bounds import Bound
 from pbio_spark.bp5.data.arrays import Targets
 from pbio_spark.bp5.meta.blocks import Blocks
 from pbio_spark.bp5.meta.index import Int64s
+from pbio_spark.bp5.meta.metadata import Array
 from pbio_spark.bp5.rows.arrow.leaves import scaled
 from pbio_spark.bp5.rows.where import Given
+from pbio_spark.pushdown.predicates import Condition
+from pbio_spark.pushdown.statistics import Statistics, may_hold
 
 Bools: TypeAlias = npt.NDArray[np.bool_]
 
@@ -140,7 +142,12 @@ def around_blocks(blocks: Blocks, touch: Int64s, box: Box) -> tuple[Box, Blocks]
     return around, replace(found, start=found.start - low, shape=np.array([around.shape]))
 
 
-def blocks_may_hold(blocks: Blocks, given: Given, bound: Bound, scale: float | None) -> Bools | None:
+def ranges_may_hold(bound: Condition, least: Array, most: Array) -> Bools:
+    """The ranges of values in which a bound can hold."""
+    return may_hold(bound, lambda _: Statistics(least, most), len(least))
+
+
+def blocks_may_hold(blocks: Blocks, given: Given, bound: Condition, scale: float | None) -> Bools | None:
     """The blocks in which a bound can hold, by their least and greatest values; None if unknown."""
     if blocks.least is None or blocks.most is None:
         return None
@@ -149,13 +156,13 @@ def blocks_may_hold(blocks: Blocks, given: Given, bound: Bound, scale: float | N
         least, most = most, least
     if given.kind is None or not np.can_cast(least.dtype, given.kind):
         return None
-    return bound.may_hold(least.astype(given.kind), most.astype(given.kind))
+    return ranges_may_hold(bound, least.astype(given.kind), most.astype(given.kind))
 
 
-def gaps_may_hold(blocks: Blocks, given: Given, bound: Bound) -> bool:
+def gaps_may_hold(blocks: Blocks, given: Given, bound: Condition) -> bool:
     """Whether a single array has places without a block, where a program sees zero, and a bound can hold for that."""
     zero = np.zeros(1, given.kind)
-    return bool(bound.may_hold(zero, zero).all()) and not _cover_all(blocks)
+    return bool(ranges_may_hold(bound, zero, zero).all()) and not _cover_all(blocks)
 
 
 def _cover_all(blocks: Blocks) -> bool:
@@ -163,16 +170,16 @@ def _cover_all(blocks: Blocks) -> bool:
     return targets.cover_all(blocks.shape.prod(axis=1))
 
 
-def blocks_allow(blocks: Blocks, may_hold: Bools, along: int, *, gaps: bool) -> Bools | bool:
+def blocks_allow(blocks: Blocks, holds: Bools, along: int, *, gaps: bool) -> Bools | bool:
     """The places along a dimension where a bound can hold.
 
     Args:
-        blocks, may_hold: of a part of an array, and in which of them it can hold.
+        blocks, holds: of a part of an array, and in which of them it can hold.
         gaps: whether it can hold between them, if there are gaps.
     """
     if gaps and not _cover_all(blocks):
         return True
     allowed = np.zeros(int(blocks.shape[0, along]), np.bool_)
-    for start, count in zip(blocks.start[may_hold, along], blocks.count[may_hold, along], strict=True):
+    for start, count in zip(blocks.start[holds, along], blocks.count[holds, along], strict=True):
         allowed[start : start + count] = True
     return allowed

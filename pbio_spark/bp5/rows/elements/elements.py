@@ -9,7 +9,6 @@ from typing import Any, TypeAlias
 import numpy as np
 import pyarrow as pa
 
-from ecode.analysis.bounds import Bound
 from pbio_spark.bp5.data.arrays import EXPANSION, ROOM, Elements, read_arrays
 from pbio_spark.bp5.data.flat import flat_array
 from pbio_spark.bp5.folder import DatasetFolder
@@ -29,6 +28,7 @@ from pbio_spark.bp5.rows.elements.boxes import (
     clip,
     cut,
     gaps_may_hold,
+    ranges_may_hold,
     touching,
 )
 from pbio_spark.bp5.rows.elements.counted import CountedColumns
@@ -39,6 +39,7 @@ from pbio_spark.bp5.rows.wanted import ColumnOf, DatasetPart, Wanted
 from pbio_spark.bp5.rows.where import Given, numbers_to_column, scalars_to_column
 from pbio_spark.bp5.trouble import bad, placed
 from pbio_spark.errors import PbioError
+from pbio_spark.pushdown.predicates import Condition
 
 Around: TypeAlias = Sequence[tuple[Box, Int64s]]
 """The parts of a box that have chosen elements, and which those are of each part."""
@@ -123,18 +124,17 @@ class _Rows:
                     yield from self._box(unit, some)
 
     def _narrowed(self, unit: Unit, box: Box) -> Iterator[Box]:
-        """The parts of a box in which the least and greatest values of blocks allow a row to pass `where`."""
-        where = self.wanted.where
-        if where is None or not where.bounds:
+        """The parts of a box in which the least and greatest values of blocks allow a row to be wanted."""
+        if not self.wanted.bounds:
             yield box
             return
         along = box.along
         may_pass = np.ones(box.shape[along], np.bool_)
-        for given, bound in where.bounds:
+        for given, bound in self.wanted.bounds:
             if given.name in self.wanted.index_names and not given.is_step:
                 if self.wanted.index_names.index(given.name) == along:
                     index = np.arange(box.low[along], box.high[along])
-                    may_pass &= bound.may_hold(index, index)
+                    may_pass &= ranges_may_hold(bound, index, index)
                 continue
             variable = self.wanted.variable_of(given.name)
             blocks = None if given.is_step else unit.arrays.get(variable)
@@ -152,11 +152,11 @@ class _Rows:
                 may_pass &= blocks_allow(some, kept, along, gaps=gaps)
                 continue
             one = self._given(given, unit, Box((0,) * len(box.low), (1,) * len(box.low)), {})
-            if not bound.may_hold(one.data, one.data).all():
+            if not ranges_may_hold(bound, one.data, one.data).all():
                 return
         yield from box.runs(may_pass)
 
-    def _allowed(self, unit: Unit, given: Given, bound: Bound, blocks: Blocks) -> tuple[Bools | None, bool]:
+    def _allowed(self, unit: Unit, given: Given, bound: Condition, blocks: Blocks) -> tuple[Bools | None, bool]:
         """In which blocks of an array a bound can hold, and whether it can between them."""
         if (given, bound) not in unit.allowed:
             scale = self.part.scales.get(blocks.variable.name)

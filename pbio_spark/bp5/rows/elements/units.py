@@ -6,7 +6,6 @@ from dataclasses import dataclass, field, replace
 
 import numpy as np
 
-from ecode.analysis.bounds import Bound
 from pbio_spark.bp5.data.arrays import Elements
 from pbio_spark.bp5.data.flat import Flat
 from pbio_spark.bp5.meta.blocks import Blocks
@@ -15,6 +14,7 @@ from pbio_spark.bp5.meta.metadata import Array
 from pbio_spark.bp5.meta.variables import Shape
 from pbio_spark.bp5.rows.elements.boxes import Bools, Box
 from pbio_spark.bp5.rows.where import Given
+from pbio_spark.pushdown.predicates import Condition
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +46,7 @@ class Unit:
     row: int
     shape: tuple[int, ...]
     arrays: dict[str, Blocks]
-    allowed: dict[tuple[Given, Bound], tuple[Bools | None, bool]] = field(default_factory=dict)
+    allowed: dict[tuple[Given, Condition], tuple[Bools | None, bool]] = field(default_factory=dict)
     undone: dict[str, Undone] = field(default_factory=dict)
     flat: dict[str, Flat | None] = field(default_factory=dict)
 

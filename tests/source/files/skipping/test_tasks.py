@@ -35,7 +35,7 @@ def ordered(tmp_path: Path) -> Path:
 
 def reader_of(folder: Path, **options: object) -> PbioReader:
     parsed = Options(filter="{ return input.a > 90; }", max_partition_bytes=2_000, **options)  # type: ignore[arg-type]
-    scan = planning.scan_files([str(folder)], parsed, all_formats=True)
+    scan = planning.scan_files(planning.files_to_read([str(folder)], parsed), parsed)
     return PbioReader(scan, pa.schema([("a", pa.int32())]), is_projection=True)
 
 
@@ -62,7 +62,7 @@ def test_where_all_files_are_spared_one_task_notes_them(ordered: Path, monkeypat
     noted: list[str] = []
     monkeypatch.setattr(reader_module, "note_files", noted.extend)
     parsed = Options(filter="{ return input.a > 500; }", max_partition_bytes=1_000)
-    scan = planning.scan_files([str(ordered)], parsed, all_formats=True)
+    scan = planning.scan_files(planning.files_to_read([str(ordered)], parsed), parsed)
     reader = PbioReader(scan, pa.schema([("a", pa.int32())]), is_projection=True)
     (partition,) = reader.partitions()
     assert list(reader.read(partition)) == []

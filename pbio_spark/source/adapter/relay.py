@@ -1,0 +1,114 @@
+"""The Python end of the JVM adapter: what it tells of a query, and the reader that answers it."""
+
+from __future__ import annotations
+
+import json
+import pickle
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from decimal import Decimal
+from typing import Any
+
+import pyarrow as pa
+from pyspark.sql.datasource import DataSourceReader, InputPartition
+from pyspark.sql.types import StructType
+
+from pbio_spark.pushdown.binding import find_column
+from pbio_spark.pushdown.predicates import Condition, Predicate, all_of, any_of, compared, negated
+from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.source.arrow import spark_to_arrow
+from pbio_spark.source.table import TableSource
+
+_OPS = {"IN": "in", "IS_NULL": "is null", "IS_NOT_NULL": "is not null", "STARTS_WITH": "starts with"}
+
+
+def relayed(source: bytes, query: bytes, note: bytes) -> TableSource:
+    """A source with a query. The adapter calls it by a pickle, the only message that Spark passes on for each scan.
+
+    Args:
+        source: pickled, as Spark created it for the table.
+        query: JSON.
+        note: the pickled last partition of the table's first scan; empty for that scan.
+    """
+    made: TableSource = pickle.loads(source)  # noqa: S301 - Spark's own pickles of our objects
+    said = json.loads(query)
+    snapshot = pickle.loads(note).value[1] if note else None  # noqa: S301
+    keeps = not note and not made.has_snapshot
+    table = StructType.fromJson(json.loads(said["table"]))
+    made.relayed = Relayed(table, said["filters"], said["limit"], said["count"], snapshot, keeps)
+    return made
+
+
+@dataclass(frozen=True, slots=True)
+class Relayed:
+    """A query on a table.
+
+    Attributes:
+        filters: each is `[name, operand, ...]`; a column is its path, a constant the text of what Arrow stores.
+        limit: the rows that suffice; negative for all.
+        is_count: whether each task gives only the number of its rows.
+        snapshot: what the first scan of the table has found.
+        keeps_snapshot: whether later scans need that of this one.
+    """
+
+    table: StructType
+    filters: list[Any]
+    limit: int
+    is_count: bool
+    snapshot: Any
+    keeps_snapshot: bool
+
+    def pushdown(self, table: pa.Schema, result: StructType) -> Pushdown:
+        predicate = all_of(_predicate(said, table) for said in self.filters)
+        return Pushdown(pa.schema([]) if self.is_count else spark_to_arrow(result), predicate)
+
+    def reader(self, inner: DataSourceReader) -> DataSourceReader:
+        note = InputPartition((f"size={inner.size};", inner.snapshot if self.keeps_snapshot else None))
+        return _Reader(inner, self.limit, self.is_count, note)
+
+
+def _predicate(said: list[Any], table: pa.Schema) -> Predicate:
+    name, *operands = said
+    if name in ("AND", "OR"):
+        return (all_of if name == "AND" else any_of)(_predicate(part, table) for part in operands)
+    if name == "NOT":
+        return negated(_predicate(operands[0], table))
+    path, type_ = find_column(table, tuple(operands[0]))
+    values = tuple(_constant(text, type_) for text in operands[1:])
+    return Condition(path, _OPS[name], values) if name in _OPS else compared(path, name, values[0])
+
+
+def _constant(text: str, type_: pa.DataType) -> object:
+    if pa.types.is_decimal(type_):
+        return int(Decimal(f"{text}e{type_.scale}"))
+    if pa.types.is_boolean(type_):
+        return text == "true"
+    return text if pa.types.is_string(type_) else float(text) if pa.types.is_floating(type_) else int(text)
+
+
+class _Reader(DataSourceReader):
+    """Applies the limit or the count. Its last partition is a note, which the adapter reads and takes away."""
+
+    def __init__(self, inner: DataSourceReader, limit: int, is_count: bool, note: InputPartition) -> None:
+        self._inner, self._limit, self._is_count, self._note = inner, limit, is_count, note
+
+    def __getstate__(self) -> dict[str, object]:
+        return {**self.__dict__, "_note": None}
+
+    def partitions(self) -> list[InputPartition]:
+        # Spark adds up the counts, and the sum of none would be null.
+        return [*(self._inner.partitions() or [InputPartition(None)] * self._is_count), self._note]
+
+    def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
+        batches = self._inner.read(partition)
+        if self._is_count:
+            return iter([pa.record_batch({"count": [sum(batch.num_rows for batch in batches)]})])
+        return iter(batches) if self._limit < 0 else _first(batches, self._limit)
+
+
+def _first(batches: Iterable[pa.RecordBatch], rows: int) -> Iterator[pa.RecordBatch]:
+    for batch in batches:
+        yield batch.slice(0, min(rows, batch.num_rows))
+        rows -= batch.num_rows
+        if rows <= 0:
+            return

@@ -1,0 +1,88 @@
+"""What the data sources "pbio" and "bp5" share: their schema, and a batch reader of what a query needs.
+
+Light to import, since Spark imports it in processes that may never use it; the methods import what they need.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+from pyspark.sql.datasource import DataSource, DataSourceReader
+
+from pbio_spark.errors import PbioError
+
+if TYPE_CHECKING:
+    import pyarrow as pa
+    from pyspark.sql.types import StructType
+
+    from pbio_spark.pushdown.pruning import Pushdown
+    from pbio_spark.source.adapter.relay import Relayed
+
+
+class TableSource(DataSource):
+    """A source of one table. Spark pickles it after `schema()` and calls the other methods on the copy."""
+
+    relayed: Relayed | None = None
+    """What the JVM adapter tells of a query."""
+
+    _inferred: StructType | None = None
+    """All columns that `schema()` found; None if the user gave a schema."""
+
+    _scan: Any = None
+    """What `schema()` found at the paths."""
+
+    _is_planned = False
+
+    @property
+    def has_snapshot(self) -> bool:
+        """Whether all its readers read the same data."""
+        return self._scan is not None
+
+    def infer(self) -> pa.Schema:
+        """All columns of the table; sets `_scan`."""
+        raise NotImplementedError
+
+    def chosen_columns(self) -> Sequence[str]:
+        """The columns that options choose; none for all."""
+        raise NotImplementedError
+
+    def plan(self, table: pa.Schema, pushdown: Pushdown, snapshot: Any) -> DataSourceReader:
+        """The reader, with its `size` in bytes, and a `snapshot` with which a later one reads the same data."""
+        raise NotImplementedError
+
+    def schema(self) -> StructType:
+        """The columns, if the user gave none. Raises what `infer` and `chosen` raise."""
+        from pyspark.sql.types import StructType
+
+        from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
+        from pbio_spark.pushdown.pruning import chosen
+
+        table, names = self.infer(), self.chosen_columns()
+        self._inferred = StructType.fromJson(json.loads(arrow_to_spark_json(table)))
+        return StructType.fromJson(json.loads(arrow_to_spark_json(chosen(table, names)))) if names else self._inferred
+
+    def reader(self, schema: StructType) -> DataSourceReader:
+        from pbio_spark.pushdown.pruning import Pushdown
+        from pbio_spark.source.arrow import spark_to_arrow
+
+        relayed = self.relayed
+        table = schema if relayed is None else relayed.table
+        if self.chosen_columns():
+            # A table in the catalog keeps the columns that the option chose when it was created.
+            if self._inferred is None and self.schema().simpleString() != table.simpleString():
+                hint = "leave one of them out"
+                raise PbioError("PBIO_BAD_OPTION", "the schema differs from the option columns", hint=hint)
+            table = self._inferred
+        columns = spark_to_arrow(table)
+        if relayed is None:
+            reader = self.plan(columns, Pushdown(columns if table is schema else spark_to_arrow(schema)), None)
+        else:
+            reader = relayed.reader(self.plan(columns, relayed.pushdown(columns, schema), relayed.snapshot))
+        self._is_planned = True
+        return reader
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Each task gets a copy of a planned source, of which it needs only the name."""
+        return {} if self._is_planned else self.__dict__

@@ -71,7 +71,7 @@ def start_spark() -> SparkSession:
     log, error = os.open("build/spark.log", os.O_CREAT | os.O_TRUNC | os.O_WRONLY), os.dup(2)
     os.dup2(log, 2)
     try:
-        return SparkSession.builder.appName("pbio demo").getOrCreate()
+        return pbio.spark_session(SparkSession.builder.appName("pbio demo"))
     finally:
         os.dup2(error, 2)
 

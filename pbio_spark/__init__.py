@@ -17,6 +17,7 @@ its first use, which keeps the import light. The packages below import only thos
     formats    the layout of a sender's records, byte for byte, and their record type
     wire       files and records in plain Python: the oracle for everything compiled
     values     Python and JSON <-> Arrow: one table of rules
+    pushdown   predicates, statistics and the pruning of columns
     columns    record bytes <-> Arrow record batches, by kernels generated per format and schema
     bp5        ADIOS2's BP5 folders: their metadata, arrays and rows
     channels   durable, typed streams of events in a folder, for any number of writers and readers
@@ -94,7 +95,7 @@ if TYPE_CHECKING:
     from pbio_spark.kafka.serializers import PbioDeserializer, PbioSerializer
     from pbio_spark.kafka.store import KafkaStore
     from pbio_spark.source.dispatch import dispatch
-    from pbio_spark.source.session import spark_session
+    from pbio_spark.source.session import register, spark_session
     from pbio_spark.tables import (
         RecordWriter,
         open_writer,
@@ -153,6 +154,7 @@ __all__ = [
     "FileWriter",
     # Spark
     "spark_session",
+    "register",
     "from_pbio",
     "to_pbio",
     "schema_of_pbio",
@@ -208,7 +210,7 @@ _HOMES = {
     "pbio_spark.wire.decode": ("decode",),
     "pbio_spark.wire.writer": ("FileWriter",),
     "pbio_spark.tables": ("read", "read_arrow", "read_batches", "read_formats", "open_writer", "RecordWriter"),
-    "pbio_spark.source.session": ("spark_session",),
+    "pbio_spark.source.session": ("spark_session", "register"),
     "pbio_spark.source.dispatch": ("dispatch",),
     "pbio_spark.functions": ("from_pbio", "to_pbio", "schema_of_pbio", "format_id_of"),
     "pbio_spark.channels": (
@@ -222,7 +224,7 @@ _HOMES = {
     "pbio_spark.errors": ("PbioError",),
 }
 _HOME_OF = {name: home for home, names in _HOMES.items() for name in names}
-_SPARK = ("spark_session", "from_pbio", "to_pbio", "schema_of_pbio", "format_id_of")
+_SPARK = ("spark_session", "register", "from_pbio", "to_pbio", "schema_of_pbio", "format_id_of")
 
 # `from pbio_spark import *` exports what is installed.
 for _library, _names in (("pyspark", _SPARK), ("hypothesis", ("testing",))):

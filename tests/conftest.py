@@ -59,6 +59,8 @@ def short_lived_processes(tmp_path_factory: pytest.TempPathFactory) -> None:
 def spark(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SparkSession]:
     from pyspark.sql import SparkSession
 
+    import pbio_spark
+
     scratch = tmp_path_factory.mktemp("spark")
     # The workers must run this Python and find the packages as they are here, and `pyspark_pbio` by its name.
     os.environ["PYSPARK_PYTHON"] = sys.executable
@@ -73,9 +75,11 @@ def spark(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SparkSession]:
         .config("spark.driver.memory", "1g")
         .config("spark.sql.shuffle.partitions", "2")
         .config("spark.sql.session.timeZone", "UTC")
+        .config("spark.pbio.adapter.enabled", bool(os.environ.get("PBIO_ADAPTER")))
         .config("spark.sql.warehouse.dir", str(scratch / "warehouse"))
         .getOrCreate()
     )
     session.sparkContext.setLogLevel("OFF")
+    pbio_spark.register(session)
     yield session
     session.stop()

@@ -19,7 +19,7 @@ GROUPS = {
         *("encode", "decode", "read", "read_arrow", "read_batches", "read_formats", "open_writer", "RecordWriter"),
         "FileWriter",
     ),
-    "Spark": ("spark_session", "from_pbio", "to_pbio", "schema_of_pbio", "format_id_of", "dispatch"),
+    "Spark": ("spark_session", "register", "from_pbio", "to_pbio", "schema_of_pbio", "format_id_of", "dispatch"),
     "Kafka": ("KafkaStore", "PbioSerializer", "PbioDeserializer"),
     "Event channels": (
         *("ChannelSpace", "Channel", "Submission", "Columns", "Subscription", "Event", "Position"),

@@ -12,6 +12,8 @@ matching   `pbio diff`, `pbio match`, `pbio lineage`: which format reaches which
 hexdump    `pbio hexdump`: one place, byte by byte
 bp5        `pbio bp5`: ADIOS2's BP5 folders
 space      `pbio space`: channel spaces and the events in them; `derive`: derived channels
+query      the flags --columns and --predicate
+jar        the JVM adapter as a file
 gateway    `pbio gateway`: events to and from other programs, over the network
 """
 
@@ -24,7 +26,7 @@ import typer
 
 from ecode.pipe import ends_with_its_reader, is_reader_gone
 from morph import MorphError
-from pbio_spark.cli import bp5, cat, console, convert, formats, gateway, hexdump, index, matching, space, verify
+from pbio_spark.cli import bp5, cat, console, convert, formats, gateway, hexdump, index, jar, matching, space, verify
 from pbio_spark.errors import PbioError
 
 app = typer.Typer(
@@ -48,6 +50,7 @@ for verb in (
     index.index,
     convert.convert,
     hexdump.hexdump,
+    jar.jar,
 ):
     app.command()(verb)
 app.add_typer(space.app, name="space")

@@ -1,21 +1,31 @@
-"""A Spark session whose processes run this Python, whether or not its environment is active."""
+"""A Spark session whose processes run this Python, whether or not its environment is active; and its JVM adapter."""
 
 from __future__ import annotations
 
+import logging
 import os
 import shutil
 import sys
 from pathlib import Path
+from typing import Any
+from weakref import WeakKeyDictionary
 
+import pyspark
 from pyspark import SparkContext
+from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
 from pbio_spark.errors import PbioError
+from pbio_spark.source.adapter.jar import adapter_jar
 
 VARIABLE = "PYSPARK_PYTHON"
+ADAPTER = "spark.pbio.adapter.enabled"
 
 LIMIT, NO_LIMIT = "spark.sql.execution.arrow.maxBytesPerBatch", str(2**31 - 1)
 """Unless this is set, Spark recomputes the size of its batch for every row: up to half the time of a write."""
+
+log = logging.getLogger("pbio_spark.source")
+_registered = WeakKeyDictionary[SparkSession, bool]()
 
 
 def spark_session(builder: SparkSession.Builder | None = None) -> SparkSession:
@@ -25,7 +35,7 @@ def spark_session(builder: SparkSession.Builder | None = None) -> SparkSession:
     package only while its environment is active. This sets the variable to the running Python, unless it is set.
 
     Unless the session has `spark.sql.execution.arrow.maxBytesPerBatch`, it is set to its greatest value, which makes
-    writes 1.3 to 2.5 times as fast (docs/spark/performance.md).
+    writes 1.3 to 2.5 times as fast (docs/spark/performance.md). The JVM adapter is switched on, as by `register`.
 
     Raises PBIO_BAD_OPTION if given anything but a builder; PBIO_OTHER_PYTHON if Spark's JVM is already running and
     starts another Python.
@@ -40,7 +50,54 @@ def spark_session(builder: SparkSession.Builder | None = None) -> SparkSession:
     session = (builder or SparkSession.builder).getOrCreate()
     if LIMIT not in session.conf.getAll:
         session.conf.set(LIMIT, NO_LIMIT)
+    register(session)
     return session
+
+
+def register(spark: SparkSession) -> bool:
+    """Switch the JVM adapter on, through which Spark pushes columns, filters, limits and counts down to the sources.
+
+    Returns whether it is on. It stays off if `spark.pbio.adapter.enabled` is false, and with a warning if it does not
+    fit this Spark. Queries give the same answers without it (docs/spark/pushdown.md).
+
+    Raises PBIO_BAD_OPTION if given anything but a session.
+    """
+    if not hasattr(spark, "readStream"):
+        reason = f"expected a Spark session, not {type(spark).__name__}"
+        raise PbioError("PBIO_BAD_OPTION", reason, hint="register(SparkSession.builder.getOrCreate())")
+    if spark.conf.get(ADAPTER, "true").lower() == "false":
+        return False
+    if spark not in _registered:
+        _registered[spark] = _add_jar(spark)
+    return _registered[spark]
+
+
+def _add_jar(spark: SparkSession) -> bool:
+    try:
+        if spark.version.split(".")[:2] != pyspark.__version__.split(".")[:2]:
+            reason = f"this is PySpark {pyspark.__version__}, but the server runs Spark {spark.version}"
+            raise PbioError("PBIO_NO_ADAPTER", reason, hint="run `pbio jar` there, and add the jar to spark.jars")
+        jar = adapter_jar()
+        if ".connect." in type(spark).__module__:
+            spark.addArtifact(str(jar))
+        else:
+            _add_for_all_threads(spark._jvm, jar)
+            spark.sql(f'ADD JAR "{jar.as_uri()}"')
+    except (PbioError, PySparkException) as error:
+        log.warning("the JVM adapter is off, so Spark pushes nothing down: %s", error)
+        return False
+    return True
+
+
+def _add_for_all_threads(jvm: Any, jar: Path) -> None:
+    """`ADD JAR` changes the class loader of its own thread only; that of `spark-submit` is above all threads'."""
+    mutable = jvm.java.lang.Class.forName("org.apache.spark.util.MutableURLClassLoader")
+    loader, outermost = jvm.java.lang.Thread.currentThread().getContextClassLoader(), None
+    while loader is not None:
+        outermost = loader if mutable.isInstance(loader) else outermost
+        loader = loader.getParent()
+    if outermost is not None:
+        outermost.addURL(jvm.java.net.URL(jar.as_uri()))
 
 
 def _check(python: str | None) -> None:

@@ -25,86 +25,38 @@ How a program is processed, in order:
     cli              the `ecode` command
 
 All of it uses `semantics` (what C does), `outcome` (what a call leaves), `limits`, `errors` and `suggest`; `json_text`
-reads JSON, and `pipe` serves commands whose reader may go away.
+reads JSON, `exports` imports a package's names at their first use, and `pipe` serves commands whose reader may go away.
 
 Record types (`types`) and kernels (`native`) live here although they are not E-code: `morph` and `pbio_spark` use both,
 and this package is the one below them (docs/decisions/0013).
 """
 
-from __future__ import annotations
-
-from importlib import import_module
 from typing import TYPE_CHECKING
 
-from ecode.suggest import no_attribute
+from ecode.exports import lazy_exports
 
 if TYPE_CHECKING:
-    from ecode.analysis.source import check_source
-    from ecode.environment import Function, Mode, Param, service
-    from ecode.errors import (
-        CompileError,
-        CostError,
-        Diagnostic,
-        EcodeError,
-        NotCompilable,
-        ParameterError,
-        Trap,
-        TrapKind,
-    )
-    from ecode.interpreter.row import Row, RowOutcome
-    from ecode.library import PRINTF
-    from ecode.limits import Limits
-    from ecode.outcome import Keep, Outcome, Statics
-    from ecode.program import Program, compile  # noqa: A004
-
-__all__ = [
-    "compile",
-    "Program",
-    "Row",
-    "RowOutcome",
-    "Param",
-    "Mode",
-    "Function",
-    "service",
-    "PRINTF",
-    "Limits",
-    "check_source",
-    "Keep",
-    "Outcome",
-    "Statics",
-    "EcodeError",
-    "CompileError",
-    "CostError",
-    "Diagnostic",
-    "Trap",
-    "TrapKind",
-    "ParameterError",
-    "NotCompilable",
-]
-
-_HOMES = {
-    "analysis.source": ("check_source",),
-    "environment": ("Function", "Mode", "Param", "service"),
-    "errors": (
-        "CompileError",
-        "CostError",
-        "Diagnostic",
-        "EcodeError",
-        "NotCompilable",
-        "ParameterError",
-        "Trap",
-        "TrapKind",
-    ),
-    "interpreter.row": ("Row", "RowOutcome"),
-    "library": ("PRINTF",),
-    "limits": ("Limits",),
-    "outcome": ("Keep", "Outcome", "Statics"),
-    "program": ("Program", "compile"),
-}
-
-
-def __getattr__(name: str) -> object:
-    for home, names in _HOMES.items():
-        if name in names:
-            return getattr(import_module(f"ecode.{home}"), name)
-    raise no_attribute(__name__, name, __all__)
+    from ecode.analysis.source import check_source as check_source
+    from ecode.environment import Function as Function
+    from ecode.environment import Mode as Mode
+    from ecode.environment import Param as Param
+    from ecode.environment import service as service
+    from ecode.errors import CompileError as CompileError
+    from ecode.errors import CostError as CostError
+    from ecode.errors import Diagnostic as Diagnostic
+    from ecode.errors import EcodeError as EcodeError
+    from ecode.errors import NotCompilable as NotCompilable
+    from ecode.errors import ParameterError as ParameterError
+    from ecode.errors import Trap as Trap
+    from ecode.errors import TrapKind as TrapKind
+    from ecode.interpreter.row import Row as Row
+    from ecode.interpreter.row import RowOutcome as RowOutcome
+    from ecode.library import PRINTF as PRINTF
+    from ecode.limits import Limits as Limits
+    from ecode.outcome import Keep as Keep
+    from ecode.outcome import Outcome as Outcome
+    from ecode.outcome import Statics as Statics
+    from ecode.program import Program as Program
+    from ecode.program import compile as compile  # noqa: A004
+else:
+    __all__, __getattr__, __dir__ = lazy_exports(__name__)

@@ -28,88 +28,46 @@ The package knows record types and E-code, but no bytes, no Arrow and no Spark. 
 use, and networkx only for a graph, so that policies and answers stay light.
 """
 
-from __future__ import annotations
-
-from importlib import import_module
 from typing import TYPE_CHECKING
 
-from ecode.suggest import no_attribute
+from ecode.exports import lazy_exports
 
 if TYPE_CHECKING:
-    from morph.comparison.convertible import field_fits
-    from morph.comparison.differences import Comparison, compare, diff, mismatch_ratio, weight
-    from morph.deprecated import answer_from_json, policy_named
-    from morph.errors import MorphError, Problem
-    from morph.evolution.edits import EditScript, edit_script
-    from morph.evolution.lineages import Lineage, lineage
-    from morph.evolution.renames import suspected_renames
-    from morph.evolution.score_matrix import Scores, scores
-    from morph.field_map import FieldSource, StructMap, map_fields
-    from morph.matcher import maxmatch
-    from morph.policy import FFS, PAPER, Criterion, Policy, Rule
-    from morph.resolution import Candidate, Rejection, Resolution
-    from morph.resolver import Resolver, resolve
-    from morph.transforms import Key, Route, Transform, TransformGraph, compile_transform
-
-__all__ = [
-    "resolve",
-    "Resolver",
-    "Resolution",
-    "Rejection",
-    "Candidate",
-    "Policy",
-    "PAPER",
-    "FFS",
-    "Criterion",
-    "Rule",
-    "Transform",
-    "TransformGraph",
-    "compile_transform",
-    "Key",
-    "Route",
-    "diff",
-    "weight",
-    "mismatch_ratio",
-    "compare",
-    "Comparison",
-    "maxmatch",
-    "field_fits",
-    "suspected_renames",
-    "map_fields",
-    "StructMap",
-    "FieldSource",
-    "edit_script",
-    "EditScript",
-    "lineage",
-    "Lineage",
-    "scores",
-    "Scores",
-    "MorphError",
-    "Problem",
-    "answer_from_json",
-    "policy_named",
-]
-
-_HOMES = {
-    "comparison.convertible": ("field_fits",),
-    "comparison.differences": ("Comparison", "compare", "diff", "mismatch_ratio", "weight"),
-    "evolution.edits": ("EditScript", "edit_script"),
-    "deprecated": ("answer_from_json", "policy_named"),
-    "errors": ("MorphError", "Problem"),
-    "field_map": ("FieldSource", "StructMap", "map_fields"),
-    "evolution.lineages": ("Lineage", "lineage"),
-    "matcher": ("maxmatch",),
-    "policy": ("FFS", "PAPER", "Criterion", "Policy", "Rule"),
-    "resolution": ("Candidate", "Rejection", "Resolution"),
-    "resolver": ("Resolver", "resolve"),
-    "evolution.renames": ("suspected_renames",),
-    "evolution.score_matrix": ("Scores", "scores"),
-    "transforms": ("Key", "Route", "Transform", "TransformGraph", "compile_transform"),
-}
-
-
-def __getattr__(name: str) -> object:
-    for home, names in _HOMES.items():
-        if name in names:
-            return getattr(import_module(f"morph.{home}"), name)
-    raise no_attribute(__name__, name, __all__)
+    from morph.comparison.convertible import field_fits as field_fits
+    from morph.comparison.differences import Comparison as Comparison
+    from morph.comparison.differences import compare as compare
+    from morph.comparison.differences import diff as diff
+    from morph.comparison.differences import mismatch_ratio as mismatch_ratio
+    from morph.comparison.differences import weight as weight
+    from morph.deprecated import answer_from_json as answer_from_json
+    from morph.deprecated import policy_named as policy_named
+    from morph.errors import MorphError as MorphError
+    from morph.errors import Problem as Problem
+    from morph.evolution.edits import EditScript as EditScript
+    from morph.evolution.edits import edit_script as edit_script
+    from morph.evolution.lineages import Lineage as Lineage
+    from morph.evolution.lineages import lineage as lineage
+    from morph.evolution.renames import suspected_renames as suspected_renames
+    from morph.evolution.score_matrix import Scores as Scores
+    from morph.evolution.score_matrix import scores as scores
+    from morph.field_map import FieldSource as FieldSource
+    from morph.field_map import StructMap as StructMap
+    from morph.field_map import map_fields as map_fields
+    from morph.matcher import maxmatch as maxmatch
+    from morph.policy import FFS as FFS
+    from morph.policy import PAPER as PAPER
+    from morph.policy import Criterion as Criterion
+    from morph.policy import Policy as Policy
+    from morph.policy import Rule as Rule
+    from morph.resolution import Candidate as Candidate
+    from morph.resolution import Rejection as Rejection
+    from morph.resolution import Resolution as Resolution
+    from morph.resolver import Resolver as Resolver
+    from morph.resolver import resolve as resolve
+    from morph.transforms import Key as Key
+    from morph.transforms import Route as Route
+    from morph.transforms import Transform as Transform
+    from morph.transforms import TransformGraph as TransformGraph
+    from morph.transforms import compile_transform as compile_transform
+else:
+    __all__, __getattr__, __dir__ = lazy_exports(__name__)

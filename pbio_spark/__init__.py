@@ -35,220 +35,98 @@ its first use, which keeps the import light. The packages below import only thos
 Only `source` and `functions` know Spark.
 """
 
-from importlib import import_module
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
+
+from ecode.exports import lazy_exports
 
 if TYPE_CHECKING:
-    from ecode.types import (
-        BOOLEAN,
-        CHAR,
-        ENUMERATION,
-        FLOAT32,
-        FLOAT64,
-        INT8,
-        INT16,
-        INT32,
-        INT64,
-        STRING,
-        UINT8,
-        UINT16,
-        UINT32,
-        UINT64,
-        Array,
-        Field,
-        Notes,
-        Pointer,
-        Record,
-        Ref,
-        Struct,
-        record,
-    )
-    from pbio_spark import explore, testing
-    from pbio_spark.channels import (
-        Channel,
-        ChannelSpace,
-        Columns,
-        DerivationReport,
-        DerivationVersion,
-        EagerSubscription,
-        Event,
-        Modulator,
-        NotDeliveredError,
-        Position,
-        Source,
-        Submission,
-        Subscription,
-        derivations_to_arrow,
-    )
-    from pbio_spark.errors import PbioError
-    from pbio_spark.formats.evolve import evolve
-    from pbio_spark.formats.format import Format
-    from pbio_spark.formats.formats_to_graph import formats_to_graph
-    from pbio_spark.formats.machine import MACHINES, Machine
-    from pbio_spark.formats.record_json import json_to_record as parse_record
-    from pbio_spark.formats.record_json import record_to_json
-    from pbio_spark.formats.store import FolderStore, MemoryStore
-    from pbio_spark.functions import format_id_of, from_pbio, schema_of_pbio, to_pbio
-    from pbio_spark.gateways.evpath import ThinGateway, ThinSender, ThinSettings
-    from pbio_spark.gateways.grid import GridConsumer, GridEvent, GridProducer
-    from pbio_spark.kafka.serializers import PbioDeserializer, PbioSerializer
-    from pbio_spark.kafka.store import KafkaStore
-    from pbio_spark.source.dispatch import dispatch
-    from pbio_spark.source.session import register, spark_session
-    from pbio_spark.tables import (
-        RecordWriter,
-        open_writer,
-        read,
-        read_arrow,
-        read_batches,
-        read_formats,
-    )
-    from pbio_spark.wire.decode import decode
-    from pbio_spark.wire.encode import encode
-    from pbio_spark.wire.writer import FileWriter
+    from ecode.types import BOOLEAN as BOOLEAN
+    from ecode.types import CHAR as CHAR
+    from ecode.types import ENUMERATION as ENUMERATION
+    from ecode.types import FLOAT32 as FLOAT32
+    from ecode.types import FLOAT64 as FLOAT64
+    from ecode.types import INT8 as INT8
+    from ecode.types import INT16 as INT16
+    from ecode.types import INT32 as INT32
+    from ecode.types import INT64 as INT64
+    from ecode.types import STRING as STRING
+    from ecode.types import UINT8 as UINT8
+    from ecode.types import UINT16 as UINT16
+    from ecode.types import UINT32 as UINT32
+    from ecode.types import UINT64 as UINT64
+    from ecode.types import Array as Array
+    from ecode.types import Field as Field
+    from ecode.types import Notes as Notes
+    from ecode.types import Pointer as Pointer
+    from ecode.types import Record as Record
+    from ecode.types import Ref as Ref
+    from ecode.types import Struct as Struct
+    from ecode.types import record as record
+    from pbio_spark import explore as explore
+    from pbio_spark import testing as testing
+    from pbio_spark.channels import Channel as Channel
+    from pbio_spark.channels import ChannelSpace as ChannelSpace
+    from pbio_spark.channels import Columns as Columns
+    from pbio_spark.channels import DerivationReport as DerivationReport
+    from pbio_spark.channels import DerivationVersion as DerivationVersion
+    from pbio_spark.channels import EagerSubscription as EagerSubscription
+    from pbio_spark.channels import Event as Event
+    from pbio_spark.channels import Modulator as Modulator
+    from pbio_spark.channels import NotDeliveredError as NotDeliveredError
+    from pbio_spark.channels import Position as Position
+    from pbio_spark.channels import Source as Source
+    from pbio_spark.channels import Submission as Submission
+    from pbio_spark.channels import Subscription as Subscription
+    from pbio_spark.channels import derivations_to_arrow as derivations_to_arrow
+    from pbio_spark.errors import PbioError as PbioError
+    from pbio_spark.formats.evolve import evolve as evolve
+    from pbio_spark.formats.format import Format as Format
+    from pbio_spark.formats.formats_to_graph import formats_to_graph as formats_to_graph
+    from pbio_spark.formats.machine import MACHINES as MACHINES
+    from pbio_spark.formats.machine import Machine as Machine
+    from pbio_spark.formats.record_json import parse_record as parse_record
+    from pbio_spark.formats.record_json import record_to_json as record_to_json
+    from pbio_spark.formats.store import FolderStore as FolderStore
+    from pbio_spark.formats.store import MemoryStore as MemoryStore
+    from pbio_spark.functions import format_id_of as format_id_of
+    from pbio_spark.functions import from_pbio as from_pbio
+    from pbio_spark.functions import schema_of_pbio as schema_of_pbio
+    from pbio_spark.functions import to_pbio as to_pbio
+    from pbio_spark.gateways.evpath import ThinGateway as ThinGateway
+    from pbio_spark.gateways.evpath import ThinSender as ThinSender
+    from pbio_spark.gateways.evpath import ThinSettings as ThinSettings
+    from pbio_spark.gateways.grid import GridConsumer as GridConsumer
+    from pbio_spark.gateways.grid import GridEvent as GridEvent
+    from pbio_spark.gateways.grid import GridProducer as GridProducer
+    from pbio_spark.kafka.serializers import PbioDeserializer as PbioDeserializer
+    from pbio_spark.kafka.serializers import PbioSerializer as PbioSerializer
+    from pbio_spark.kafka.store import KafkaStore as KafkaStore
+    from pbio_spark.source.dispatch import dispatch as dispatch
+    from pbio_spark.source.session import register as register
+    from pbio_spark.source.session import spark_session as spark_session
+    from pbio_spark.tables import RecordWriter as RecordWriter
+    from pbio_spark.tables import open_writer as open_writer
+    from pbio_spark.tables import read as read
+    from pbio_spark.tables import read_arrow as read_arrow
+    from pbio_spark.tables import read_batches as read_batches
+    from pbio_spark.tables import read_formats as read_formats
+    from pbio_spark.wire.decode import decode as decode
+    from pbio_spark.wire.encode import encode as encode
+    from pbio_spark.wire.writer import FileWriter as FileWriter
+else:
+    __all__, _exported, __dir__ = lazy_exports(__name__)
+    _SPARK = ("spark_session", "register", "from_pbio", "to_pbio", "schema_of_pbio", "format_id_of")
 
-__all__ = [
-    # record types
-    "record",
-    "parse_record",
-    "record_to_json",
-    "Record",
-    "Struct",
-    "Field",
-    "Array",
-    "Pointer",
-    "Ref",
-    "Notes",
-    "INT8",
-    "INT16",
-    "INT32",
-    "INT64",
-    "UINT8",
-    "UINT16",
-    "UINT32",
-    "UINT64",
-    "FLOAT32",
-    "FLOAT64",
-    "CHAR",
-    "BOOLEAN",
-    "ENUMERATION",
-    "STRING",
-    # formats
-    "Format",
-    "evolve",
-    "Machine",
-    "MACHINES",
-    "FolderStore",
-    "MemoryStore",
-    "formats_to_graph",
-    # records and files without Spark
-    "encode",
-    "decode",
-    "read",
-    "read_arrow",
-    "read_batches",
-    "read_formats",
-    "open_writer",
-    "RecordWriter",
-    "FileWriter",
-    # Spark
-    "spark_session",
-    "register",
-    "from_pbio",
-    "to_pbio",
-    "schema_of_pbio",
-    "format_id_of",
-    "dispatch",
-    # Kafka
-    "KafkaStore",
-    "PbioSerializer",
-    "PbioDeserializer",
-    # event channels
-    "ChannelSpace",
-    "Channel",
-    "Submission",
-    "Columns",
-    "Subscription",
-    "Event",
-    "Position",
-    "Modulator",
-    "DerivationReport",
-    "DerivationVersion",
-    "derivations_to_arrow",
-    "EagerSubscription",
-    "Source",
-    "NotDeliveredError",
-    # gateways
-    "GridProducer",
-    "GridConsumer",
-    "GridEvent",
-    "ThinGateway",
-    "ThinSender",
-    "ThinSettings",
-    # errors, pictures, tests
-    "PbioError",
-    "explore",
-    "testing",
-]
+    # `from pbio_spark import *` exports what is installed.
+    for _library, _names in (("pyspark", _SPARK), ("hypothesis", ("testing",))):
+        if find_spec(_library) is None:
+            for _name in _names:
+                __all__.remove(_name)
 
-_HOMES = {
-    "ecode.types": (
-        *("record", "Record", "Struct", "Field", "Array", "Pointer", "Ref", "Notes"),
-        *("INT8", "INT16", "INT32", "INT64", "UINT8", "UINT16", "UINT32", "UINT64"),
-        *("FLOAT32", "FLOAT64", "CHAR", "BOOLEAN", "ENUMERATION", "STRING"),
-    ),
-    "pbio_spark.formats.record_json": ("record_to_json",),
-    "pbio_spark.formats.format": ("Format",),
-    "pbio_spark.formats.evolve": ("evolve",),
-    "pbio_spark.formats.machine": ("Machine", "MACHINES"),
-    "pbio_spark.formats.store": ("FolderStore", "MemoryStore"),
-    "pbio_spark.formats.formats_to_graph": ("formats_to_graph",),
-    "pbio_spark.kafka.store": ("KafkaStore",),
-    "pbio_spark.kafka.serializers": ("PbioSerializer", "PbioDeserializer"),
-    "pbio_spark.wire.encode": ("encode",),
-    "pbio_spark.wire.decode": ("decode",),
-    "pbio_spark.wire.writer": ("FileWriter",),
-    "pbio_spark.tables": ("read", "read_arrow", "read_batches", "read_formats", "open_writer", "RecordWriter"),
-    "pbio_spark.source.session": ("spark_session", "register"),
-    "pbio_spark.source.dispatch": ("dispatch",),
-    "pbio_spark.functions": ("from_pbio", "to_pbio", "schema_of_pbio", "format_id_of"),
-    "pbio_spark.channels": (
-        *("ChannelSpace", "Channel", "Submission", "Columns", "Subscription", "Event", "Position"),
-        *("Modulator", "EagerSubscription", "Source", "DerivationReport", "DerivationVersion"),
-        "derivations_to_arrow",
-        "NotDeliveredError",
-    ),
-    "pbio_spark.gateways.evpath": ("ThinGateway", "ThinSender", "ThinSettings"),
-    "pbio_spark.gateways.grid": ("GridProducer", "GridConsumer", "GridEvent"),
-    "pbio_spark.errors": ("PbioError",),
-}
-_HOME_OF = {name: home for home, names in _HOMES.items() for name in names}
-_SPARK = ("spark_session", "register", "from_pbio", "to_pbio", "schema_of_pbio", "format_id_of")
+    def __getattr__(name):
+        if name in _SPARK:
+            from pbio_spark.extras import require
 
-# `from pbio_spark import *` exports what is installed.
-for _library, _names in (("pyspark", _SPARK), ("hypothesis", ("testing",))):
-    if find_spec(_library) is None:
-        for _name in _names:
-            __all__.remove(_name)
-
-
-def __getattr__(name: str) -> Any:
-    if name in ("explore", "testing"):
-        return import_module(f"pbio_spark.{name}")
-    if name == "parse_record":
-        return import_module("pbio_spark.formats.record_json").json_to_record
-    if name in _SPARK:
-        from pbio_spark.extras import require
-
-        require("pyspark", "spark")
-    if name in _HOME_OF:
-        return getattr(import_module(_HOME_OF[name]), name)
-    # Imported here: most of what this module gives needs no error with a hint.
-    from ecode.suggest import no_attribute
-
-    raise no_attribute(__name__, name, __all__)
-
-
-def __dir__() -> list[str]:
-    return sorted({*globals(), *__all__})
+            require("pyspark", "spark")
+        return _exported(name)

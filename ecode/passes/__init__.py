@@ -32,16 +32,3 @@ REWRITES: tuple[Callable[[TypedProgram], TypedProgram], ...] = (
     count_loops,
     weigh,
 )
-
-__all__ = [
-    "CHECKS",
-    "REWRITES",
-    "check_jumps",
-    "check_pointers",
-    "check_returns",
-    "count_loops",
-    "fold_constants",
-    "lower_gotos",
-    "lower_nulls",
-    "weigh",
-]

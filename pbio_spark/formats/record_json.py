@@ -134,6 +134,10 @@ def json_to_record(text: str | Mapping[str, Any]) -> Record:
     return record.subrecord(record.name)
 
 
+parse_record = json_to_record
+"""Its name in `pbio_spark`."""
+
+
 def _type_to_text(field: Field, struct: Struct) -> str:
     """The type of a field, under Spark's name if the field's notes give its values a meaning that Spark has."""
     logical, count = field.notes.logical, _count_of(field.name)

@@ -7,52 +7,22 @@ settings   the settings of a gateway
 bindings   channels of a space, for producers and consumers
 """
 
-from __future__ import annotations
-
-from importlib import import_module
 from typing import TYPE_CHECKING
 
-from ecode.suggest import no_attribute
+from ecode.exports import lazy_exports
 
 if TYPE_CHECKING:
-    from pbio_spark.gateways.grid.bindings.directory import GatewayEntry, gateways
-    from pbio_spark.gateways.grid.bindings.gateway import GridGateway
-    from pbio_spark.gateways.grid.peers.consumer import GridArchive, GridConsumer, GridSubscription
-    from pbio_spark.gateways.grid.peers.events import GridEvent
-    from pbio_spark.gateways.grid.peers.handed import Handed, text_to_handed
-    from pbio_spark.gateways.grid.peers.producer import GridProducer
-    from pbio_spark.gateways.grid.protocol.messages import EventName
-    from pbio_spark.gateways.grid.settings import GridSettings
-
-__all__ = [
-    "EventName",
-    "GatewayEntry",
-    "GridArchive",
-    "GridConsumer",
-    "GridEvent",
-    "GridGateway",
-    "GridProducer",
-    "GridSettings",
-    "GridSubscription",
-    "Handed",
-    "gateways",
-    "text_to_handed",
-]
-
-_HOMES = {
-    "bindings.directory": ("GatewayEntry", "gateways"),
-    "bindings.gateway": ("GridGateway",),
-    "peers.consumer": ("GridArchive", "GridConsumer", "GridSubscription"),
-    "peers.events": ("GridEvent",),
-    "peers.handed": ("Handed", "text_to_handed"),
-    "peers.producer": ("GridProducer",),
-    "protocol.messages": ("EventName",),
-    "settings": ("GridSettings",),
-}
-
-
-def __getattr__(name: str) -> object:
-    for home, names in _HOMES.items():
-        if name in names:
-            return getattr(import_module(f"pbio_spark.gateways.grid.{home}"), name)
-    raise no_attribute(__name__, name, __all__)
+    from pbio_spark.gateways.grid.bindings.directory import GatewayEntry as GatewayEntry
+    from pbio_spark.gateways.grid.bindings.directory import gateways as gateways
+    from pbio_spark.gateways.grid.bindings.gateway import GridGateway as GridGateway
+    from pbio_spark.gateways.grid.peers.consumer import GridArchive as GridArchive
+    from pbio_spark.gateways.grid.peers.consumer import GridConsumer as GridConsumer
+    from pbio_spark.gateways.grid.peers.consumer import GridSubscription as GridSubscription
+    from pbio_spark.gateways.grid.peers.events import GridEvent as GridEvent
+    from pbio_spark.gateways.grid.peers.handed import Handed as Handed
+    from pbio_spark.gateways.grid.peers.handed import text_to_handed as text_to_handed
+    from pbio_spark.gateways.grid.peers.producer import GridProducer as GridProducer
+    from pbio_spark.gateways.grid.protocol.messages import EventName as EventName
+    from pbio_spark.gateways.grid.settings import GridSettings as GridSettings
+else:
+    __all__, __getattr__, __dir__ = lazy_exports(__name__)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import ssl
-from collections.abc import Awaitable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from pbio_spark.errors import PbioError
@@ -89,7 +89,16 @@ class Peer:
 
         Raises PBIO_LIMIT after that time, and OSError if the connection is broken.
         """
-        return await self._in_time(self._reader.read(most), seconds)
+        allowed = self.limits.idle if seconds is None else seconds
+        try:
+            async with asyncio.timeout(allowed or None):
+                return await self._reader.read(most)
+        except TimeoutError:
+            raise PbioError(
+                "PBIO_LIMIT",
+                f"the peer was silent for {allowed:g} s",
+                hint="[limits] idle in the gateway's configuration is the limit",
+            ) from None
 
     async def write(self, data: bytes) -> None:
         """Send bytes; it waits while more than `limits.unread` are not yet sent.
@@ -135,18 +144,6 @@ class Peer:
     def abort(self) -> None:
         """End the connection at once."""
         self._writer.transport.abort()
-
-    async def _in_time(self, reading: Awaitable[bytes], seconds: float | None) -> bytes:
-        allowed = self.limits.idle if seconds is None else seconds
-        try:
-            async with asyncio.timeout(allowed or None):
-                return await reading
-        except TimeoutError:
-            raise PbioError(
-                "PBIO_LIMIT",
-                f"the peer was silent for {allowed:g} s",
-                hint="[limits] idle in the gateway's configuration is the limit",
-            ) from None
 
 
 def _common_name(encrypted: ssl.SSLObject | None) -> str:

@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from itertools import count
 from typing import Protocol, Self, cast
 
@@ -144,12 +145,8 @@ class Server:
 
     async def _listen(self, listener: Listener) -> None:
         half, host, port = listener.half, listener.host, listener.port
-
-        async def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            await self._connected(half, reader, writer)
-
         try:
-            server = await asyncio.start_server(connected, host, port, start_serving=False)
+            server = await asyncio.start_server(partial(self._connected, half), host, port, start_serving=False)
         except OSError as error:
             raise not_listening(host, port, half.name, error) from None
         self._servers.append(server)

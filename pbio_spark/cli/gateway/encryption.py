@@ -8,6 +8,8 @@ from typing import Annotated
 
 import typer
 
+from pbio_spark.errors import PbioError
+
 
 @dataclass(frozen=True)
 class Encryption:
@@ -38,8 +40,6 @@ class Encryption:
 
         Raises BadParameter for a key alone, and PBIO_BAD_OPTION for a file that is missing or of another kind.
         """
-        from pbio_spark.errors import PbioError
-
         if self.key is not None and self.certificate is None:
             raise typer.BadParameter("--key needs --certificate")
         if not self.tls and self.ca is None and self.certificate is None:

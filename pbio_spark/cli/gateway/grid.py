@@ -6,6 +6,7 @@ import asyncio
 import re
 import sys
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -13,12 +14,14 @@ import typer
 
 from pbio_spark.cli.console import Files, TypeText, assignments, duration, printable, said_type, table, takes
 from pbio_spark.cli.gateway.encryption import Encryption
+from pbio_spark.errors import PbioError
 
 if TYPE_CHECKING:
     from ecode.types import Record
     from pbio_spark.gateways.grid import EventName, GridEvent
 
 _TIME = "TimeStamp"
+_GIVE_TIME = 'give it, as "TimeStamp": "2000-11-09T21:51:45Z"; --now, or "TimeStamp": "now", is the time of sending'
 
 Address = Annotated[str, typer.Argument(metavar="HOST:PORT", help="Where the peer listens.")]
 EventOf = Annotated[str, typer.Argument(metavar="NAME", help="Of the events.")]
@@ -41,11 +44,8 @@ def names(address: Address, encryption: Encryption) -> None:
     """
     from pbio_spark.gateways.grid import GridConsumer
 
-    async def run() -> list[EventName]:
-        async with await GridConsumer.connect(address, tls=encryption.context()) as consumer:
-            return await consumer.names()
-
-    found = asyncio.run(run())
+    with GridConsumer.open(address, tls=encryption.context()) as consumer:
+        found = consumer.names()
     print(table(("event", "name space"), [(printable(one.name), printable(one.namespace)) for one in found]))
 
 
@@ -67,12 +67,8 @@ def query(
     from pbio_spark.gateways.grid import GridConsumer
 
     wanted, parameters, tls = _event_name(name, namespace), _parameters(set_), encryption.context()
-
-    async def run() -> GridEvent:
-        async with await GridConsumer.connect(address, _types(wanted, type_), tls=tls) as consumer:
-            return await consumer.query(wanted, parameters)
-
-    print(_event_to_json(asyncio.run(run())))
+    with GridConsumer.open(address, _types(wanted, type_), tls=tls) as consumer:
+        print(_event_to_json(consumer.query(wanted, parameters)))
 
 
 @takes(Encryption)
@@ -110,14 +106,8 @@ def subscribe(
                 ended = f"{printable(name)}: the producer has ended the subscription; events shown: {shown}"
                 print(ended, file=sys.stderr)
 
-    async def in_time() -> None:
-        try:
-            async with asyncio.timeout(seconds):
-                await run()
-        except TimeoutError:
-            pass
-
-    asyncio.run(in_time())
+    with suppress(TimeoutError):
+        asyncio.run(asyncio.wait_for(run(), seconds))
 
 
 @dataclass(frozen=True)
@@ -192,7 +182,6 @@ def publish(
 
 def _report(said: str | None, sent: int) -> None:
     """Warn of events that were known already. Raises PBIO_REFUSED if some were refused."""
-    from pbio_spark.errors import PbioError
     from pbio_spark.gateways.grid import text_to_handed
 
     handed = text_to_handed(said)
@@ -252,22 +241,12 @@ def _rows(files: Sequence[str], record: Record, now: bool) -> Iterator[dict[str,
         for line in lines:
             match line.row.get(_TIME):
                 case None if not now:
-                    raise _untimed(line.number, line.file)
+                    reason = f"line {line.number} has no {_TIME}, which every event has"
+                    raise PbioError("PBIO_CANNOT_BE_NULL", reason, file=line.file, hint=_GIVE_TIME)
                 case "now":
                     del line.row[_TIME]
         with at_lines(lines):
             yield from sound_rows(rows_to_batch([line.row for line in lines], form, is_json=True))
-
-
-def _untimed(line: int, path: str) -> Exception:
-    from pbio_spark.errors import PbioError
-
-    return PbioError(
-        "PBIO_CANNOT_BE_NULL",
-        f"line {line} has no {_TIME}, which every event has",
-        file=path,
-        hint='give it, as "TimeStamp": "2000-11-09T21:51:45Z"; --now, or "TimeStamp": "now", is the time of sending',
-    )
 
 
 def _event_to_json(event: GridEvent) -> str:

@@ -100,12 +100,6 @@ class OutwardLink:
         """End the connection."""
         self._connection.close()
 
-    def __enter__(self) -> OutwardLink:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.close()
-
     def _check_sound(self) -> None:
         with self._translated():
             check_sound(self._connection)

@@ -12,7 +12,7 @@ import socket
 import ssl
 import threading
 import time
-from collections.abc import Callable
+from contextlib import closing
 
 import pyarrow as pa
 
@@ -108,7 +108,7 @@ class ThinSender:
         while not stop.is_set():
             before = self.sent
             try:
-                with self._connect(stop) as link:
+                with closing(self._connect(stop)) as link:
                     is_first = False
                     self._serve(link, follow, stop)
                 return self.sent
@@ -162,20 +162,26 @@ class ThinSender:
     def _serve(self, link: OutwardLink, follow: bool, stop: threading.Event) -> None:
         """Send available events over a connection and, with `follow`, later ones until the stop."""
         with self._subscribe() as subscription:
-            flight = _Flight(link, subscription, self._count)
             while True:
+                unconfirmed, since = 0, time.monotonic()
                 for delivery in subscription.deliveries(_LOOK if follow else 0):
                     link.send(self._encode(delivery))
-                    flight.add(delivery.batch.num_rows)
+                    unconfirmed += delivery.batch.num_rows
+                    if time.monotonic() - since > _ACKNOWLEDGE_EVERY:
+                        self._confirm(link, subscription, unconfirmed)
+                        unconfirmed, since = 0, time.monotonic()
                     if stop.is_set():
                         break
-                flight.land()
+                self._confirm(link, subscription, unconfirmed)
                 if not follow or stop.is_set():
                     break
                 link.check_open()
             link.finish()
 
-    def _count(self, events: int) -> None:
+    def _confirm(self, link: OutwardLink, subscription: Subscription, events: int) -> None:
+        """Wait until the peer's machine has the events that were sent last, and acknowledge them."""
+        link.confirm()
+        subscription.acknowledge()
         self.sent += events
 
     def _encode(self, delivery: Delivery) -> pa.Buffer:
@@ -183,27 +189,3 @@ class ThinSender:
         if schema not in self._encoders:
             self._encoders[schema] = format_to_encoder(self._format, schema, wrap=True)
         return self._encoders[schema].encode(delivery.batch).buffer
-
-
-class _Flight:
-    """Sent events whose bytes may not have reached the peer's machine yet."""
-
-    def __init__(self, link: OutwardLink, subscription: Subscription, landed: Callable[[int], None]) -> None:
-        self._link = link
-        self._subscription = subscription
-        self._landed = landed
-        self._events = 0
-        self._since = time.monotonic()
-
-    def add(self, events: int) -> None:
-        """Add events; waits for them from time to time."""
-        self._events += events
-        if time.monotonic() - self._since > _ACKNOWLEDGE_EVERY:
-            self.land()
-
-    def land(self) -> None:
-        """Wait until the peer's machine has all, and acknowledge it. Raises what `OutwardLink.confirm` raises."""
-        self._link.confirm()
-        self._subscription.acknowledge()
-        self._landed(self._events)
-        self._events, self._since = 0, time.monotonic()

@@ -47,6 +47,9 @@ class Taken:
         return len(self.lengths)
 
 
+_NOTHING = Taken(b"", np.empty(0, np.int64), np.empty(0, np.int32))
+
+
 class ThinStream:
     """The thin stream of one connection.
 
@@ -111,7 +114,7 @@ class ThinStream:
         """The records that these bytes complete; none after an error."""
         self._rest += data
         if self.error is not None or len(self._rest) < self._needed:
-            return _nothing()
+            return _NOTHING
         taken: list[Taken] = []
         rest = bytes(self._rest)
         position = len(MAGIC)
@@ -266,14 +269,9 @@ class ThinStream:
 def _joined(taken: list[Taken]) -> Taken:
     if len(taken) == 1:
         return taken[0]
-    if not taken:
-        return _nothing()
+    taken = taken or [_NOTHING]
     return Taken(
         b"".join(one.items for one in taken),
         np.concatenate([one.lengths for one in taken]),
         np.concatenate([one.numbers for one in taken]),
     )
-
-
-def _nothing() -> Taken:
-    return Taken(b"", np.empty(0, np.int64), np.empty(0, np.int32))

@@ -11,9 +11,7 @@ import logging
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from datetime import datetime
 from itertools import groupby
-from typing import Any, NamedTuple
 
 from pbio_spark.channels import Batcher, Channel, ChannelSpace, Columns, Submission
 from pbio_spark.errors import PbioError
@@ -24,7 +22,7 @@ from pbio_spark.gateways.grid.peers.subscriptions import Incoming, Item
 from pbio_spark.gateways.grid.protocol.messages import Event
 from pbio_spark.gateways.grid.protocol.nodes import XmlElement
 from pbio_spark.gateways.grid.settings import GridSettings
-from pbio_spark.gateways.grid.values.shapes import ReceivedEvent
+from pbio_spark.gateways.grid.values.reading import ReceivedEvent
 from pbio_spark.gateways.monitoring import EVENTS, Refusals
 from pbio_spark.gateways.text import unpublished
 from pbio_spark.storage.errors import UNKNOWN
@@ -36,14 +34,6 @@ _MOST_WAITING = 8
 """How many times `batch` bytes may wait for a commit to begin before the gateway stops reading from producers."""
 _RISING = "number the events of a subscription upwards, or leave Sequence out of all"
 _TRIES, _PAUSE = 5, 0.2
-
-
-class PendingEvent(NamedTuple):
-    """An event to be published."""
-
-    values: dict[str, Any]
-    time: datetime
-    sequence: int | None
 
 
 @dataclass(eq=False, slots=True)
@@ -127,7 +117,7 @@ class Archive:
         except PbioError as error:
             inflow.refuse(error)
             return
-        inflow.dropped += item.dropped if isinstance(item, ReceivedEvent) else 0
+        inflow.dropped += row.dropped
         try:
             room = self._batcher.add((inflow, row), size)
         except PbioError:
@@ -147,8 +137,8 @@ class Archive:
             raise inflow.error
         return inflow.said()
 
-    def _commit(self, batch: Sequence[tuple[Inflow, PendingEvent]]) -> None:
-        taken: dict[Inflow, list[PendingEvent]] = {}
+    def _commit(self, batch: Sequence[tuple[Inflow, ReceivedEvent]]) -> None:
+        taken: dict[Inflow, list[ReceivedEvent]] = {}
         for inflow, row in batch:
             taken.setdefault(inflow, []).append(row)
         try:
@@ -162,7 +152,7 @@ class Archive:
             if inflow.error is not None and self._loop is not None:
                 self._loop.call_soon_threadsafe(inflow.tell)
 
-    def _publish(self, taken: Sequence[tuple[Inflow, list[PendingEvent]]]) -> None:
+    def _publish(self, taken: Sequence[tuple[Inflow, list[ReceivedEvent]]]) -> None:
         """Publish all in one commit; if that fails, each inflow separately, so that none blocks another.
 
         Of events that do not suit their channel, halves are tried until the bad ones are found.
@@ -187,7 +177,7 @@ class Archive:
                     if inflow.error is before:
                         self._publish([(inflow, half)])
 
-    def _try(self, taken: Sequence[tuple[Inflow, list[PendingEvent]]]) -> None:
+    def _try(self, taken: Sequence[tuple[Inflow, list[ReceivedEvent]]]) -> None:
         """Publish; if the outcome is unknown, retry, provided that the events have numbers."""
         submissions = [one for inflow, rows in taken for one in rows_to_submissions(inflow, rows)]
         for left in reversed(range(_TRIES)):
@@ -230,16 +220,16 @@ def other_to_error(event: XmlElement, subscription: Incoming) -> PbioError:
     return PbioError("PBIO_BAD_VALUE", f"the subscription is for {own.name!r}, but the event is {name!r}{where}")
 
 
-def _are_numbered(rows: Sequence[PendingEvent]) -> bool:
+def _are_numbered(rows: Sequence[ReceivedEvent]) -> bool:
     return all(row.sequence is not None for row in rows)
 
 
-def _to_row(item: Item, subscription: Incoming) -> PendingEvent:
+def _to_row(item: Item, subscription: Incoming) -> ReceivedEvent:
     """The row to publish for an event. Raises PbioError if it cannot be published."""
     if isinstance(item, PbioError):
         raise item
     if isinstance(item, ReceivedEvent):
-        return PendingEvent(item.values, item.time, item.sequence)
+        return item
     assert isinstance(item, Event)
     if item.event is None:
         raise PbioError("PBIO_REFUSED", f"the producer reports an error: {item.error} {item.error_detail or ''}")
@@ -247,7 +237,7 @@ def _to_row(item: Item, subscription: Incoming) -> PendingEvent:
     raise other_to_error(item.event, subscription)
 
 
-def rows_to_submissions(inflow: Inflow, rows: Sequence[PendingEvent]) -> list[Submission]:
+def rows_to_submissions(inflow: Inflow, rows: Sequence[ReceivedEvent]) -> list[Submission]:
     """Events as submissions: those with numbers, and those without, in the order of arrival.
 
     Raises PBIO_BAD_VALUE for values that do not fit the channel's type.

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
+from functools import cache
 
 from ecode.suggest import did_you_mean
 from ecode.types import INT64, STRING, Field, Notes, Record, Struct
@@ -18,34 +19,21 @@ DIRECTORY = "gateways"
 """The channel in which gateways register; it is not offered as an event."""
 
 
-@dataclass(frozen=True, slots=True)
-class Offered:
-    """A channel as an event.
-
-    Attributes:
-        name: of the event.
-        channel: of its events.
-    """
-
-    name: EventName
-    channel: Channel
-
-
 class Catalog:
     """The channels of a space as events of a gateway. Threads may share one."""
 
     def __init__(self, space: ChannelSpace, settings: GridSettings) -> None:
         self.space = space
-        self._settings = settings
+        self.settings = settings
         self._named = channel_names(settings)
         self._parameters = {namespace: namespace for namespace in settings.names} | {PARAMETERS: EVENTS, EVENTS: EVENTS}
-        self._plans: dict[tuple[EventName, Record, tuple[str, ...]], EventPlan] = {}
+        self.plan = cache(self._plan)
         self._writers: dict[tuple[EventName, Record, tuple[str, ...]], EventWriter] = {}
 
     def names(self) -> list[EventName]:
         """The events that there are: channels whose types XML can show."""
         infos = {info.name: info for info in self.space.channels() if _is_shown(info)}
-        found = {} if self._settings.only_names else {EventName(name): name for name in infos if is_name(name)}
+        found = {} if self.settings.only_names else {EventName(name): name for name in infos if is_name(name)}
         there = [(name, infos[channel]) for name, channel in {**found, **self._named}.items() if channel in infos]
         shown = (name for name, info in there if self._is_writable(name, info))
         return sorted(shown, key=lambda name: (name.namespace, name.name))
@@ -61,13 +49,13 @@ class Catalog:
         """The event that an element of parameters asks for. Raises PBIO_REFUSED for a name space of nothing known."""
         namespace = self._parameters.get(parameters.namespace)
         if namespace is None:
-            known = sorted({PARAMETERS, *self._settings.names})
+            known = sorted({PARAMETERS, *self.settings.names})
             hint = did_you_mean(parameters.namespace, known) or f"there are {', '.join(known)}"
             reason = f"no parameters are known in the name space {parameters.namespace[:120]!r}"
             raise PbioError("PBIO_REFUSED", reason, hint=hint)
         return EventName(parameters.name, namespace)
 
-    def find(self, name: EventName) -> Offered:
+    def find(self, name: EventName) -> Channel:
         """The channel of an event. Raises PBIO_REFUSED, with what there is."""
         channel = self.channel_name(name)
         if channel is not None:
@@ -78,7 +66,7 @@ class Catalog:
                     raise
             else:
                 if _is_shown(found.info):
-                    return Offered(name, found)
+                    return found
         names = [info.name for info in self.space.channels() if _is_shown(info)]
         hint = did_you_mean(name.name, names) or "EventNamesRequest asks which there are"
         raise PbioError("PBIO_REFUSED", f"there are no events {name.name[:80]!r}", hint=hint)
@@ -86,10 +74,10 @@ class Catalog:
     def lacking(self) -> list[tuple[EventName, PbioError]]:
         """The events that the settings name and that have no channel, with what is wrong."""
         named = {name.name for name in self._named}
-        archived = (name for name in self._settings.archive.split() if name != "*" and name not in named)
+        archived = (name for name in self.settings.archive.split() if name != "*" and name not in named)
         found: list[tuple[EventName, PbioError]] = []
         for name in (*self._named, *map(EventName, archived)):
-            if not (self._settings.create and self._settings.takes(name)):
+            if not (self.settings.create and self.settings.takes(name)):
                 try:
                     self.space.channel(self.channel_name(name) or name.name)
                 except PbioError as error:
@@ -100,19 +88,14 @@ class Catalog:
         """The name of the channel that has, or could have, the events of a name; None if none can."""
         if name in self._named:
             return self._named[name]
-        return name.name if name.namespace == EVENTS and not self._settings.only_names else None
+        return name.name if name.namespace == EVENTS and not self.settings.only_names else None
 
-    def plan(self, name: EventName, record: Record, fields: tuple[str, ...] = ()) -> EventPlan:
+    def _plan(self, name: EventName, record: Record, fields: tuple[str, ...] = ()) -> EventPlan:
         """The plan for writing events of a channel's type, or some of their fields.
 
         Raises PBIO_UNSUPPORTED_TYPE for a type that XML cannot show, PBIO_REFUSED for unknown fields.
         """
-        key = name, record, fields
-        if key not in self._plans:
-            self._plans[key] = replace(
-                record_to_plan(_projected(record, fields), name.name, name.namespace), is_stored=True
-            )
-        return self._plans[key]
+        return replace(record_to_plan(_projected(record, fields), name.name, name.namespace), is_stored=True)
 
     def writer(self, name: EventName, record: Record, fields: tuple[str, ...] = ()) -> EventWriter:
         """The writer of such events. Raises what `plan` raises."""

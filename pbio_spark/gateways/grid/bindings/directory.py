@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from ecode.types import INT32, STRING, Array, Field, Notes, Record, record
+from ecode.types import INT32, INT64, STRING, Array, Field, Notes, record
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.bindings.catalog import DIRECTORY
@@ -23,19 +23,16 @@ log = logging.getLogger("pbio_spark.gateways")
 _KEPT = timedelta(days=1)
 
 
-def _entry_type() -> Record:
-    from ecode.types import INT64
-
-    return record(
-        "gateway",
-        [
-            Field("address", STRING),
-            Field("expires", INT64, Notes(logical="timestamp")),
-            Field("count", INT32, Notes(hidden=True)),
-            Field("names", Array(STRING, ("count",))),
-            Field("namespaces", Array(STRING, ("count",))),
-        ],
-    )
+_ENTRY = record(
+    "gateway",
+    [
+        Field("address", STRING),
+        Field("expires", INT64, Notes(logical="timestamp")),
+        Field("count", INT32, Notes(hidden=True)),
+        Field("names", Array(STRING, ("count",))),
+        Field("namespaces", Array(STRING, ("count",))),
+    ],
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +102,7 @@ class DirectoryEntry:
                 log.warning("grid: the entry in the directory cannot be renewed: %s", error.reason)
 
     def _enter(self, seconds: float) -> None:
-        channel = self._space.create_channel(DIRECTORY, _entry_type(), keep=_KEPT, exist_ok=True)
+        channel = self._space.create_channel(DIRECTORY, _ENTRY, keep=_KEPT, exist_ok=True)
         names = self._names()
         channel.submit(
             {

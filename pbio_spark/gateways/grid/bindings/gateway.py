@@ -10,13 +10,14 @@ from typing import TYPE_CHECKING
 from pbio_spark.channels import Channel, ChannelSpace, Position
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.bindings.archive import Archive, Inflow, is_other, other_to_error
-from pbio_spark.gateways.grid.bindings.catalog import Catalog, Offered, node_to_record
+from pbio_spark.gateways.grid.bindings.catalog import Catalog, node_to_record
 from pbio_spark.gateways.grid.bindings.directory import DirectoryEntry
 from pbio_spark.gateways.grid.bindings.feed import Feed
 from pbio_spark.gateways.grid.bindings.named import NamedSubscribers
 from pbio_spark.gateways.grid.bindings.news import News
 from pbio_spark.gateways.grid.bindings.readings import SharedReadings, open_reading
 from pbio_spark.gateways.grid.bindings.wishes import Wish, node_to_wish
+from pbio_spark.gateways.grid.peers.answers import Role, none_yet
 from pbio_spark.gateways.grid.peers.connecting import serve_session
 from pbio_spark.gateways.grid.peers.handed import Handed
 from pbio_spark.gateways.grid.peers.session import Session
@@ -24,8 +25,7 @@ from pbio_spark.gateways.grid.peers.subscriptions import Incoming, Item, Outgoin
 from pbio_spark.gateways.grid.protocol.messages import Event, EventName, QueryRequest, SubscribeRequest
 from pbio_spark.gateways.grid.protocol.nodes import XmlElement, parse
 from pbio_spark.gateways.grid.settings import GridSettings
-from pbio_spark.gateways.grid.values.reading import read_event
-from pbio_spark.gateways.grid.values.shapes import ReceivedEvent
+from pbio_spark.gateways.grid.values.reading import ReceivedEvent, read_event
 from pbio_spark.gateways.text import one_line
 
 if TYPE_CHECKING:
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 log = logging.getLogger("pbio_spark.gateways")
 
 
-class GridGateway:
+class GridGateway(Role):
     """Serves a space to Grid peers; a half of a `Server`.
 
     A producer and a consumer send the same `SubscribeRequest`. A peer that sends an event is a producer, whatever it
@@ -99,7 +99,6 @@ class GridGateway:
     # requests of peers
 
     async def named(self, session: Session) -> list[EventName]:
-        """Part of `Role`."""
         return await asyncio.to_thread(self._catalog.names)
 
     async def queried(self, session: Session, request: QueryRequest) -> XmlElement:
@@ -107,13 +106,12 @@ class GridGateway:
         return await asyncio.to_thread(self._query, request.parameters)
 
     def _query(self, parameters: XmlElement) -> XmlElement:
-        offered = self._catalog.find(self._catalog.asked(parameters))
-        channel = offered.channel
-        wish = node_to_wish(parameters, channel)
+        name = self._catalog.asked(parameters)
+        channel, wish = self._wish(name, parameters)
         if wish.filter is not None or wish.after is not None or wish.subscriber is not None or wish.others:
             reason = "a query takes no parameters but Fields; Period and Count are ignored"
             raise PbioError("PBIO_REFUSED", reason, hint="subscribe, to filter events or to resume after one")
-        writer = self._catalog.writer(offered.name, channel.format.record, wish.fields)
+        writer = self._catalog.writer(name, channel.format.record, wish.fields)
         info = channel.info
         last = None
         if info.last:
@@ -122,11 +120,7 @@ class GridGateway:
             ).events():
                 last = event
         if last is None:
-            raise PbioError(
-                "PBIO_REFUSED",
-                f"no event {offered.name.name!r} has been published yet",
-                hint="subscribe to be given the first one, or ask again later",
-            )
+            raise none_yet(name)
         values = writer.plan.some(last.values) if wish.fields else last.values
         return parse(writer.write(values, last.event_time or last.published).encode())
 
@@ -146,32 +140,29 @@ class GridGateway:
             incoming = await self._either(session, name, own, request.subscription_id)
             incoming.context.start(self._settings.wait, Position(await self._news.latest() + 1))
             return incoming
-        offered, wish = await asyncio.to_thread(self._wish, name, parameters)
+        channel, wish = await asyncio.to_thread(self._wish, name, parameters)
         if wish.filter is not None:
             session.link.require("code")
         if wish.others:
             session.link.require("parameters")
         outgoing = self._outgoing(session, name, own)
         if wish.subscriber is None:
-            outgoing.context = await asyncio.to_thread(open_reading, self._catalog, offered, wish, self._settings)
+            outgoing.context = await asyncio.to_thread(open_reading, self._catalog, name, channel, wish)
             return outgoing
-        async with self._named.taking(session, outgoing, offered.channel, wish.subscriber) as stored:
-            outgoing.context = await asyncio.to_thread(
-                open_reading, self._catalog, offered, wish, self._settings, name=stored
-            )
+        async with self._named.taking(session, outgoing, channel, wish.subscriber) as stored:
+            outgoing.context = await asyncio.to_thread(open_reading, self._catalog, name, channel, wish, name=stored)
         return outgoing
 
     async def begun(self, session: Session, subscription: Outgoing | Incoming) -> None:
-        """Part of `Role`."""
         if not isinstance(subscription, Outgoing):
             return
         if subscription.context.wish.subscriber is None or not self._named.has_lost(subscription):
             feed = Feed(session, subscription, subscription.context, self._readings)
             subscription.feed = asyncio.create_task(feed.run())
 
-    def _wish(self, name: EventName, parameters: XmlElement) -> tuple[Offered, Wish]:
-        offered = self._catalog.find(name)
-        return offered, node_to_wish(parameters, offered.channel)
+    def _wish(self, name: EventName, parameters: XmlElement) -> tuple[Channel, Wish]:
+        channel = self._catalog.find(name)
+        return channel, node_to_wish(parameters, channel)
 
     # producers
 
@@ -205,7 +196,7 @@ class GridGateway:
 
     def _channel(self, name: EventName) -> Channel | None:
         try:
-            return self._catalog.find(name).channel
+            return self._catalog.find(name)
         except PbioError as error:
             if error.code != "PBIO_REFUSED" or not self._settings.create or not self._catalog.channel_name(name):
                 raise
@@ -216,11 +207,6 @@ class GridGateway:
         channel = self._catalog.channel_name(name)
         assert channel is not None
         return self._space.create_channel(channel, node_to_record(event, channel), exist_ok=True)
-
-    @property
-    def archive(self) -> Archive:
-        """The archive that commits the events of producers."""
-        return self._archive
 
     def claim(self, session: Session, channel: str, producer: str) -> None:
         """Claim the numbering of a producer's events on a channel. Raises PBIO_REFUSED if another connection has it."""
@@ -237,8 +223,8 @@ class GridGateway:
 
     async def to_consumer(self, session: Session, incoming: Incoming, since: Position | None) -> None:
         """A peer that has sent nothing is a consumer: it gets the events since its request."""
-        offered = await asyncio.to_thread(self._catalog.find, incoming.name)
-        reading = await asyncio.to_thread(open_reading, self._catalog, offered, Wish(), self._settings, since=since)
+        channel = await asyncio.to_thread(self._catalog.find, incoming.name)
+        reading = await asyncio.to_thread(open_reading, self._catalog, incoming.name, channel, Wish(), since=since)
         outgoing = self._outgoing(session, incoming.name, incoming.own)
         outgoing.theirs, outgoing.context = incoming.theirs, reading
         if session.subscriptions.get(incoming.own) is incoming:
@@ -299,13 +285,10 @@ class _Either:
         plan, event = self._incoming.plan, item.event if isinstance(item, Event) else None
         if plan is not None and event is not None and not is_other(event, self._incoming):
             try:
-                read = await asyncio.to_thread(read_event, plan, event)
+                item = await asyncio.to_thread(read_event, plan, event)
             except PbioError as error:
                 self._inflow.refuse(error)
                 return
-            item = ReceivedEvent(
-                self._incoming.own, read.values, read.time, read.sequence, read.dropped, read.position, size
-            )
         if isinstance(item, ReceivedEvent) and item.sequence is not None and self._inflow.error is None:
             # Other programs may have the same name, for instance on one host, but their numbers would collide.
             try:
@@ -313,7 +296,7 @@ class _Either:
             except PbioError as error:
                 self._inflow.error = error
                 self._inflow.tell()
-        await self._gateway.archive.take(self._inflow, self._incoming, item, size)
+        await self._gateway._archive.take(self._inflow, self._incoming, item, size)
 
     def _failed(self) -> None:
         """No more events are accepted: inform the producer."""
@@ -331,7 +314,7 @@ class _Either:
                 self.waiting.cancel()
             return Handed(self._others, self._reason).to_text()
         try:
-            return await self._gateway.archive.settle(self._inflow)
+            return await self._gateway._archive.settle(self._inflow)
         finally:
             assert self._channel is not None
             self._gateway.release(self._session, self._channel.name, self._producer)

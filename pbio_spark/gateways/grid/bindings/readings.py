@@ -9,13 +9,13 @@ from dataclasses import dataclass
 
 from cachetools import LRUCache
 
+from pbio_spark.channels import Channel, Modulator, Position, Subscription
 from pbio_spark.channels import Event as ChannelEvent
-from pbio_spark.channels import Modulator, Position, Subscription
 from pbio_spark.errors import PbioError
-from pbio_spark.gateways.grid.bindings.catalog import Catalog, Offered
+from pbio_spark.gateways.grid.bindings.catalog import Catalog
 from pbio_spark.gateways.grid.bindings.news import News
 from pbio_spark.gateways.grid.bindings.wishes import NOW, Wish, check_filter
-from pbio_spark.gateways.grid.settings import GridSettings
+from pbio_spark.gateways.grid.protocol.messages import EventName
 from pbio_spark.gateways.grid.values.compiled import EventWriter
 from pbio_spark.gateways.grid.values.plan import CHANNELS, POSITION
 
@@ -136,9 +136,9 @@ class SharedReadings:
 
 def open_reading(
     catalog: Catalog,
-    offered: Offered,
+    event: EventName,
+    channel: Channel,
     wish: Wish,
-    settings: GridSettings,
     *,
     since: Position | None = None,
     name: str | None = None,
@@ -154,9 +154,8 @@ def open_reading(
 
     Raises PbioError for a request that cannot be fulfilled.
     """
-    channel = offered.channel
-    record = channel.format.record
-    writer = catalog.writer(offered.name, record, wish.fields)
+    record, settings = channel.format.record, catalog.settings
+    writer = catalog.writer(event, record, wish.fields)
     if wish.filter is not None:
         check_filter(wish.filter, record, settings)
     if wish.others:

@@ -97,10 +97,6 @@ def _parameter(node: XmlElement, now: Any) -> Any:
         raise PbioError("PBIO_BAD_VALUE", reason, hint="give the number without units")
     text = node.text.strip()
     try:
-        if isinstance(now, bool):
-            if text not in ("true", "false", "1", "0"):
-                raise ValueError
-            return text in ("true", "1")
         if isinstance(now, int | float) and ("_" in text or not text.isascii()):
             raise ValueError
         if isinstance(now, int):
@@ -108,7 +104,7 @@ def _parameter(node: XmlElement, now: Any) -> Any:
         if isinstance(now, float):
             return float(text)
     except ValueError:
-        what = {bool: "true or false", int: "a whole number", float: "a number"}[type(now)]
+        what = "a whole number" if isinstance(now, int) else "a number"
         raise PbioError("PBIO_BAD_VALUE", f"the parameter {node.name} takes {what}, not {text[:40]!r}") from None
     if isinstance(now, str):
         return node.text

@@ -5,12 +5,13 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Coroutine
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any
 
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.peers.subscriptions import Incoming, Outgoing
 from pbio_spark.gateways.grid.protocol.codec import CLASSES, MessageError
 from pbio_spark.gateways.grid.protocol.messages import (
+    REPLIES,
     EventName,
     EventNamesReply,
     EventNamesRequest,
@@ -22,7 +23,6 @@ from pbio_spark.gateways.grid.protocol.messages import (
     SubscribeRequest,
     UnsubscribeReply,
     UnsubscribeRequest,
-    to_failure,
 )
 from pbio_spark.gateways.grid.protocol.nodes import XmlElement
 from pbio_spark.gateways.text import LOGGED
@@ -36,20 +36,26 @@ MOST_OPEN = 100
 """How many requests of a peer are processed at once; others wait in the network."""
 
 
-class Role(Protocol):
-    """Answers a session's requests. Each method raises PbioError for a Failure with that reason."""
+class Role:
+    """Answers a session's requests; by default as a client that only consumes.
+
+    Each method raises PbioError for a Failure with that reason.
+    """
 
     async def subscribed(self, session: Session, request: SubscribeRequest, own: str) -> Outgoing | Incoming:
         """The peer wants a subscription; `own` is the ID that this side is to have for it."""
+        raise PbioError("PBIO_REFUSED", "this is a consumer, and takes no subscriptions on this connection")
 
     async def begun(self, session: Session, subscription: Outgoing | Incoming) -> None:
         """The peer has been told that it has it."""
 
     async def queried(self, session: Session, request: QueryRequest) -> XmlElement:
         """The peer wants one event."""
+        raise PbioError("PBIO_REFUSED", "this is a consumer, and has no events")
 
     async def named(self, session: Session) -> list[EventName]:
         """The peer wants the names of all events."""
+        return []
 
 
 class Answers:
@@ -79,19 +85,18 @@ class Answers:
 
     async def refuse(self, error: MessageError) -> bool:
         """Answer a request that is not as it should be; False if it is not a request, or cannot be answered."""
-        reply = None if error.request_id is None else to_failure(CLASSES.get(error.name), error.request_id, said(error))
-        if reply is not None:
-            self._session.refusals.add(f"{self._session.link.address}: a request is", error)
-            await self._spawn(self._session.send(reply))
-        return reply is not None
+        reply = REPLIES.get(CLASSES.get(error.name))
+        if reply is None or error.request_id is None:
+            return False
+        self._session.refusals.add(f"{self._session.link.address}: a request is", error)
+        await self._spawn(self._session.send(reply(error.request_id, False, said(error))))
+        return True
 
     async def request(self, request: Request) -> None:
         """Start processing a request."""
         if request.request_id in self.open:
             detail = f"requestID {request.request_id[:80]!r} is that of an open request"
-            reply = to_failure(type(request), request.request_id, detail)
-            assert reply is not None
-            await self._spawn(self._session.send(reply))
+            await self._spawn(self._session.send(REPLIES[type(request)](request.request_id, False, detail)))
             return
         self.open.add(request.request_id)
         match request:
@@ -186,6 +191,12 @@ class Answers:
         except PbioError as error:
             reply = EventNamesReply(request.request_id, False, said(error))
         await self._answer(reply)
+
+
+def none_yet(name: EventName) -> PbioError:
+    """The answer to a query before the first event."""
+    hint = "subscribe to be given the first one, or ask again later"
+    return PbioError("PBIO_REFUSED", f"no event {name.name!r} has been published yet", hint=hint)
 
 
 def said(error: PbioError) -> str:

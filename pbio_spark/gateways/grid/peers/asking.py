@@ -18,9 +18,9 @@ Asked: TypeAlias = "Mapping[str, Any]"
 """Parameters by name: a value, or a pair of a value and its units."""
 
 
-def parameter_namespace(namespace: str) -> str:
-    """The name space of the parameters of a name space of events: the working group's own, else the same."""
-    return PARAMETERS if namespace == EVENTS else namespace
+def asked_name(parameters: XmlElement) -> EventName:
+    """The event that an element of parameters asks for."""
+    return EventName(parameters.name, EVENTS if parameters.namespace == PARAMETERS else parameters.namespace)
 
 
 def to_parameters(name: EventName, asked: Asked) -> XmlElement:
@@ -29,7 +29,7 @@ def to_parameters(name: EventName, asked: Asked) -> XmlElement:
     >>> to_parameters(EventName("UptimeCPULoad"), {"Period": (600, "sec")}).children[0].attributes
     (('units', 'sec'),)
     """
-    namespace = parameter_namespace(name.namespace)
+    namespace = PARAMETERS if name.namespace == EVENTS else name.namespace  # only the working group has two
     children = []
     for parameter, given in asked.items():
         value, units = given if isinstance(given, tuple) and len(given) == 2 else (given, None)
@@ -68,10 +68,10 @@ def value_to_text(value: Any, name: str) -> str:
 _EXAMPLE = "example: 600 sec"
 
 
-def seconds_of(node: XmlElement, fallback: str = "sec") -> float:
+def seconds_of(node: XmlElement) -> float:
     """The seconds that a parameter says, in whatever units of time. Raises PBIO_BAD_VALUE."""
     try:
-        seconds = float(convert(node.text, node.get("units") or fallback, "sec"))
+        seconds = float(convert(node.text, node.get("units") or "sec", "sec"))
     except (ValueError, OverflowError) as error:
         raise PbioError("PBIO_BAD_VALUE", f"{node.name}: {error}: {node.text[:40]!r}", hint=_EXAMPLE) from None
     if not 0 < seconds < 1e9:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import threading
 from collections.abc import Coroutine, Iterator, Mapping
-from contextlib import AbstractAsyncContextManager
+from contextlib import AsyncExitStack
 from datetime import datetime
 from typing import Any, Self, TypeVar
 
@@ -27,11 +27,11 @@ class _Loop:
         self._thread = threading.Thread(target=self._loop.run_forever, name="grid", daemon=True)
         self._thread.start()
 
-    def run(self, work: Coroutine[Any, Any, Result], timeout: float | None = None) -> Result:
-        """The result of work in the loop. Raises TimeoutError, and then the work has been given up."""
+    def run(self, work: Coroutine[Any, Any, Result]) -> Result:
+        """The result of work in the loop. If the wait is interrupted, the work is given up."""
         future = asyncio.run_coroutine_threadsafe(work, self._loop)
         try:
-            return future.result(timeout)
+            return future.result()
         except BaseException:
             future.cancel()
             raise
@@ -44,7 +44,20 @@ class _Loop:
         self._loop.close()
 
 
-class BlockingConsumer:
+class _Closing:
+    """A context manager that calls `close`."""
+
+    def close(self) -> None:
+        raise NotImplementedError
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class BlockingConsumer(_Closing):
     """A `GridConsumer` whose methods block; made by `GridConsumer.open`. A context manager."""
 
     def __init__(self, address: str, types: Types | None, options: Mapping[str, Any]) -> None:
@@ -78,12 +91,6 @@ class BlockingConsumer:
         self._loop.run(self._consumer.close())
         self._loop.close()
 
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.close()
-
 
 class BlockingSubscription:
     """A `GridSubscription` as an iterator that waits; a context manager."""
@@ -95,12 +102,9 @@ class BlockingSubscription:
     def next(self, timeout: float | None = None) -> GridEvent | None:
         """The next event; None if there are no more. Raises TimeoutError if none comes within the timeout."""
 
-        async def step() -> GridEvent | None:
-            return await anext(self._subscription, None)
-
         async def in_time() -> GridEvent | None:
             async with asyncio.timeout(timeout):
-                return await step()
+                return await anext(self._subscription, None)
 
         return self._loop.run(in_time())
 
@@ -119,7 +123,7 @@ class BlockingSubscription:
         self._loop.run(self._subscription.__aexit__())
 
 
-class BlockingProducer:
+class BlockingProducer(_Closing):
     """A `GridProducer` that listens, and whose methods block; made by `GridProducer.open`. A context manager.
 
     Attributes:
@@ -128,19 +132,14 @@ class BlockingProducer:
 
     def __init__(self, types: Mapping[str | EventName, Record], address: str, options: Mapping[str, Any]) -> None:
         self._producer = GridProducer(types)
+        listening = self._producer.listen(address, **options)
         self._loop = _Loop()
-        self._listening: AbstractAsyncContextManager[str] = self._producer.listen(address, **options)
+        self._listening = AsyncExitStack()
         try:
-            self.address: str = self._loop.run(self._enter())
+            self.address: str = self._loop.run(self._listening.enter_async_context(listening))
         except BaseException:
             self._loop.close()
             raise
-
-    async def _enter(self) -> str:
-        return await self._listening.__aenter__()
-
-    async def _exit(self) -> None:
-        await self._listening.__aexit__(None, None, None)
 
     def publish(
         self,
@@ -160,17 +159,11 @@ class BlockingProducer:
 
     def close(self) -> None:
         """Listen no longer, and end all connections."""
-        self._loop.run(self._exit())
+        self._loop.run(self._listening.aclose())
         self._loop.close()
 
-    def __enter__(self) -> Self:
-        return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
-
-
-class BlockingConnection:
+class BlockingConnection(_Closing):
     """A `ProducerConnection` whose methods block. A context manager."""
 
     def __init__(self, loop: _Loop, connection: ProducerConnection) -> None:
@@ -192,12 +185,6 @@ class BlockingConnection:
     def close(self) -> None:
         """As `ProducerConnection.close`."""
         self._loop.run(self._connection.close())
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.close()
 
 
 class BlockingProducerSubscription:

@@ -45,12 +45,6 @@ class Connection:
         finally:
             await self._peer.close()
 
-    async def wait(self) -> None:
-        """Wait for the end of the connection. Raises what ended it, if it did not end in order."""
-        await asyncio.wait([self._running])
-        if not self._running.cancelled() and (error := self._running.exception()) is not None:
-            raise error
-
     async def close(self) -> None:
         """End the connection; subscriptions on it end with it."""
         self._running.cancel()

@@ -12,21 +12,19 @@ from typing import TYPE_CHECKING, Any, Self
 from ecode.suggest import did_you_mean
 from ecode.types import Record
 from pbio_spark.errors import PbioError
-from pbio_spark.gateways.grid.peers.asking import Asked, to_parameters
+from pbio_spark.gateways.grid.peers.answers import Role
+from pbio_spark.gateways.grid.peers.asking import Asked, asked_name, to_parameters
 from pbio_spark.gateways.grid.peers.connecting import Connection, connect, listening
 from pbio_spark.gateways.grid.peers.events import GridEvent, item_to_event, node_to_event, to_name
 from pbio_spark.gateways.grid.peers.handed import Handed
 from pbio_spark.gateways.grid.peers.session import REPLY_TIME, Session
 from pbio_spark.gateways.grid.peers.subscriptions import Incoming, Item, Outgoing
 from pbio_spark.gateways.grid.protocol.messages import (
-    EVENTS,
-    PARAMETERS,
     EventName,
     EventNamesRequest,
     QueryRequest,
     SubscribeRequest,
 )
-from pbio_spark.gateways.grid.protocol.nodes import XmlElement
 from pbio_spark.gateways.grid.values.plan import EventPlan, record_to_plan
 from pbio_spark.gateways.limits import GatewayLimits
 from pbio_spark.keywords import suggesting
@@ -112,7 +110,7 @@ class GridConsumer:
         """
         plans = _to_plans(types)
         peer = await connect(address, limits or GatewayLimits(), tls)
-        session = Session(peer, _Refusing(), reply_time=reply_time, is_client=True)
+        session = Session(peer, Role(), reply_time=reply_time, is_client=True)
         return cls(Connection(peer, session), plans)
 
     @classmethod
@@ -185,26 +183,6 @@ class GridConsumer:
         await self.close()
 
 
-class _Refusing:
-    """The answers of a client that only consumes."""
-
-    async def subscribed(self, session: Session, request: SubscribeRequest, own: str) -> Outgoing | Incoming:
-        raise _no_producer()
-
-    async def begun(self, session: Session, subscription: Outgoing | Incoming) -> None:
-        """It does not come to this."""
-
-    async def queried(self, session: Session, request: QueryRequest) -> XmlElement:
-        raise _no_producer()
-
-    async def named(self, session: Session) -> list[EventName]:
-        return []
-
-
-def _no_producer() -> PbioError:
-    return PbioError("PBIO_REFUSED", "this is a consumer, and takes no subscriptions on this connection")
-
-
 class GridArchive:
     """Events that producers hand over, of all subscriptions: an asynchronous iterator of `GridEvent`.
 
@@ -236,7 +214,7 @@ class GridArchive:
         await self._events.put(event)
 
 
-class _Taking:
+class _Taking(Role):
     """The answers of an archive."""
 
     def __init__(self, archive: GridArchive, plans: _Plans, accept: Iterable[str | EventName] | None) -> None:
@@ -245,9 +223,7 @@ class _Taking:
         self._accept = None if accept is None else {to_name(name) for name in accept}
 
     async def subscribed(self, session: Session, request: SubscribeRequest, own: str) -> Outgoing | Incoming:
-        parameters = request.parameters
-        namespace = EVENTS if parameters.namespace == PARAMETERS else parameters.namespace
-        name = EventName(parameters.name, namespace)
+        name = asked_name(request.parameters)
         if self._accept is not None and name not in self._accept:
             names = [one.name for one in self._accept]
             hint = did_you_mean(name.name, names) or f"it takes {', '.join(sorted(names)) or 'none'}"
@@ -263,15 +239,6 @@ class _Taking:
 
         incoming.take, incoming.settle = take, settle
         return incoming
-
-    async def begun(self, session: Session, subscription: Outgoing | Incoming) -> None:
-        """Nothing is to be done: events will come."""
-
-    async def queried(self, session: Session, request: QueryRequest) -> XmlElement:
-        raise PbioError("PBIO_REFUSED", "this is a consumer, and has no events")
-
-    async def named(self, session: Session) -> list[EventName]:
-        return []
 
 
 @asynccontextmanager

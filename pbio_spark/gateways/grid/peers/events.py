@@ -11,8 +11,13 @@ from pbio_spark.gateways.grid.peers.subscriptions import Incoming, Item
 from pbio_spark.gateways.grid.protocol.messages import EventName
 from pbio_spark.gateways.grid.protocol.nodes import XmlElement
 from pbio_spark.gateways.grid.values.plan import CHANNELS, POSITION, SEQUENCE, EventPlan
-from pbio_spark.gateways.grid.values.reading import read_event, read_position, read_time, text_to_sequence
-from pbio_spark.gateways.grid.values.shapes import ReceivedEvent
+from pbio_spark.gateways.grid.values.reading import (
+    ReceivedEvent,
+    read_event,
+    read_position,
+    read_time,
+    text_to_sequence,
+)
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,19 +8,20 @@ import ssl
 import time as clock
 from collections.abc import Mapping
 from contextlib import AbstractAsyncContextManager
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Self
 
 from ecode.suggest import did_you_mean
 from ecode.types import Record
 from pbio_spark.errors import PbioError
-from pbio_spark.gateways.grid.peers.asking import Asked, count_of, seconds_of, single, to_parameters
+from pbio_spark.gateways.grid.peers.answers import Role, none_yet
+from pbio_spark.gateways.grid.peers.asking import Asked, asked_name, count_of, seconds_of, single, to_parameters
 from pbio_spark.gateways.grid.peers.connecting import Connection, connect, listening
 from pbio_spark.gateways.grid.peers.events import to_name
 from pbio_spark.gateways.grid.peers.session import REPLY_TIME, Session
 from pbio_spark.gateways.grid.peers.subscriptions import Incoming, Outgoing
-from pbio_spark.gateways.grid.protocol.messages import EVENTS, PARAMETERS, EventName, QueryRequest, SubscribeRequest
+from pbio_spark.gateways.grid.protocol.messages import EVENTS, EventName, QueryRequest, SubscribeRequest
 from pbio_spark.gateways.grid.protocol.nodes import XmlElement, parse
 from pbio_spark.gateways.grid.values.compiled import EventWriter
 from pbio_spark.gateways.grid.values.plan import record_to_plan
@@ -52,7 +53,6 @@ class _Wish:
     sent: float = float("-inf")
     held: str | None = None
     timer: asyncio.Task[None] | None = None
-    writing: asyncio.Lock = field(default_factory=asyncio.Lock)
 
 
 class GridProducer:
@@ -197,16 +197,6 @@ class GridProducer:
 
     # what consumers ask
 
-    async def _subscribed(self, session: Session, request: SubscribeRequest, own: str) -> Outgoing | Incoming:
-        """See `Role`."""
-        name, wish = self._wish(request.parameters)
-        return Outgoing(name, own, "", context=wish)
-
-    async def _begun(self, session: Session, subscription: Outgoing | Incoming) -> None:
-        """See `Role`."""
-        assert isinstance(subscription, Outgoing)
-        self._begin(session, subscription)
-
     def _begin(self, session: Session, subscription: Outgoing) -> None:
         entry = session, subscription
         subscribed = self._subscriptions[subscription.name]
@@ -221,23 +211,8 @@ class GridProducer:
 
         subscription.ended = ended
 
-    async def _queried(self, session: Session, request: QueryRequest) -> XmlElement:
-        """See `Role`: the last event."""
-        name, _ = self._wish(request.parameters)
-        if name not in self._last:
-            raise PbioError(
-                "PBIO_REFUSED",
-                f"no event {name.name!r} has been published yet",
-                hint="subscribe to be given the first one, or ask again later",
-            )
-        return parse(self._last[name].encode())
-
-    async def _named(self, session: Session) -> list[EventName]:
-        """See `Role`."""
-        return sorted(self._writers, key=lambda one: (one.namespace, one.name))
-
     def _wish(self, parameters: XmlElement) -> tuple[EventName, _Wish]:
-        name = EventName(parameters.name, EVENTS if parameters.namespace == PARAMETERS else parameters.namespace)
+        name = asked_name(parameters)
         self._writer(name)
         given = single(parameters)
         for one in given:
@@ -248,14 +223,28 @@ class GridProducer:
         return name, _Wish(period, count_of(given["Count"]) if "Count" in given else None)
 
 
-class _Offering:
+class _Offering(Role):
     """The answers of a producer."""
 
     def __init__(self, producer: GridProducer) -> None:
-        self.subscribed = producer._subscribed
-        self.begun = producer._begun
-        self.queried = producer._queried
-        self.named = producer._named
+        self._producer = producer
+
+    async def subscribed(self, session: Session, request: SubscribeRequest, own: str) -> Outgoing | Incoming:
+        name, wish = self._producer._wish(request.parameters)
+        return Outgoing(name, own, context=wish)
+
+    async def begun(self, session: Session, subscription: Outgoing | Incoming) -> None:
+        assert isinstance(subscription, Outgoing)
+        self._producer._begin(session, subscription)
+
+    async def queried(self, session: Session, request: QueryRequest) -> XmlElement:
+        name, _ = self._producer._wish(request.parameters)
+        if name not in self._producer._last:
+            raise none_yet(name)
+        return parse(self._producer._last[name].encode())
+
+    async def named(self, session: Session) -> list[EventName]:
+        return sorted(self._producer._writers, key=lambda one: (one.namespace, one.name))
 
 
 class ProducerConnection:

@@ -6,12 +6,11 @@ import asyncio
 import logging
 from contextlib import suppress
 from itertools import count
-from typing import Any, Protocol
+from typing import Any
 
 from cachetools import FIFOCache
 
 from pbio_spark.errors import PbioError
-from pbio_spark.gateways.access import Right
 from pbio_spark.gateways.grid.peers.answers import Answers, Role
 from pbio_spark.gateways.grid.peers.subscriptions import Incoming, Outgoing
 from pbio_spark.gateways.grid.protocol.codec import MessageError, encode
@@ -19,21 +18,20 @@ from pbio_spark.gateways.grid.protocol.frames import Frames, to_frame
 from pbio_spark.gateways.grid.protocol.messages import (
     REPLIES,
     Event,
-    EventNamesReply,
     Message,
     QueryReply,
     Reply,
     Request,
-    SubscribeReply,
     SubscribeRequest,
-    UnsubscribeReply,
     UnsubscribeRequest,
 )
 from pbio_spark.gateways.grid.protocol.nodes import XmlElement, to_text
 from pbio_spark.gateways.grid.values.plan import EventPlan
-from pbio_spark.gateways.grid.values.shapes import EventError, ReceivedEvent, ShapeReader
-from pbio_spark.gateways.limits import OWN, ByteBudget, GatewayLimits
+from pbio_spark.gateways.grid.values.reading import ReceivedEvent
+from pbio_spark.gateways.grid.values.shapes import EventError, ShapeReader
+from pbio_spark.gateways.limits import OWN
 from pbio_spark.gateways.monitoring import Refusals
+from pbio_spark.gateways.peer import Peer
 
 log = logging.getLogger("pbio_spark.gateways")
 
@@ -46,28 +44,6 @@ _CHUNK = 1 << 16
 _REMEMBERED = 1000
 
 
-class Link(Protocol):
-    """The part of a connection that a session needs; `Peer` is one."""
-
-    name: str
-    address: str
-    limits: GatewayLimits
-    written: int
-    room: ByteBudget
-
-    async def read(self, most: int, seconds: float | None = None) -> bytes: ...
-
-    async def write(self, data: bytes) -> None: ...
-
-    def arrived(self) -> int: ...
-
-    def may(self, right: Right) -> bool: ...
-
-    def require(self, right: Right) -> None: ...
-
-    def abort(self) -> None: ...
-
-
 class Session:
     """One connection.
 
@@ -78,9 +54,10 @@ class Session:
         strays: how many unrequested messages arrived.
         ended: the last subscriptions that have ended, by the ID that this side made.
         refusals: of the peer's requests and events.
+        is_over: whether the connection has ended.
     """
 
-    def __init__(self, link: Link, role: Role, *, reply_time: float = REPLY_TIME, is_client: bool = False) -> None:
+    def __init__(self, link: Peer, role: Role, *, reply_time: float = REPLY_TIME, is_client: bool = False) -> None:
         self.link = link
         self.subscriptions: dict[str, Outgoing | Incoming] = {}
         self.strays = 0
@@ -96,7 +73,7 @@ class Session:
         self._held = 0
         self._numbers = count(1)
         self._failure: PbioError | None = None
-        self._is_over = False
+        self.is_over = False
         self._has_heard = False
 
     # what this side asks
@@ -107,7 +84,7 @@ class Session:
         Raises:
             PbioError: PBIO_REFUSED with what the peer says; PBIO_NO_REPLY; PBIO_DISCONNECTED.
         """
-        if self._is_over:
+        if self.is_over:
             raise self._lost()
         number = str(next(self._numbers))
         answer: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
@@ -175,11 +152,6 @@ class Session:
         """Have a subscription in place of one with the same ID, that has shown itself to be another."""
         self._plans.pop(new.own, None)
         self.add(new)
-
-    @property
-    def is_over(self) -> bool:
-        """Whether the connection has ended."""
-        return self._is_over
 
     def drop(self, subscription: Outgoing | Incoming) -> None:
         """Know it no longer."""
@@ -262,11 +234,9 @@ class Session:
             elif not await self._answers.refuse(error):
                 self._stray(f"no message: {error.reason}")
             return
-        if isinstance(made, ReceivedEvent):
-            await self._event(made.subscription_id, made, made.bytes)
-        elif isinstance(made, Event):
+        if isinstance(made, ReceivedEvent | Event):
             await self._event(made.subscription_id, made, len(message))
-        elif isinstance(made, SubscribeReply | UnsubscribeReply | QueryReply | EventNamesReply):
+        elif isinstance(made, Reply):
             known = self._asked.get(made.request_id)
             if known is None or known[0] is not type(made) or known[1].done():
                 self._stray(f"a {type(made).__name__} to {made.request_id[:40]!r}, which is not an open request")
@@ -321,7 +291,7 @@ class Session:
         return None if self._has_heard else "is this a Grid port? the peer has not sent a message"
 
     async def _end(self, error: BaseException | None) -> None:
-        self._is_over = True
+        self.is_over = True
         if isinstance(error, PbioError):
             self._failure = self._failure or error
         elif error is not None and not isinstance(error, OSError | asyncio.CancelledError):

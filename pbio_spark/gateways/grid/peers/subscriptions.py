@@ -11,7 +11,8 @@ from typing import Any
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.protocol.messages import Event, EventName
 from pbio_spark.gateways.grid.values.plan import EventPlan
-from pbio_spark.gateways.grid.values.shapes import EventError, ReceivedEvent
+from pbio_spark.gateways.grid.values.reading import ReceivedEvent
+from pbio_spark.gateways.grid.values.shapes import EventError
 
 MOST_WAITING = 1 << 20
 """How many bytes of events wait for their consumer before the connection stops reading."""

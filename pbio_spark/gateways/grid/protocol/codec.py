@@ -1,5 +1,6 @@
 """Messages -> XML and back, as the table `MESSAGES` says.
 
+>>> from pbio_spark.gateways.grid.protocol.messages import EventNamesRequest
 >>> encode(EventNamesRequest("15")).decode()
 '<EventNamesRequest xmlns="http://www.gridforum.org/Performance/Protocol" requestID="15"/>'
 >>> decode(encode(EventNamesRequest("15")))
@@ -16,7 +17,6 @@ from pbio_spark.gateways.grid.protocol.messages import (
     MESSAGES,
     PROTOCOL,
     EventName,
-    EventNamesRequest,
     Message,
     MessagePart,
     What,
@@ -25,8 +25,6 @@ from pbio_spark.gateways.grid.protocol.messages import (
 from pbio_spark.gateways.grid.protocol.nodes import XmlElement, node_to_xml, parse
 
 CLASSES: dict[str, type[Message]] = {cls.__name__: cls for cls in MESSAGES}
-
-__all__ = ["EventNamesRequest", "MessageError", "decode", "encode", "message_to_node", "node_to_message"]
 
 
 class MessageError(PbioError):
@@ -37,10 +35,10 @@ class MessageError(PbioError):
         request_id: its, by which it can be answered; None if it has none.
     """
 
-    def __init__(self, reason: str, name: str = "", request_id: str | None = None, hint: str | None = None) -> None:
+    def __init__(self, reason: str, name: str = "", hint: str | None = None) -> None:
         super().__init__("PBIO_BAD_MESSAGE", reason, hint=hint)
         self.name = name
-        self.request_id = request_id
+        self.request_id: str | None = None
 
 
 def encode(message: Message) -> bytes:

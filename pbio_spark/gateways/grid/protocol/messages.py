@@ -211,24 +211,13 @@ MESSAGES: Final[Mapping[type[Message], tuple[MessagePart, ...]]] = {
 }
 """The parts of each message, in order. The name of its element is that of the class."""
 
-REPLIES: Final[Mapping[type[Message], type[Message]]] = {
+REPLIES: Final[Mapping[type[Message] | None, type[Reply]]] = {
     SubscribeRequest: SubscribeReply,
     UnsubscribeRequest: UnsubscribeReply,
     QueryRequest: QueryReply,
     EventNamesRequest: EventNamesReply,
 }
 """The reply to each request."""
-
-
-def to_failure(request: type[Message] | None, request_id: str, detail: str) -> Reply | None:
-    """The answer that a request of some kind fails; None for what is not a request."""
-    if request is SubscribeRequest:
-        return SubscribeReply(request_id, False, detail)
-    if request is UnsubscribeRequest:
-        return UnsubscribeReply(request_id, False, detail)
-    if request is QueryRequest:
-        return QueryReply(request_id, False, detail)
-    return EventNamesReply(request_id, False, detail) if request is EventNamesRequest else None
 
 
 def is_there(part: MessagePart, message: Message) -> bool | None:

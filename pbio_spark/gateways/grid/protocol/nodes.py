@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 from xml.parsers.expat import ExpatError, ParserCreate, errors
-from xml.sax.saxutils import escape, quoteattr
+from xml.sax.saxutils import escape
 
 from pbio_spark.errors import PbioError
 
@@ -152,29 +152,19 @@ def node_to_xml(node: XmlElement, outer: str | None = None) -> str:
 
 
 def to_text(text: str) -> str:
-    """Characters, escaped for an element. Raises PBIO_BAD_VALUE."""
-    if _FORBIDDEN.search(text):
-        refuse_character(text)
+    """Characters, escaped for an element. Raises PBIO_BAD_VALUE for those that XML 1.0 cannot hold."""
+    if (found := _FORBIDDEN.search(text)) is not None:
+        raise PbioError(
+            "PBIO_BAD_VALUE",
+            f"XML 1.0 cannot hold the character U+{ord(found[0]):04X}, at {found.start()} of a text",
+            hint="a binary field becomes base64, which holds any bytes",
+        )
     return escape(text, {"\r": "&#13;"})
 
 
 def to_attribute(text: str) -> str:
     """Characters, escaped for an attribute in double quotes. Raises PBIO_BAD_VALUE."""
-    if _FORBIDDEN.search(text):
-        refuse_character(text)
-    quoted = quoteattr(f"{text}'", {"\t": "&#9;", "\n": "&#10;", "\r": "&#13;"})
-    return quoted[1:-2] if quoted[0] == '"' else quoted[1:-2].replace('"', "&quot;")
-
-
-def refuse_character(text: str) -> None:
-    """Raise PBIO_BAD_VALUE for the first character of a text that XML 1.0 cannot hold."""
-    found = _FORBIDDEN.search(text)
-    assert found is not None
-    raise PbioError(
-        "PBIO_BAD_VALUE",
-        f"XML 1.0 cannot hold the character U+{ord(found[0]):04X}, at {found.start()} of a text",
-        hint="a binary field becomes base64, which holds any bytes",
-    )
+    return to_text(text).replace('"', "&quot;").replace("\t", "&#9;").replace("\n", "&#10;")
 
 
 def is_name(text: str) -> bool:

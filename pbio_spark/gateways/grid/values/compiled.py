@@ -169,7 +169,9 @@ class _Generator:
         return f"{{{one}s({value})}}"
 
     def _scalar(self, scalar: ValueSyntax, value: str) -> str:
-        return self._names.expression(scalar.fast_write, scalar.names, value)
+        if scalar.fast_write:
+            return self._names.expression(scalar.fast_write, scalar.names, value)
+        return self._names.expression("TEXT(WRITE(x))", {"TEXT": to_text, "WRITE": scalar.write}, value)
 
     def _leaf(self, name: str, part: Leaf, expression: str, accuracy: str | None = None) -> str:
         units = constant(f' units="{to_attribute(part.units)}"' if part.units else "")

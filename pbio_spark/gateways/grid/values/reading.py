@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError, path_to_text
@@ -35,8 +34,7 @@ Convert = Callable[[ValueSyntax, XmlElement, "str | None"], Any]
 """How the text of an element becomes a value; the last is the units that the field has."""
 
 
-@dataclass(frozen=True, slots=True)
-class ReadEvent:
+class ReceivedEvent(NamedTuple):
     """The content read from an event.
 
     Attributes:
@@ -45,6 +43,7 @@ class ReadEvent:
         sequence: its Sequence, if it has one.
         dropped: how many elements the type has no field for.
         position: in the channel space of a gateway, of an event of a consumer that asked with `After`.
+        subscription_id: of the message that it came in.
     """
 
     values: dict[str, Any]
@@ -52,6 +51,7 @@ class ReadEvent:
     sequence: int | None = None
     dropped: int = 0
     position: str | None = None
+    subscription_id: str = ""
 
 
 def node_to_value(scalar: ValueSyntax, node: XmlElement, units: str | None) -> Any:
@@ -64,14 +64,14 @@ def node_to_value(scalar: ValueSyntax, node: XmlElement, units: str | None) -> A
     return scalar.exact(convert(node.text, given, units))
 
 
-def read_event(plan: EventPlan, node: XmlElement, convert_with: Convert = node_to_value) -> ReadEvent:
+def read_event(plan: EventPlan, node: XmlElement) -> ReceivedEvent:
     """The values of an event's element.
 
     Raises:
         PbioError: PBIO_BAD_VALUE for a text that is not a value of its field, units that do not fit, a field that is
             missing or there twice, an event without TimeStamp; `field` is its path.
     """
-    return ElementReader(plan, convert_with).event(node)
+    return ElementReader(plan, node_to_value).event(node)
 
 
 def read_time(node: XmlElement) -> datetime:
@@ -102,13 +102,13 @@ class ElementReader:
         self.convert = convert_with
         self.dropped = 0
 
-    def event(self, node: XmlElement) -> ReadEvent:
+    def event(self, node: XmlElement) -> ReceivedEvent:
         values = self.group(self.plan.group, node, ())
         if TIME not in self.plan.members:
             self.dropped -= 1
         time = self.time(node)
         sequence, position = self.sequence(node, values), self.position(node)
-        return ReadEvent(values, time, sequence, self.dropped, position)
+        return ReceivedEvent(values, time, sequence, self.dropped, position)
 
     def position(self, node: XmlElement) -> Any:
         found = read_position(node)

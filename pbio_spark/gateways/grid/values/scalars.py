@@ -13,7 +13,7 @@ import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import date, datetime
-from decimal import Decimal
+from decimal import Context, Decimal, localcontext
 from typing import Any
 
 import numpy as np
@@ -38,7 +38,7 @@ class ValueSyntax:
         what: it is, for people.
         read: the value of a text. Raises ValueError with what is wrong.
         write: the text of a value, not yet escaped. Raises ValueError, TypeError and the like.
-        fast_write: an expression for the escaped text of the value `x`, where `x` is as usual.
+        fast_write: an expression for the escaped text of the value `x`, where `x` is as usual; by default `write`.
         fast_read: an expression for the value of the text `x`, where `x` is as usual.
         is_number: whether what `fast_read` gives is to be checked together with other numbers; see `shapes`.
         names: what the expressions use.
@@ -133,16 +133,7 @@ FLOAT64 = ValueSyntax(
     {"FLOAT": float.__repr__, "SPECIAL": _FLOAT_SPECIAL},
     lambda exact: _read_float(str(exact)),
 )
-FLOAT32 = ValueSyntax(
-    "a number",
-    _read_float32,
-    _write_float32,
-    "FLOAT32(x)",
-    "FLOAT32_OF(x)",
-    False,
-    {"FLOAT32": _write_float32, "FLOAT32_OF": _read_float32},
-    lambda exact: _read_float32(str(exact)),
-)
+FLOAT32 = ValueSyntax("a number", _read_float32, _write_float32, exact=lambda exact: _read_float32(str(exact)))
 
 
 # whole numbers, and what is kept as such
@@ -178,9 +169,8 @@ def integer(type_: Basic) -> ValueSyntax:
             raise ValueError("not whole in the units of the field")
         return make(checked(int(number)))
 
-    fast = f"INT(x) if {low} <= x <= {high} else SLOW()" if make is int else "WRITE(x)"
-    names = {"INT": int.__repr__, "SLOW": not_plain} if make is int else {"WRITE": write}
-    return ValueSyntax(what, read, write, fast, "", False, names, exact)
+    fast = f"INT(x) if {low} <= x <= {high} else SLOW()" if make is int else ""
+    return ValueSyntax(what, read, write, fast, names={"INT": int.__repr__, "SLOW": not_plain}, exact=exact)
 
 
 def _read_boolean(text: str) -> bool:
@@ -196,7 +186,7 @@ def _write_boolean(value: Any) -> str:
     return "true" if value else "false"
 
 
-BOOLEAN = ValueSyntax("true or false", _read_boolean, _write_boolean, "BOOLEAN(x)", names={"BOOLEAN": _write_boolean})
+BOOLEAN = ValueSyntax("true or false", _read_boolean, _write_boolean)
 
 
 def decimal(precision: int, scale: int) -> ValueSyntax:
@@ -219,13 +209,11 @@ def decimal(precision: int, scale: int) -> ValueSyntax:
             raise TypeError(f"not {what}")
         return f"{_wide(checked, Decimal(value)):f}"
 
-    return ValueSyntax(what, read, write, "DECIMAL(x)", names={"DECIMAL": write}, exact=lambda d: _wide(checked, d))
+    return ValueSyntax(what, read, write, exact=lambda d: _wide(checked, d))
 
 
 def _wide(function: Callable[[Decimal], Decimal], value: Decimal) -> Decimal:
     """Call it where no digit is lost."""
-    from decimal import Context, localcontext
-
     with localcontext(Context(prec=400)):
         return function(value)
 
@@ -259,7 +247,7 @@ def chars(length: int) -> ValueSyntax:
             raise ValueError(f"longer than {length} bytes")
         return text
 
-    return ValueSyntax("text", checked, checked, "TEXT(WRITE(x))", names={"TEXT": to_text, "WRITE": checked})
+    return ValueSyntax("text", checked, checked)
 
 
 def symbol(symbols: tuple[tuple[str, int], ...]) -> ValueSyntax:
@@ -275,7 +263,7 @@ def symbol(symbols: tuple[tuple[str, int], ...]) -> ValueSyntax:
     def read(text: str) -> str:
         return checked(text if text in names else text.strip(_BLANKS))
 
-    return ValueSyntax(what, read, checked, "TEXT(WRITE(x))", names={"TEXT": to_text, "WRITE": checked})
+    return ValueSyntax(what, read, checked)
 
 
 def _read_binary(text: str) -> bytes:
@@ -291,7 +279,7 @@ def _write_binary(value: Any) -> str:
     return base64.b64encode(value).decode()
 
 
-BINARY = ValueSyntax("base64", _read_binary, _write_binary, "BINARY(x)", names={"BINARY": _write_binary})
+BINARY = ValueSyntax("base64", _read_binary, _write_binary)
 
 
 def binary(length: int) -> ValueSyntax:
@@ -308,7 +296,7 @@ def binary(length: int) -> ValueSyntax:
             raise ValueError(f"longer than {length} bytes")
         return bytes(value)
 
-    return ValueSyntax("base64", read, write, "WRITE(x)", names={"WRITE": write})
+    return ValueSyntax("base64", read, write)
 
 
 # times
@@ -338,8 +326,8 @@ def _write_local(value: Any) -> str:
     return value.isoformat()
 
 
-DATE = ValueSyntax("a date", _read_date, _write_date, "DATE(x)", names={"DATE": _write_date})
-LOCAL_TIME = ValueSyntax("a time without a zone", _read_local, _write_local, "LOCAL(x)", names={"LOCAL": _write_local})
+DATE = ValueSyntax("a date", _read_date, _write_date)
+LOCAL_TIME = ValueSyntax("a time without a zone", _read_local, _write_local)
 TIME = ValueSyntax(
     "a time with a zone",
     text_to_time,

@@ -11,8 +11,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from datetime import datetime
-from typing import Any, NamedTuple
+from typing import Any
 from xml.parsers.expat import ExpatError, ParserCreate
 
 from pbio_spark.errors import PbioError
@@ -23,6 +22,7 @@ from pbio_spark.gateways.grid.values.compiled import NameTable, compile_function
 from pbio_spark.gateways.grid.values.plan import SEQUENCE, TIME, EventPlan
 from pbio_spark.gateways.grid.values.reading import (
     ElementReader,
+    ReceivedEvent,
     node_to_value,
     read_event,
     text_to_sequence,
@@ -40,24 +40,6 @@ _ENCODED = re.compile(rb"""(?:\xef\xbb\xbf)?<\?xml(?![^>]*encoding\s*=\s*["'](?i
 """The first bytes of a message that is not in UTF-8."""
 _LONGEST = 1 << 14
 _MOST_TEXTS = 200
-
-
-class ReceivedEvent(NamedTuple):
-    """An event as it came.
-
-    Attributes:
-        subscription_id: that it is for.
-        values, time, sequence, dropped, position: as of `Read`.
-        bytes: of its message.
-    """
-
-    subscription_id: str
-    values: dict[str, Any]
-    time: datetime
-    sequence: int | None
-    dropped: int
-    position: str | None
-    bytes: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,9 +124,7 @@ class ShapeReader:
             if shape is not None:
                 self._shapes.setdefault(len(texts), []).append(shape)
                 self._last = shape
-        return ReceivedEvent(
-            made.subscription_id, read.values, read.time, read.sequence, read.dropped, read.position, len(message)
-        )
+        return read._replace(subscription_id=made.subscription_id)
 
 
 class EventError(PbioError):
@@ -265,7 +245,7 @@ def constant_of(value: Any) -> Any:
     return value if isinstance(value, str | None) else not_plain()
 
 
-def _read_symbolically(plan: EventPlan, event: XmlElement, convert: Any, names: NameTable) -> tuple[Any, ...]:
+def _read_symbolically(plan: EventPlan, event: XmlElement, convert: Any, names: NameTable) -> ReceivedEvent:
     """The result of `read_event` for an event whose texts are `t0`, `t1` ...: code instead of values."""
 
     class Symbolic(ElementReader):
@@ -294,15 +274,10 @@ def _read_symbolically(plan: EventPlan, event: XmlElement, convert: Any, names: 
             self.dropped -= 1
             return _Code(f"{names.use('SEQUENCE_OF', text_to_sequence)}({found[0].text.strip() or not_plain()})")
 
-    reader = Symbolic(plan, convert)
-    read = reader.event(event)
-    if TIME in read.values and isinstance(read.values[TIME], _Code) and "TIME_OF(" in read.values[TIME].text:
-        return read.values, _Code("TIMED"), read.sequence, read.dropped, read.position, TIME
-    return read.values, read.time, read.sequence, read.dropped, read.position, None
+    return Symbolic(plan, convert).event(event)
 
 
-def _source(pattern: str, values: list[int], numbers: list[str], subscription: str, read: tuple[Any, ...]) -> str:
-    all_values, time, sequence, dropped, position, timed = read
+def _source(pattern: str, values: list[int], numbers: list[str], subscription: str, read: ReceivedEvent) -> str:
     unpacked = ", ".join(f"t{number}" for number in values)
     lines = ["def read(message):", f"    # {pattern!r}", "    try:", "        found = MATCH(message.decode())"]
     lines += ["        if found is None:", "            return None", f"        {unpacked}, = found.groups()"]
@@ -311,12 +286,10 @@ def _source(pattern: str, values: list[int], numbers: list[str], subscription: s
         joined, total = " + ".join(numbers), " + ".join(f"f{place}" for place in numbers)
         lines += [f"        n = {joined}", f"        if '_' in n or not n.isascii() or ({total}) * 0.0 != 0.0:"]
         lines += ["            return None"]
-    if timed is not None:
-        lines.append(f"        TIMED = {all_values[timed]!r}")
-        all_values = {**all_values, timed: _Code("TIMED")}
-    made = f"({subscription}, {all_values!r}, {time!r}, {sequence!r}, {dropped!r}, {position!r}, len(message))"
+    code = read._asdict() | {"subscription_id": _Code(subscription)}
+    if isinstance(own := read.values.get(TIME), _Code) and "TIME_OF(" in own.text:
+        lines.append(f"        TIMED = {own!r}")
+        code |= {"values": read.values | {TIME: _Code("TIMED")}, "time": _Code("TIMED")}
+    made = tuple(code.values())
     lines += [f"        return NEW(ReceivedEvent, {made})", "    except UNUSUAL:", "        return None", ""]
     return "\n".join(lines)
-
-
-__all__ = ["MOST_SHAPES", "EventError", "MessageForm", "ReceivedEvent", "ShapeReader", "learn"]

@@ -20,7 +20,8 @@ from pbio_spark.gateways.grid.protocol.codec import decode, encode
 from pbio_spark.gateways.grid.protocol.frames import Frames, to_frame
 from pbio_spark.gateways.grid.protocol.messages import EventName, QueryRequest, SubscribeRequest
 from pbio_spark.gateways.grid.protocol.nodes import XmlElement
-from pbio_spark.gateways.grid.values.shapes import ReceivedEvent, ShapeReader
+from pbio_spark.gateways.grid.values.reading import ReceivedEvent
+from pbio_spark.gateways.grid.values.shapes import ShapeReader
 from pbio_spark.gateways.limits import GatewayLimits
 from tests.gateways.grid.samples import EVENT, MESSAGES, NAME, PLAN
 from tests.selection import LONG

@@ -30,8 +30,8 @@ from pbio_spark.gateways.grid.protocol.messages import EVENTS
 from pbio_spark.gateways.grid.protocol.nodes import XmlElement, node_to_xml, parse
 from pbio_spark.gateways.grid.values.compiled import EventWriter
 from pbio_spark.gateways.grid.values.plan import record_to_plan
-from pbio_spark.gateways.grid.values.reading import ReadEvent, read_event
-from pbio_spark.gateways.grid.values.shapes import EventError, ReceivedEvent, ShapeReader
+from pbio_spark.gateways.grid.values.reading import ReceivedEvent, read_event
+from pbio_spark.gateways.grid.values.shapes import EventError, ShapeReader
 from pbio_spark.gateways.grid.values.times import text_to_microseconds, text_to_time
 from pbio_spark.gateways.grid.values.units import UNITS, convert
 from pbio_spark.gateways.grid.values.writing import event_to_node
@@ -70,7 +70,7 @@ def test_encoders_and_decoders_agree_on_random_events_of_random_types(data: st.D
         read = read_event(plan, parse(text.encode()))
         assert alike(read.values, given_)
         message = xml(f"<SubscriptionID>7</SubscriptionID>{text}")
-        expected = ReceivedEvent("7", read.values, read.time, None, 0, None, len(message))
+        expected = ReceivedEvent(read.values, read.time, None, 0, None, "7")
         assert alike(reader.read(message), expected)
         assert alike(reader.read(message), expected)  # by a shape, if it has one
 
@@ -87,7 +87,7 @@ def test_the_papers_event() -> None:
     reader = ShapeReader({"12": PLAN})
     message = xml(f"<SubscriptionID>12</SubscriptionID>{writer.write(VALUES)}")
     first = reader.read(message)
-    assert first == ReceivedEvent("12", VALUES, VALUES["TimeStamp"], None, 0, None, len(message))
+    assert first == ReceivedEvent(VALUES, VALUES["TimeStamp"], None, 0, None, "12")
     (shape,) = reader.shapes
     assert shape.read(message) == first
     assert shape.read(message.replace(b"1.6", b"1_6")) is None
@@ -248,13 +248,13 @@ def test_times_and_numbers_of_events_whose_type_has_none() -> None:
     bare = record_to_plan(record("t", [Field("f", FLOAT64)]), "t", "urn:t")
     when = datetime(2000, 1, 1, 12, 30, 0, 5, UTC)
     text = EventWriter(bare).write({"f": 1.0}, when, 7)
-    assert read_event(bare, parse(text.encode())) == ReadEvent({"f": 1.0}, when, 7)
+    assert read_event(bare, parse(text.encode())) == ReceivedEvent({"f": 1.0}, when, 7)
     with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.*no time"):
         EventWriter(bare).write({"f": 1.0})
     as_text = record_to_plan(record("t", [Field("TimeStamp", STRING), Field("Sequence", INT64)]), "t", "urn:t")
     values_ = {"TimeStamp": "2000-01-01T13:30:00.000005123+01:00", "Sequence": 3}
     read = read_event(as_text, parse(EventWriter(as_text).write(values_).encode()))
-    assert read == ReadEvent(values_, when, 3)
+    assert read == ReceivedEvent(values_, when, 3)
     with pytest.raises(PbioError, match="not a time"):
         EventWriter(as_text).write({"TimeStamp": "now", "Sequence": 3})
     assert "2000-01-01T12:30:00.000005Z" in EventWriter(as_text).write({"Sequence": 3}, when)

@@ -8,7 +8,7 @@ import platform
 import sys
 from functools import cache
 from importlib.metadata import version
-from pathlib import Path
+from importlib.resources import files
 
 _COMPILER = ("memory.py", "arithmetic.py", "compile.py", "wrapping.py", "internals.py")
 """The modules of this package that shape machine code."""
@@ -25,7 +25,7 @@ def identity() -> str:
 
     features = os.environ.get("NUMBA_CPU_FEATURES") or llvm.get_host_cpu_features().flatten()
     processor = os.environ.get("NUMBA_CPU_NAME") or llvm.get_host_cpu_name()
-    own = b"".join((Path(__file__).parent / name).read_bytes() for name in _COMPILER)
+    own = b"".join(files("ecode.native").joinpath(name).read_bytes() for name in _COMPILER)
     return " ".join(
         (
             llvm.get_process_triple(),

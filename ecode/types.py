@@ -132,6 +132,8 @@ class Notes:
             bit of the first byte.
         null_items: the hidden field, with the extents of this array, in which a non-zero byte says that an element is
             null.
+        comment: free text for people.
+        interval: the parts of an interval that SQL shows, e.g. `hour to minute`; None is `day to second`.
     """
 
     logical: str | None = None
@@ -143,6 +145,8 @@ class Notes:
     hidden: bool = False
     null_bit: int | None = None
     null_items: str | None = None
+    comment: str | None = None
+    interval: str | None = None
 
 
 NO_NOTES = Notes()

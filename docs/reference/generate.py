@@ -131,6 +131,8 @@ WRITTEN: tuple[pa.DataType, ...] = (
     pa.date32(),
     pa.timestamp("us", tz="UTC"),
     pa.timestamp("us"),
+    pa.duration("us"),
+    pa.null(),
     pa.decimal128(10, 2),
     pa.decimal128(38, 6),
     pa.list_(pa.float64()),
@@ -221,7 +223,9 @@ def types() -> str:
         *map(_write_line, WRITTEN),
         "",
         "The format's opt-info holds the notes, and FFS's own tools ignore them. Readers do not see hidden fields.",
-        "Other Spark types (intervals, variant) are refused before anything is written, and the error names them.",
+        "An interval keeps its parts, such as `HOUR TO MINUTE`. A `VOID` field can be read as any type, and takes the",
+        "type that another version gives it. `VARIANT`, `TIME`, spatial types and intervals of months are refused",
+        "before anything is written, and the error names them.",
         "",
         *NULLS.splitlines(),
         "",
@@ -246,8 +250,12 @@ integer[x_count]` 1, a bit of `nulls` | smaller and faster; other readers see ze
 | `value` | `x: float` 8 | `x: integer[x_count]` 4 | `nullValue` instead; reading does not restore the null |
 | `refuse` | `x: float` 8 | `x: integer[x_count]` 4 | a null is an error with its column and row |
 
-Plain files and `to_pbio` refuse nulls by default. A channel that was created from a schema has masks, so a DataFrame
-with nulls can be published unchanged. A channel from a record type or a file represents nulls as that type does. In
+Without `nulls`, `nullValue` and `writeFormat`, a task of `df.write` uses the format without masks until a batch has a
+null. It then continues in new files, in the format with masks, and the write warns once. The folder reads as one table.
+`to_pbio`, `open_writer` and the commands refuse nulls by default, since their readers expect one format.
+
+A channel that was created from a schema has masks, so a DataFrame with nulls can be published unchanged.
+A channel from a record type or a file represents nulls as that type does. In
 E-code a null reads as zero, and `present(input.x)` tells the difference. [Nulls](../decisions/0011-nulls.md) gives
 the reasons.
 
@@ -263,8 +271,9 @@ VALUES = f"""\
 ## Units and other notes
 
 In JSON, a field with notes is an object: `{{"type": "double", "units": "kPa"}}`. The notes are `units`, `accuracy`,
-`default`, `weight`, `symbols` (`{{"red": 0}}`), `logical` and `hidden`. In Arrow and Spark, the metadata of a field has
-`units` and `accuracy` as text, and `pbio.default` and `pbio.weight` as JSON text. There, symbols are the values of a
+`comment`, `default`, `weight`, `symbols` (`{{"red": 0}}`), `logical`, `interval` and `hidden`. In Arrow and Spark, the
+metadata of a field has `units`, `accuracy` and `comment` as text, and `pbio.default` and `pbio.weight` as JSON text.
+There, symbols are the values of a
 string column. DDL has no notes, and a field that is a pointer has no default.
 
 A column has one unit: the one that the reader states, else that of the channel, else that of the oldest format that is
@@ -289,6 +298,7 @@ value that would lose a part is `PBIO_BAD_VALUE`. Scalars of numpy and Arrow cou
 | string | text, or bytes in UTF-8, without NUL | text |
 | binary | bytes; in JSON, hexadecimal text | hexadecimal text |
 | date, timestamp | a date, a datetime or ISO 8601 text, to the microsecond; UTC without a zone | ISO 8601 text |
+| interval | a timedelta or an ISO 8601 duration, `P1DT90.5S`, to the microsecond | ISO 8601 text |
 | array, structure, map | a sequence, a dict, a dict or pairs | array, object |
 
 Columns of Arrow and Spark must be of the field's kind: cast a `DOUBLE` column before writing it to an integer field.

@@ -99,14 +99,15 @@ def is_format_of(type_: AnyType, stored: Format, *, is_of_first_release: bool) -
     if isinstance(type_, Format | Record | Mapping | str):
         return (made.record, made.machine, made.transforms) == (stored.record, stored.machine, stored.transforms)
     is_noted = all(
-        any(notes_to_metadata(f.notes) for s in of.record.structs for f in s.fields) for of in (made, stored)
+        any(notes_to_metadata(replace(f.notes, comment=None)) for s in of.record.structs for f in s.fields)
+        for of in (made, stored)
     )
     return made.name == stored.name and _shown(made.record, is_noted) == _shown(stored.record, is_noted)
 
 
 def _shown(record: Record, is_noted: bool) -> list[list[tuple[str, TypeShape, Notes]]]:
     """The fields of each structure, without those that only serve others."""
-    unsaid: dict[str, Any] = {} if is_noted else dict.fromkeys(NOTE_KEYS)
+    unsaid: dict[str, Any] = dict.fromkeys(("comment",) if is_noted else NOTE_KEYS)
     return [
         [(f.name, shape(f.type), replace(f.notes, **unsaid)) for f in s.fields if not f.notes.hidden]
         for s in record.structs

@@ -166,6 +166,8 @@ def _said(notes: Notes) -> Iterator[str]:
     yield from (f"{name} = {value}" for name, value in notes.symbols)
     if notes.hidden:
         yield "hidden"
+    if notes.comment is not None:
+        yield repr(notes.comment)
 
 
 def _to_text(record: Record, depth: int, spark: bool, arrow: bool, json: bool) -> str:

@@ -15,7 +15,7 @@ import pyarrow as pa
 from ecode.types import UINT64, Basic, Kind, Notes
 from morph.comparison.convertible import INT128, Meaning, meaning_fits
 from pbio_spark.columns.lossless import Mask, Numbers, beyond_precision, numbers_to_array
-from pbio_spark.formats.arrow.schema import decimal_type, is_known
+from pbio_spark.formats.arrow.schema import TIMES, decimal_type, is_known
 
 __all__ = ["INT128", "Conversion", "field_to_conversion"]
 
@@ -116,7 +116,4 @@ def _meaning(want: pa.DataType) -> Meaning | None:
         return Meaning(Kind.STRING)
     if types.is_decimal128(want) and 0 <= want.scale <= want.precision:
         return Meaning(Kind.INTEGER, f"decimal({want.precision},{want.scale})")
-    return next((Meaning(Kind.INTEGER, logical) for logical, arrow in _TIMES.items() if arrow == want), None)
-
-
-_TIMES = {"timestamp": pa.timestamp("us", tz="UTC"), "timestamp_ntz": pa.timestamp("us"), "date": pa.date32()}
+    return next((Meaning(Kind.INTEGER, logical) for logical, arrow in TIMES.items() if arrow == want), None)

@@ -313,6 +313,7 @@ def _notes(place: FieldLayout, noted: Field) -> str:
         None if noted.name == place.name else f"named {noted.name!r}",
         notes.logical,
         " ".join(f"{symbol}={value}" for symbol, value in notes.symbols),
+        notes.interval,
         notes.units,
         notes.accuracy and f"±{notes.accuracy}",
         None if notes.default is None else f"default {notes.default!r}",
@@ -320,6 +321,7 @@ def _notes(place: FieldLayout, noted: Field) -> str:
         "hidden" if notes.hidden else None,
         None if notes.null_bit is None else f"null by bit {notes.null_bit}",
         None if notes.null_items is None else f"elements null by {notes.null_items}",
+        notes.comment and repr(notes.comment),
     ]
     return ", ".join(text for text in parts if text)
 

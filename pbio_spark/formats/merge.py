@@ -23,6 +23,7 @@ from typing import TypeAlias, TypeVar
 from ecode.types import CHAR, INT64, STRING, Array, Basic, Field, Kind, Notes, Pointer, Record, Ref, Struct, Type
 from morph.comparison.convertible import DECIMAL
 from pbio_spark.errors import PbioError
+from pbio_spark.formats.arrow.schema import VOID
 from pbio_spark.formats.body.type_string import shorten
 
 T = TypeVar("T")
@@ -44,6 +45,7 @@ def merge(records: Iterable[Record]) -> Record:
     values of an enumeration are its names; if the number of a later name is taken, the name gets the next free number.
     Other later notes override earlier ones, but units must be equal if both versions have them.
 
+    A field of untyped nulls takes the type that another version has.
     A field that is null by a bit in one version becomes a pointer in the union of several.
 
     Raises PBIO_CANNOT_MERGE with the path of the field.
@@ -125,6 +127,8 @@ class _Merger:
         return self._names[pair]
 
     def _field(self, old: Field | None, new: Field | None, path: str) -> Field:
+        if old is not None and new is not None and (VOID in (old.notes.logical, new.notes.logical)):
+            old, new = (None, new) if old.notes.logical == VOID else (old, None)
         if old is not None and new is not None:
             if (decimal := _wider_decimal(old, new, path)) is not None:
                 return decimal
@@ -198,6 +202,8 @@ def _union_of_notes(old: Notes, new: Notes, path: str) -> Notes:
         default=_later(old.default, new.default),
         weight=_later(old.weight, new.weight),
         hidden=old.hidden and new.hidden,
+        comment=_later(old.comment, new.comment),
+        interval=old.interval if old.interval == new.interval else None,
     )
 
 

@@ -77,7 +77,7 @@ ANY_LENGTH = "[]"
 _EMPTY = re.compile(r"\[\s*\]")
 _DIMS = re.compile(r"(.*?)((?:\[[^\[\]]+\])+)", re.DOTALL)
 _DEEPEST = 20
-_NOTES = ("logical", "symbols", "units", "accuracy", "default", "weight", "hidden")
+_NOTES = ("logical", "symbols", "units", "accuracy", "default", "weight", "hidden", "comment", "interval")
 
 
 def record_to_json(record: Record) -> str:

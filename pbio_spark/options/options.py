@@ -503,8 +503,8 @@ class Options:
         *ENCODES,
         doc="How a column that may be null is written: `pointer`, as a pointer to its type, which readers in C "
         "understand; `mask`, with a bit in a hidden field, which is smaller and faster; `value`, with `nullValue` "
-        "in place of nulls; or `refuse`, where a null is an error. The default is `refuse`, or on a channel the "
-        "way in which its type marks nulls.",
+        "in place of nulls; or `refuse`, where a null is an error. By default, files have no masks until the first "
+        "null and `mask` from there on, a channel marks nulls as its type does, and `to_pbio` refuses them.",
     )
     null_value: NullValue | None = option(
         null_replacement,

@@ -29,11 +29,13 @@ class WrittenFile:
 
     Attributes:
         path: relative to the folder that it was written to, and to the one that it will be moved to.
+        format: of its records.
         points, sums: places to split it, and checksums of the bytes between them (`wire.hints.sidecar`).
-        ranges: the ranges of values there, for the first format; None without an outline.
+        ranges: the ranges of values there; None without an outline.
     """
 
     path: str
+    format: Format
     size: int
     records: int
     points: tuple[Point, ...]
@@ -130,7 +132,7 @@ class OutputFile:
         self._file.close()
         sums = (*self._sums, self._sum) if self._summed else ()
         ranges = self._ranges.made(len(self._points) + 1) if self._ranges is not None else None
-        return WrittenFile(self.path, self._size, self.records, tuple(self._points), sums, ranges)
+        return WrittenFile(self.path, self._format, self._size, self.records, tuple(self._points), sums, ranges)
 
     def discard(self) -> None:
         """Abandon the file; it is removed with its folder."""

@@ -7,6 +7,7 @@ folder. A task that outlives its failed job may leave a staging folder; no reade
 
 from __future__ import annotations
 
+import logging
 import os
 import uuid
 from collections.abc import Iterable, Sequence
@@ -47,6 +48,8 @@ OUTLINED = 256 << 10
 """A file of at least this many bytes gets an outline, even with one block. Measured: planning takes 0.5 ms with it
 instead of 1 (of 500 kB) or 2.3 (3 MB), and a file excluded by a filter is not read, which saves 2 to 4 ms more. Smaller
 files are read as fast as outlines."""
+
+log = logging.getLogger("pbio_spark.source")
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,21 +131,27 @@ class WriteJob:
         if not overwrite and not priors:
             refuse_other_types(path, self.format, there)
         self.priors = tuple(priors)
-        self.encoder: Encoder = format_to_encoder(
-            self.format,
-            self.folders.rest,
-            null_value=options.null_value,
-            wrap=options.index != "ffs",
-            is_complete=options.write_format is not None,
-        ).checked()
+        self.encoder = self._encoder(self.format)
+        is_open = (options.nulls, options.null_value, options.write_format) == (None, None, None)
+        self._for_masks = replace(options, nulls="mask") if is_open else None
         self.ranges = ranges_kernel() if options.index == "sidecar" else None
         self.id = uuid.uuid4().hex
         self.staging = f"_staging-{self.id}"
 
-    @property
-    def formats(self) -> tuple[Format, ...]:
-        """The formats that every file describes: that of its records, and the targets of its transforms."""
-        return (self.format, *self.priors)
+    def _encoder(self, form: Format) -> Encoder:
+        return format_to_encoder(
+            form,
+            self.folders.rest,
+            null_value=self.options.null_value,
+            wrap=self.options.index != "ffs",
+            is_complete=self.options.write_format is not None,
+        ).checked()
+
+    def masked_encoder(self) -> Encoder | None:
+        """The encoder with which a task continues after a null; None if the options say what becomes of nulls."""
+        if self._for_masks is None:
+            return None
+        return self._encoder(formats_to_write(self._for_masks, self.folders.rest, self.path)[0])
 
     def write(self, batches: Iterable[pa.RecordBatch], partition: int, attempt: int) -> tuple[WrittenFile, ...]:
         """Write the rows of one attempt of a task to the staging folder."""
@@ -162,6 +171,12 @@ class WriteJob:
         fs, root = locate(self.path)
         with translated(root, fs):
             self._commit(fs, root, outputs)
+        if any(file.format != self.format for output in outputs for file in output.files):
+            log.warning(
+                "%s: some rows have nulls, so their files mark them in hidden fields, and readers in C see zeros; "
+                "choose with the option nulls: mask, pointer (which C sees) or refuse",
+                self.path,
+            )
 
     def _commit(self, fs: AbstractFileSystem, root: str, outputs: Sequence[TaskOutput]) -> None:
         written = [file for output in outputs for file in output.files]
@@ -185,7 +200,7 @@ class WriteJob:
                 outline = Outline(
                     file.size,
                     modified,
-                    self.formats,
+                    (file.format, *self.priors),
                     counts,
                     file.points,
                     True,
@@ -238,7 +253,7 @@ class WriteJob:
         It is in the folder of rows with null partition columns, since all files must be partitioned alike.
         """
         path = f"{self.folders.of_nulls()}part-00000-{self.id[:8]}.ffs"
-        return self.output(fs, f"{root}/{self.staging}", path).close()
+        return self.output(fs, f"{root}/{self.staging}", path, self.format).close()
 
     def _ranges(self, file: WrittenFile) -> tuple[Ranges, ...]:
         """The ranges for the outline of a file, empty for formats without records."""
@@ -247,10 +262,10 @@ class WriteJob:
         blocks = len(file.points) + 1
         return limited([file.ranges, *(RangeMaker(form).made(blocks) for form in self.priors)])
 
-    def output(self, fs: AbstractFileSystem, folder: str, path: str) -> OutputFile:
-        """A new file."""
+    def output(self, fs: AbstractFileSystem, folder: str, path: str, form: Format) -> OutputFile:
+        """A new file for records of a format; it also describes the targets of its transforms."""
         indexed, summed = self.options.index == "ffs", self.options.checksums
-        return OutputFile(fs, folder, path, self.formats, indexed=indexed, summed=summed, ranged=self.ranges)
+        return OutputFile(fs, folder, path, (form, *self.priors), indexed=indexed, summed=summed, ranged=self.ranges)
 
 
 class _Task:
@@ -258,6 +273,7 @@ class _Task:
 
     def __init__(self, job: WriteJob, partition: int, attempt: int) -> None:
         self._job = job
+        self._encoder = job.encoder
         self._partition = partition
         self._name = f"part-{partition:05}-{job.id[:8]}-{attempt}"
         self._rows = 0
@@ -281,14 +297,29 @@ class _Task:
         for folder, rows in self._job.folders.divide(batch):
             start = 0
             while start < rows.num_rows:
+                records = self._open[folder].records if folder in self._open else 0
+                part = rows.slice(start, None if most is None else min(most - records, rows.num_rows))
+                self._encode(part)
                 file = self._file(folder)
-                part = rows.slice(start, None if most is None else min(most - file.records, rows.num_rows))
-                self._room.clear()
-                self._job.encoder.encode_into(part, self._room)
                 file.add(self._room.encoded())
                 start += part.num_rows
                 if file.records == most:
                     self._done.append(self._open.pop(folder).close())
+
+    def _encode(self, rows: pa.RecordBatch) -> None:
+        """Fill the buffer. From the first batch with a null on, rows go to new files, in the format with masks."""
+        self._room.clear()
+        try:
+            self._encoder.encode_into(rows, self._room)
+        except PbioError as error:
+            is_first = error.code == "PBIO_CANNOT_BE_NULL" and self._encoder is self._job.encoder
+            masked = self._job.masked_encoder() if is_first else None
+            if masked is None:
+                raise
+            self._encoder = masked
+            while self._open:
+                self._done.append(self._open.popitem()[1].close())
+            self._encode(rows)
 
     def _file(self, folder: str) -> OutputFile:
         """The open file of a folder; the most recently used one is last."""
@@ -297,7 +328,7 @@ class _Task:
             if len(self._open) == OPEN_FILES:
                 self._done.append(self._open.pop(next(iter(self._open))).close())
             path = f"{folder}{self._name}-{self._made:04}.ffs"
-            file = self._job.output(self._fs, self._staging, path)
+            file = self._job.output(self._fs, self._staging, path, self._encoder.plan.format)
             self._made += 1
         self._open[folder] = file
         return file

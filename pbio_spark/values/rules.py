@@ -20,13 +20,14 @@ import struct
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import UTC, date, datetime, time
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Context, Decimal, InvalidOperation
 from fractions import Fraction
 from functools import lru_cache
 from types import NoneType
 from typing import Any, Final, NoReturn, TypeAlias
 
+import msgspec
 import numpy as np
 import pyarrow as pa
 
@@ -146,6 +147,20 @@ def _time(value: Any, type_: pa.DataType) -> date | int:
     return moment.replace(tzinfo=UTC) if moment.tzinfo is None and type_.tz is not None else moment
 
 
+def _interval(value: Any, _: pa.DataType) -> timedelta:
+    if isinstance(value, str):
+        with suppress(msgspec.ValidationError):
+            if not _BELOW_MICROSECONDS.search(value):
+                value = msgspec.convert(value, timedelta)
+    if not isinstance(value, timedelta) or value % timedelta.resolution or abs(value // timedelta.resolution) >> 63:
+        _refuse(value, "is not an interval of microseconds", "give a timedelta, or text such as P1DT90.5S")
+    return value
+
+
+def _void(value: Any, _: pa.DataType) -> NoReturn:
+    _refuse(value, "is not null, and the field has no type", "give the field a type")
+
+
 @dataclass(frozen=True, slots=True)
 class ValueRule:
     """A line of the table.
@@ -171,6 +186,8 @@ RULES: Final = (
     ValueRule(pa.types.is_binary, _bytes, bytes),
     ValueRule(pa.types.is_date, _time, date),
     ValueRule(pa.types.is_timestamp, _time),
+    ValueRule(pa.types.is_duration, _interval),
+    ValueRule(pa.types.is_null, _void),
 )
 _OF_JSON: Final = (ValueRule(pa.types.is_binary, _hexadecimal), *RULES)
 _OF_PYTHON: Final = frozenset({bool, int, float, Decimal, str, bytes, date, datetime, list, tuple, dict})
@@ -193,6 +210,8 @@ def value_to_json(value: Any) -> Any:
             return value.hex()
         case date():
             return value.isoformat()
+        case timedelta():
+            return msgspec.to_builtins(value)
         case Decimal():
             return f"{value:f}"
     return value

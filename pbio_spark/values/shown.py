@@ -113,6 +113,8 @@ def _to_shown(column: SchemaColumn) -> Change | None:
             return lambda value: Decimal(_number(value)).scaleb(-scale, _EXACT)
         case How.NUMBER if pa.types.is_date(column.arrow):
             return lambda value: _EPOCH.date() + timedelta(value)
+        case How.NUMBER if pa.types.is_duration(column.arrow):
+            return lambda value: value * _MICROSECOND
         case How.NUMBER if pa.types.is_timestamp(column.arrow):
             epoch = _EPOCH if column.arrow.tz else _EPOCH.replace(tzinfo=None)
             return lambda value: epoch + value * _MICROSECOND

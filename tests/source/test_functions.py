@@ -174,7 +174,7 @@ def test_to_pbio_refuses_what_it_cannot_say(spark: SparkSession) -> None:
         frame.select(to_pbio("r", "a array<int>")).collect()
     assert frame.select(to_pbio("r", "a array<int>", {"nullValue": "0"})).first()[0]
     with pytest.raises(PbioError, match=r"\[PBIO_UNSUPPORTED_TYPE\]"):
-        to_pbio("r", "i interval day")
+        to_pbio("r", "i interval month")
 
 
 def test_schema_of(tmp_path: Path) -> None:

@@ -129,7 +129,7 @@ CASES: dict[str, tuple[str, Callable[[Any, Path, Path], object]]] = {
     ),
     "a write that is refused": (
         "PBIO_UNSUPPORTED_TYPE",
-        lambda s, f, t: s.sql("select interval 1 day as i").write.format("pbio").mode("append").save(str(t)),
+        lambda s, f, t: s.sql("select interval 1 month as i").write.format("pbio").mode("append").save(str(t)),
     ),
     "a row that is refused": (
         "PBIO_CANNOT_BE_NULL",
@@ -137,7 +137,7 @@ CASES: dict[str, tuple[str, Callable[[Any, Path, Path], object]]] = {
             s.sql("select cast(null as int) as i")
             .write.format("pbio")
             .mode("append")
-            .option("machine", "le32")
+            .option("nulls", "refuse")
             .save(str(t))
         ),
     ),

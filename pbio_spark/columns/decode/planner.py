@@ -34,7 +34,7 @@ from pbio_spark.columns.defaults import default_of
 from pbio_spark.columns.numbers import INT128, Conversion, field_to_conversion
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.mapping import ColumnSpec, FieldRule, Mapped, map_columns, refuse_type
-from pbio_spark.formats.arrow.schema import BINARY, Presentation
+from pbio_spark.formats.arrow.schema import BINARY, VOID, Presentation
 from pbio_spark.formats.body.slots import slot_size
 from pbio_spark.formats.format import Format
 
@@ -140,6 +140,8 @@ class _Planner:
     def value(self, mapped: Mapped, place: _Place) -> Node:
         """The node of a value at a place."""
         match mapped.rule, mapped.type:
+            case FieldRule.STRING, _ if mapped.notes.logical == VOID:
+                return Absent(mapped.arrow, None)
             case FieldRule.STRING, _:
                 slot = slot_at(self.format, place.offset)
                 return Text(next(self.numbers), mapped.arrow, slot, self._is_latin(mapped.arrow))

@@ -13,12 +13,10 @@ from pbio_spark.columns.encode.null_value import NullValue
 from pbio_spark.columns.encode.plan import BatchColumn
 from pbio_spark.columns.lossless import exactly, text_to_number
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.arrow.schema import decimal_type, is_decimal_in_place
+from pbio_spark.formats.arrow.schema import TIMES, decimal_type, is_decimal_in_place
 from pbio_spark.formats.body.slots import slot_content, slot_size
 from pbio_spark.formats.format import Format
 from pbio_spark.wire.images import images_of
-
-_TIMES = {"timestamp": pa.timestamp("us", tz="UTC"), "timestamp_ntz": pa.timestamp("us"), "date": pa.date32()}
 
 
 class NullImages:
@@ -127,16 +125,16 @@ def _is_number(type_: Type, notes: Notes) -> bool:
     if isinstance(type_, Array):
         return is_decimal_in_place(type_, notes) or (type_.element != CHAR and _is_number(type_.element, notes))
     is_basic = isinstance(type_, Basic) and type_ != STRING and type_.kind is not Kind.BOOLEAN
-    return is_basic and notes.logical not in _TIMES and not notes.symbols
+    return is_basic and notes.logical not in TIMES and not notes.symbols
 
 
 def _whole(value: Default, notes: Notes) -> int | None:
     """A value as a whole number in the units of the field; None if it has none."""
     if isinstance(value, str) and notes.symbols:
         return dict(notes.symbols).get(value)
-    if isinstance(value, str) and notes.logical in _TIMES:
+    if isinstance(value, str) and notes.logical in TIMES:
         try:
-            return int(pa.scalar(value).cast(_TIMES[notes.logical]).value)
+            return int(pa.scalar(value).cast(TIMES[notes.logical]).value)
         except (pa.ArrowInvalid, pa.ArrowNotImplementedError):
             return None
     if isinstance(value, bool) or (isinstance(value, float) and not math.isfinite(value)):

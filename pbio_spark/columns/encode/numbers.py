@@ -9,13 +9,7 @@ from __future__ import annotations
 import pyarrow as pa
 
 from ecode.types import Basic, Kind, Notes
-from pbio_spark.formats.arrow.schema import decimal_type
-
-_TIMES = {
-    "timestamp": lambda arrow: pa.types.is_timestamp(arrow) and arrow.unit == "us" and arrow.tz is not None,
-    "timestamp_ntz": lambda arrow: arrow == pa.timestamp("us"),
-    "date": pa.types.is_date32,
-}
+from pbio_spark.formats.arrow.schema import TIMES, decimal_type
 
 
 def number_to_load(basic: Basic, notes: Notes, arrow: pa.DataType) -> str | None:
@@ -27,8 +21,10 @@ def number_to_load(basic: Basic, notes: Notes, arrow: pa.DataType) -> str | None
     if basic.kind is Kind.FLOAT:
         fits = basic.size < 16 and (pa.types.is_float32(arrow) or pa.types.is_float64(arrow))
         return f"float{arrow.bit_width}" if fits else None
-    if notes.logical in _TIMES:
-        return f"int{arrow.bit_width}" if _TIMES[notes.logical](arrow) else None
+    if notes.logical in TIMES:
+        is_instant = pa.types.is_timestamp(arrow) and arrow.tz is not None
+        fits = TIMES[notes.logical] == (pa.timestamp(arrow.unit, "UTC") if is_instant else arrow)
+        return f"int{arrow.bit_width}" if fits else None
     if pa.types.is_decimal128(arrow):
         return "decimal" if is_narrower_decimal(arrow, notes) else None
     if decimal_type(notes.logical) is not None or not is_whole:

@@ -81,6 +81,8 @@ def batch_to_parts(batch: pa.RecordBatch, plan: EncodePlan) -> list[ColumnData]:
         else:
             parent = parts[column.parent]
             array, start, stop = parent.array.field(column.child), parent.start, parent.stop
+        if pa.types.is_null(array.type):  # it has no buffers
+            array = pa.nulls(len(array), column.type)
         numbers = _symbols_to_numbers(array.slice(start, stop - start), column) if column.symbols else None
         parts.append(ColumnData(array, start, stop, numbers))
     return parts

@@ -337,6 +337,7 @@ class _Planner:
     def _column(
         self, where: _Where, type_: pa.DataType, parent: int | None, child: int | None, nullable: bool = True
     ) -> int:
+        type_ = pa.string() if pa.types.is_null(type_) else type_
         self.columns.append(BatchColumn(where.text, where.names, type_, parent, child, nullable=nullable))
         return len(self.columns) - 1
 

@@ -23,7 +23,7 @@ from pbio_spark.columns.defaults import default_of
 from pbio_spark.columns.numbers import INT128, Conversion, field_to_conversion
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.mapping import ColumnSpec, FieldRule, Mapped, map_columns, refuse_type
-from pbio_spark.formats.arrow.schema import BINARY
+from pbio_spark.formats.arrow.schema import BINARY, VOID
 from pbio_spark.values.rows import columns_to_batch
 
 Mask: TypeAlias = npt.NDArray[np.bool_] | None
@@ -133,6 +133,8 @@ class ProgramOutput:
     def _value(self, mapped: Mapped, made: Column, place: _Place) -> pa.Array:
         """The array of a field's value or of a part of it."""
         match mapped.rule, mapped.type:
+            case FieldRule.STRING, _ if mapped.notes.logical == VOID:
+                return pa.nulls(made.length, mapped.arrow)
             case FieldRule.STRING, _:
                 there = _both(place.present, None if made.present is None else made.present.view(np.bool_))
                 buffers = [bitmap(there), pa.py_buffer(made.offsets), pa.py_buffer(made.data)]

@@ -16,7 +16,7 @@ from typing import Any, Never
 import pyarrow as pa
 
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.arrow.metadata import SPARK_KEY
+from pbio_spark.formats.arrow.metadata import NOTE_KEYS, SPARK_KEY, metadata_to_notes
 
 SPARK_NAMES: dict[pa.DataType, tuple[str, str]] = {
     pa.bool_(): ("BOOLEAN", "boolean"),
@@ -31,7 +31,14 @@ SPARK_NAMES: dict[pa.DataType, tuple[str, str]] = {
     pa.date32(): ("DATE", "date"),
     pa.timestamp("us", tz="UTC"): ("TIMESTAMP", "timestamp"),
     pa.timestamp("us"): ("TIMESTAMP_NTZ", "timestamp_ntz"),
+    pa.duration("us"): ("INTERVAL DAY TO SECOND", "interval day to second"),
+    pa.null(): ("VOID", "void"),
 }
+INTERVALS = (
+    *("day", "day to hour", "day to minute", "day to second"),
+    *("hour", "hour to minute", "hour to second", "minute", "minute to second", "second"),
+)
+"""The parts that Spark's intervals may have. Arrow has one type for all; the note `interval` says which."""
 _BARE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 
 
@@ -42,21 +49,29 @@ def arrow_to_ddl(schema: pa.Schema) -> str:
 
 def _ddl_field(field: pa.Field, between: str) -> str:
     name = field.name if _BARE.fullmatch(field.name) else f"`{field.name.replace('`', '``')}`"
-    return f"{name}{between}{_ddl(field.type)}{'' if field.nullable else ' NOT NULL'}"
+    return f"{name}{between}{_ddl(field)}{'' if field.nullable else ' NOT NULL'}"
 
 
-def _ddl(arrow: pa.DataType) -> str:
+def _ddl(of: pa.Field) -> str:
+    arrow = of.type
     if pa.types.is_list(arrow):
-        return f"ARRAY<{_ddl(arrow.value_type)}>"
+        return f"ARRAY<{_ddl(of.with_type(arrow.value_type))}>"
     if pa.types.is_map(arrow):
-        return f"MAP<{_ddl(arrow.key_type)}, {_ddl(arrow.item_type)}>"
+        return f"MAP<{_ddl(arrow.key_field)}, {_ddl(arrow.item_field)}>"
     if pa.types.is_struct(arrow):
         return f"STRUCT<{', '.join(_ddl_field(field, ': ') for field in arrow)}>"
     if pa.types.is_decimal128(arrow):
         return f"DECIMAL({arrow.precision},{arrow.scale})"
-    if arrow not in SPARK_NAMES:
-        _unsupported(arrow)
-    return SPARK_NAMES[arrow][0]
+    return _names(of)[0]
+
+
+def _names(of: pa.Field) -> tuple[str, str]:
+    """The names of a type without parts, in DDL and in JSON."""
+    if pa.types.is_duration(of.type) and (parts := metadata_to_notes(of).interval) in INTERVALS:
+        return f"interval {parts}".upper(), f"interval {parts}"
+    if of.type not in SPARK_NAMES:
+        _unsupported(of.type)
+    return SPARK_NAMES[of.type]
 
 
 def arrow_to_spark_json(schema: pa.Schema) -> str:
@@ -68,36 +83,35 @@ def _json_struct(fields: Any) -> dict[str, Any]:
     return {
         "type": "struct",
         "fields": [
-            {"name": f.name, "type": _json(f.type), "nullable": f.nullable, "metadata": _json_metadata(f)}
-            for f in fields
+            {"name": f.name, "type": _json(f), "nullable": f.nullable, "metadata": _json_metadata(f)} for f in fields
         ],
     }
 
 
 def _json_metadata(field: pa.Field) -> dict[str, Any]:
     said = dict(field.metadata or {})
+    said.pop(NOTE_KEYS["interval"].encode(), None)
     return {**json.loads(said.pop(SPARK_KEY, b"{}")), **{key.decode(): value.decode() for key, value in said.items()}}
 
 
-def _json(arrow: pa.DataType) -> Any:
+def _json(of: pa.Field) -> Any:
+    arrow = of.type
     if pa.types.is_list(arrow):
         element = arrow.value_field
-        return {"type": "array", "elementType": _json(element.type), "containsNull": element.nullable}
+        return {"type": "array", "elementType": _json(of.with_type(element.type)), "containsNull": element.nullable}
     if pa.types.is_map(arrow):
         key, value = arrow.key_field, arrow.item_field
         return {
             "type": "map",
-            "keyType": _json(key.type),
-            "valueType": _json(value.type),
+            "keyType": _json(key),
+            "valueType": _json(value),
             "valueContainsNull": value.nullable,
         }
     if pa.types.is_struct(arrow):
         return _json_struct(arrow)
     if pa.types.is_decimal128(arrow):
         return f"decimal({arrow.precision},{arrow.scale})"
-    if arrow not in SPARK_NAMES:
-        _unsupported(arrow)
-    return SPARK_NAMES[arrow][1]
+    return _names(of)[1]
 
 
 def _unsupported(arrow: pa.DataType) -> Never:

@@ -43,7 +43,7 @@ from ecode.types import (
 from pbio_spark.errors import PbioError, step_to_text
 from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.arrow.names import Names, Path, ambiguous_name, dims_of
-from pbio_spark.formats.arrow.schema import DEFAULT, ITEM, Presentation, is_decimal_in_place, shown
+from pbio_spark.formats.arrow.schema import DEFAULT, ITEM, VOID, Presentation, is_decimal_in_place, shown
 
 Symbols: TypeAlias = tuple[tuple[str, int], ...]
 
@@ -179,6 +179,10 @@ class _Mapper:
     def is_text(self, arrow: pa.DataType) -> bool:
         raise NotImplementedError
 
+    def fits_string(self, node: Mapped) -> bool:
+        """Untyped nulls are stored as strings that are always null, and can be read as any type."""
+        raise NotImplementedError
+
     def refuse(self, node: Mapped, what: str) -> NoReturn:
         """Raise PBIO_INCOMPATIBLE_TYPE; `what` describes the field."""
         raise NotImplementedError
@@ -191,7 +195,7 @@ class _Mapper:
         """A node with its rule and parts."""
         match node.type:
             case Basic(Kind.STRING):
-                if not self.is_text(node.arrow):
+                if not self.fits_string(node):
                     self.refuse(node, "a string")
                 return replace(node, rule=FieldRule.STRING)
             case Basic():
@@ -273,6 +277,8 @@ class _Reading(_Mapper):
     def _wanted(self, struct: Struct, want: pa.Field, path: Path, where: str) -> Mapped:
         found, key = self.names.find(struct, want.name, path), ".".join(path)
         default = self.spec.defaults.get(key)
+        if found is not None and (found.type, found.notes.logical) == (STRING, VOID):
+            return Mapped(FieldRule.ABSENT, path, where, want.type, nullable=want.nullable)
         if found is not None:
             return replace(self.column(found, want, path, where), default=default)
         absent = Mapped(FieldRule.ABSENT, path, where, want.type, nullable=want.nullable, default=default)
@@ -295,6 +301,9 @@ class _Reading(_Mapper):
                 )
             node = replace(node, notes=replace(node.notes, symbols=symbols))
         return super().number(node)
+
+    def fits_string(self, node: Mapped) -> bool:
+        return node.notes.logical == VOID or self.is_text(node.arrow)
 
     def is_list(self, arrow: pa.DataType) -> bool:
         return bool(pa.types.is_list(arrow))
@@ -334,6 +343,9 @@ class _Writing(_Mapper):
         return tuple(
             self.column(one, want, (*path, name), where + step_to_text(name)) for name, (one, want) in found.items()
         )
+
+    def fits_string(self, node: Mapped) -> bool:
+        return pa.types.is_null(node.arrow) or (node.notes.logical != VOID and self.is_text(node.arrow))
 
     def is_list(self, arrow: pa.DataType) -> bool:
         return bool(pa.types.is_list(arrow) or pa.types.is_large_list(arrow))

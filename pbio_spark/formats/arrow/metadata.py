@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from typing import Any, Final
 
 import pyarrow as pa
@@ -21,7 +22,10 @@ from ecode.types import NO_NOTES, Notes, Record
 from morph.units import Path, UnitConflict, Units
 from pbio_spark.errors import PbioError, path_to_text
 
-NOTE_KEYS: Final = {"units": "units", "accuracy": "accuracy", "default": "pbio.default", "weight": "pbio.weight"}
+NOTE_KEYS: Final = {
+    **{note: note for note in ("units", "accuracy", "comment")},
+    **{note: f"pbio.{note}" for note in ("default", "weight", "interval")},
+}
 """The key of each note. Those with a prefix hold JSON text; without it they have other meanings in Spark."""
 
 SPARK_KEY: Final = b"SPARK::metadata::json"
@@ -49,8 +53,10 @@ def metadata_to_notes(field: pa.Field) -> Notes:
                 said[note] = str(value) if key == note else value
         if isinstance(said.get("default"), list | dict) or not isinstance(said.get("weight", 1), int | float):
             raise ValueError("a default is a single value, and a weight is a number")
+        if not isinstance(said.get("interval", ""), str):
+            raise ValueError("the parts of an interval are a string")
     except (TypeError, ValueError) as error:
-        hint = "`units` and `accuracy` are text; `pbio.default` and `pbio.weight` are JSON"
+        hint = "`units`, `accuracy` and `comment` are text; `pbio.default` and `pbio.weight` are JSON"
         reason = f"the metadata of the column is not understood: {error}"
         raise PbioError("PBIO_BAD_TYPE", reason, field=path_to_text((field.name,)), hint=hint) from None
     return Notes(**said)
@@ -70,8 +76,9 @@ def nested_fields(fields: Iterable[pa.Field], above: Path = ()) -> Iterator[tupl
 
 
 def has_notes(schema: pa.Schema) -> bool:
-    """Whether any column states a note."""
-    return any(metadata_to_notes(field) != NO_NOTES for _, field in nested_fields(schema))
+    """Whether any column states a note that bears on its values."""
+    stated = (metadata_to_notes(field) for _, field in nested_fields(schema))
+    return any(replace(notes, comment=None, interval=None) != NO_NOTES for notes in stated)
 
 
 def schema_to_units(schema: pa.Schema) -> Units:

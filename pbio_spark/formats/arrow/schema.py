@@ -34,7 +34,7 @@ MAX_COLUMNS: Final = 100_000
 MAX_NESTING: Final = 60
 """The deepest nesting of columns: Arrow's own formats end at 64."""
 
-MAP, BINARY, ITEM = "map", "binary", "item"
+MAP, BINARY, ITEM, VOID = "map", "binary", "item", "void"
 
 
 class How(StrEnum):
@@ -138,8 +138,13 @@ TABLE: Final[tuple[TypeRow, ...]] = (
     TypeRow(INT64, "timestamp", pa.timestamp("us", tz="UTC"), How.NUMBER, written=True),
     TypeRow(INT64, "timestamp_ntz", pa.timestamp("us"), How.NUMBER, written=True),
     TypeRow(INT32, "date", pa.date32(), How.NUMBER, written=True),
+    TypeRow(INT64, "interval", pa.duration("us"), How.NUMBER, written=True),
+    TypeRow(STRING, VOID, pa.null(), How.TEXT, written=True),
 )
 """Basic types, both ways. Decimals, binary, arrays, maps and structures have parameters or parts: see the code."""
+
+TIMES: Final = {row.logical: row.arrow for row in TABLE if row.logical is not None and row.how is How.NUMBER}
+"""The logical types of integers that count days or microseconds."""
 
 _READ: Final = {(row.type, row.logical): row for row in TABLE}
 _LOGICALS: Final = {row.logical for row in TABLE} - {None} | {MAP, BINARY, ITEM}
@@ -338,7 +343,7 @@ def _has_null(column: SchemaColumn) -> bool:
     if column.how is How.ITEM:
         return _can_be_null(column.children[0])
     in_place = not isinstance(column.type, Pointer) and not (isinstance(column.type, Array) and column.type.is_dynamic)
-    return not in_place or pa.types.is_string(column.arrow) or pa.types.is_binary(column.arrow)
+    return not in_place or column.arrow in (pa.string(), pa.binary(), pa.null())
 
 
 def is_known(logical: str | None) -> bool:

@@ -58,6 +58,8 @@ def _plain_type(type_: pa.DataType) -> pa.DataType:
         return pa.date32()
     if is_.is_timestamp(type_):
         return pa.timestamp("us", type_.tz)
+    if is_.is_duration(type_):
+        return pa.duration("us")
     if is_.is_decimal(type_) and type_.precision <= 38:
         return pa.decimal128(type_.precision, type_.scale)
     if is_.is_struct(type_):

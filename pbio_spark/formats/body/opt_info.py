@@ -206,7 +206,7 @@ def _no_constant(text: str) -> Never:
 
 def json_to_notes(name: str, type_: Type, values: Mapping[str, Any]) -> Notes:
     """The notes on a field. Raises PBIO_BAD_OPT_INFO."""
-    for key in ("logical", "units", "accuracy"):
+    for key in ("logical", "units", "accuracy", "comment", "interval"):
         if not isinstance(values.get(key), str | None):
             _bad(f"`{key}` must be a string", name)
     weight, hidden = values.get("weight"), values.get("hidden", False)
@@ -230,6 +230,8 @@ def json_to_notes(name: str, type_: Type, values: Mapping[str, Any]) -> Notes:
         hidden=hidden,
         null_bit=bit,
         null_items=items,
+        comment=values.get("comment"),
+        interval=values.get("interval"),
     )
 
 

@@ -220,7 +220,7 @@ def test_small_formats_cannot_become_endless_tables() -> None:
 @pytest.mark.parametrize(
     "arrow",
     [
-        *(pa.null(), pa.duration("us"), pa.time64("ns"), pa.month_day_nano_interval(), pa.float16()),
+        *(pa.duration("ns"), pa.time64("ns"), pa.month_day_nano_interval(), pa.float16()),
         *(pa.timestamp("ns"), pa.date64(), pa.decimal256(50, 2), pa.decimal128(5, -2), pa.decimal128(5, 7)),
         *(pa.large_string(), pa.dictionary(pa.int32(), pa.string()), pa.struct([]), pa.binary(4)),
         pa.struct([pa.field("value", pa.binary()), pa.field("metadata", pa.binary(), metadata={"variant": "true"})]),
@@ -273,9 +273,10 @@ def test_what_the_writer_makes_of_arrays() -> None:
 
 
 NAMES = st.text(st.sampled_from('abAB [](){}*.`"1é_\u4e2d'), min_size=1, max_size=5)
-LEAVES = st.sampled_from([row.arrow for row in TABLE if row.written] + [pa.binary()]) | st.builds(
-    pa.decimal128, st.integers(5, 38), st.integers(0, 5)
-)
+# Arrow's null cannot be NOT NULL, nor the key of a map.
+LEAVES = st.sampled_from(
+    [row.arrow for row in TABLE if row.written and row.arrow != pa.null()] + [pa.binary()]
+) | st.builds(pa.decimal128, st.integers(5, 38), st.integers(0, 5))
 
 
 def arrow_fields(types: st.SearchStrategy[pa.DataType]) -> st.SearchStrategy[list[pa.Field]]:
@@ -340,7 +341,7 @@ def test_schemas_of_written_records_are_exactly_those_of_spark(fields: list[pa.F
     assert spark_json_to_arrow(json.loads(arrow_to_spark_json(schema))).equals(schema)
 
 
-@pytest.mark.parametrize("type_", ["interval day to second", {"type": "udt"}])
+@pytest.mark.parametrize("type_", ["interval year to month", "variant", {"type": "udt"}])
 def test_types_of_spark_that_no_field_can_have_are_refused_by_name(type_: Any) -> None:
     said = {
         "fields": [

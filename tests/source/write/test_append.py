@@ -135,7 +135,7 @@ def test_a_failed_write_to_a_bucket_leaves_nothing(bucket: str) -> None:
     fs, root = locate(bucket)
     nullable = pa.record_batch({"n": pa.array([1, None])})
     with pytest.raises(PbioError, match="PBIO_CANNOT_BE_NULL"):
-        save(bucket, rows(1), nullable, maxRecordsPerFile=1)
+        save(bucket, rows(1), nullable, maxRecordsPerFile=1, nulls="refuse")
     fs.invalidate_cache()
     assert fs.find(root) == []
 

@@ -198,7 +198,7 @@ def test_files_of_one_block_have_outlines_that_leave_them_out(spark: SparkSessio
 @pytest.mark.parametrize(
     ("columns", "code", "place"),
     [
-        ("interval '1' day i", "PBIO_UNSUPPORTED_TYPE", "$.i"),
+        ("interval '1' year i", "PBIO_UNSUPPORTED_TYPE", "$.i"),
         ("array(named_struct('x', interval '1' month)) a", "PBIO_UNSUPPORTED_TYPE", "$.a"),
         ("parse_json('1') v", "PBIO_UNSUPPORTED_TYPE", "$.v"),
         ("1 n, 2 n", "PBIO_BAD_LAYOUT", "$.n"),
@@ -218,7 +218,7 @@ def test_a_null_is_refused_by_name_and_the_option_helps(spark: SparkSession, tmp
         1
     )
     with pytest.raises(PySparkException) as caught:
-        frame.write.format("pbio").mode("append").save(str(tmp_path))
+        frame.write.format("pbio").mode("append").option("nulls", "refuse").save(str(tmp_path))
     text = str(caught.value)
     assert "[PBIO_CANNOT_BE_NULL] row 1" in text
     assert "at: rows 0 to 2 of partition 0" in text

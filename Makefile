@@ -1,6 +1,6 @@
 # `make demo` and `make test` need nothing but Python 3.11 to 3.13 and make; the rest they set up by themselves.
 .DEFAULT_GOAL := help
-.PHONY: help demo check test test-oldest lock fixtures kills soak lint bench profile docs notebooks clean
+.PHONY: help demo check test test-oldest test-sparks lock fixtures kills soak lint bench profile docs notebooks clean
 MAKEFLAGS += --no-print-directory
 
 VENV := .venv
@@ -41,6 +41,9 @@ else
 test-oldest: $(READY)
 	@$(SPARK) $(PYTEST) -W ignore::DeprecationWarning $(ONLY)
 endif
+
+test-sparks: $(READY)  ## Run the main Spark tests on each minor version of Spark; ONLY=4.1.4 picks some
+	@$(SPARK) $(BIN)/python -m tests.platforms.sparks $(ONLY)
 
 lock:  ## Pin the versions in conf/ again after a change of pyproject.toml; UPGRADE=1 takes the newest
 	@scripts/lock.sh $(if $(UPGRADE),--upgrade)

@@ -17,8 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 from pyspark.sql import functions as F  # noqa: N812 - as everyone calls it
-from pyspark.sql.functions import arrow_udf
-from pyspark.sql.types import DataType, StructType
+from pyspark.sql.types import BinaryType, DataType, StructType
 
 from pbio_spark.columns import ValueReader, format_to_encoder, structs_to_values
 from pbio_spark.errors import PbioError
@@ -32,6 +31,7 @@ from pbio_spark.scan.query.plan import Coming, QueryPlanner
 from pbio_spark.scan.query.schema import check_names, infer_schema, is_wanted, several_formats
 from pbio_spark.scan.query.store import store_of
 from pbio_spark.source.arrow import spark_to_arrow
+from pbio_spark.source.compat import arrow_function
 from pbio_spark.source.reason_first import reason_first
 
 if TYPE_CHECKING:
@@ -89,14 +89,14 @@ def from_pbio(
             return reader.read(values)
 
     if origin is None:
-        return arrow_udf(decode, struct)(data)
+        return arrow_function(decode, struct, [data])
 
     def decode_from(values: pa.Array, origins: pa.Array) -> pa.Array:
         with reason_first():
             return reader.read(values, origins)
 
     names = [origin] if isinstance(origin, str) else origin
-    return arrow_udf(decode_from, struct)(data, F.struct(*names) if isinstance(names, Sequence) else names)
+    return arrow_function(decode_from, struct, [data, F.struct(*names) if isinstance(names, Sequence) else names])
 
 
 def to_pbio(data: Column | str, schema: StructType | str, options: Mapping[str, Any] = NO_OPTIONS) -> Column:
@@ -121,7 +121,7 @@ def to_pbio(data: Column | str, schema: StructType | str, options: Mapping[str, 
         with reason_first():
             return structs_to_values(encoder, structs)
 
-    return arrow_udf(encode, "binary")(data)
+    return arrow_function(encode, BinaryType(), [data])
 
 
 def schema_of_pbio(formats: Iterable[Format] = (), options: Mapping[str, Any] = NO_OPTIONS) -> StructType:

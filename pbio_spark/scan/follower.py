@@ -41,6 +41,9 @@ class Follower(Protocol):
     def latest_offset(self, start: Offset, limits: TriggerLimits) -> Offset:
         """The offset up to which a batch can read; `start` if there is nothing. After that, the next call pauses."""
 
+    def available(self, end: Offset) -> Offset:
+        """How far the input goes, to be shown beside `end`, the last result of `latest_offset`; `end` if no further."""
+
     def tasks(self, start: Offset, end: Offset) -> list[Task]:
         """The parts of the batch between two offsets. A batch that is planned again has the same rows."""
 

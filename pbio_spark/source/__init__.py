@@ -2,6 +2,7 @@
 
 session       a Spark that finds this package
 datasource    `PbioDataSource`, which Spark calls
+compat        everything that differs between the versions of Spark
 table         what it shares with the source "bp5"
 adapter       the optional JVM adapter, for pushdown
 reader        reading files as a batch

@@ -9,8 +9,6 @@ from collections.abc import Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from pyspark.sql.datasource import DataSourceStreamReader
-
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import check_known, parse_options, paths_of, space_of
@@ -19,6 +17,7 @@ from pbio_spark.source.table import TableSource
 
 if TYPE_CHECKING:
     import pyarrow as pa
+    from pyspark.sql.datasource import DataSourceStreamReader
     from pyspark.sql.types import StructType
 
     from pbio_spark.options.options import Options
@@ -77,7 +76,7 @@ class PbioDataSource(TableSource):
     def streamReader(self, schema: StructType) -> DataSourceStreamReader:  # noqa: N802 - Spark's name
         from pbio_spark.source.stream import stream_reader
 
-        return stream_reader(lambda: self._follower(schema))
+        return stream_reader(lambda: self._follower(schema), self.options)
 
     def _follower(self, schema: StructType) -> Follower:
         from pbio_spark.options.options import refuse_inference

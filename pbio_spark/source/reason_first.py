@@ -20,7 +20,8 @@ from typing import Any, TypeVar
 from ecode.errors import EcodeError
 from morph.errors import MorphError
 from pbio_spark.errors import PbioError
-from pbio_spark.source.settled import in_worker, settle
+from pbio_spark.source.compat import in_worker
+from pbio_spark.source.settled import settle
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -31,7 +32,7 @@ OURS = (PbioError, EcodeError, MorphError)
 CALLED = (
     *("schema", "reader", "writer", "streamReader", "streamWriter"),
     *("partitions", "read", "write", "commit", "abort"),
-    *("initialOffset", "latestOffset", "getDefaultReadLimit", "prepareForTriggerAvailableNow"),
+    *("initialOffset", "latestOffset", "reportLatestOffset", "getDefaultReadLimit", "prepareForTriggerAvailableNow"),
 )
 """The methods that Spark calls on a data source, its readers and its writers."""
 

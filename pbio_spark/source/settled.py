@@ -3,15 +3,11 @@
 from __future__ import annotations
 
 import gc
-import os
 import sys
 
+from pbio_spark.source.compat import in_worker
+
 _modules = 0
-
-
-def in_worker() -> bool:
-    """Whether this is a Python process of Spark, which ends after an error."""
-    return os.environ.get("SPARK_PYTHON_RUNTIME") == "PYTHON_WORKER"
 
 
 def settle() -> None:

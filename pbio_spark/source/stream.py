@@ -5,27 +5,29 @@ from __future__ import annotations
 import signal
 import sys
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, NoReturn
 
 from pyspark.sql.datasource import DataSourceStreamReader, InputPartition
-from pyspark.sql.streaming.datasource import (
+
+from pbio_spark.errors import PbioError
+from pbio_spark.scan.follower import Follower, Offset, TriggerLimits
+from pbio_spark.source.compat import (
     ReadAllAvailable,
-    ReadLimit,
     ReadMaxBytes,
     ReadMaxFiles,
     ReadMaxRows,
     SupportsTriggerAvailableNow,
+    for_this_spark,
+    in_worker,
+    refuse_trigger_limits,
 )
-
-from pbio_spark.errors import PbioError
-from pbio_spark.scan.follower import Follower, Offset, TriggerLimits
 from pbio_spark.source.reason_first import says_reason_first
-from pbio_spark.source.settled import in_worker
 from pbio_spark.storage.backoff import Backoff
 
 if TYPE_CHECKING:
     import pyarrow as pa
+    from pyspark.sql.streaming.datasource import ReadLimit
 
 _GRACE = 30
 """How many seconds a process outlives the signal, or the socket."""
@@ -34,9 +36,10 @@ _ended = threading.Event()
 """Whether Spark has ended this process; if not, but `stop` is called, the driver has died."""
 
 
-def stream_reader(follower: Callable[[], Follower]) -> DataSourceStreamReader:
+def stream_reader(follower: Callable[[], Follower], options: Iterable[str]) -> DataSourceStreamReader:
     """The reader for a follower, or one that raises the error of making it."""
     try:
+        refuse_trigger_limits(options)
         return StreamReader(follower())
     except PbioError as error:
         if not in_worker():
@@ -45,6 +48,7 @@ def stream_reader(follower: Callable[[], Follower]) -> DataSourceStreamReader:
 
 
 @says_reason_first
+@for_this_spark
 class StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
     """Spark makes two: one plans all batches in a process of its own, the other is copied to the tasks and reads.
 
@@ -54,6 +58,7 @@ class StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
     def __init__(self, follower: Follower) -> None:
         self._follower = follower
         self._first: Offset | None = None
+        self._end: Offset | None = None
 
     def initialOffset(self) -> Offset:  # noqa: N802 - Spark's name
         if self._first is None:  # Spark asks twice, and the end of the input moves
@@ -72,7 +77,15 @@ class StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
 
     def latestOffset(self, start: Offset, limit: ReadLimit) -> Offset:  # noqa: N802
         limits = TriggerLimits() if isinstance(limit, ReadAllAvailable) else self._follower.limits
-        return self._follower.latest_offset(start, limits)
+        self._end = self._follower.latest_offset(start, limits)
+        return self._end
+
+    def reportLatestOffset(self) -> Offset | None:  # noqa: N802
+        """For the progress of the query. Only a limit keeps a batch from reaching the end of the input."""
+        items, size, _ = self._follower.limits
+        if self._end is None or (items, size) == (None, None):
+            return self._end
+        return self._follower.available(self._end)
 
     def partitions(self, start: Offset, end: Offset) -> list[InputPartition]:
         return [InputPartition(task) for task in self._follower.tasks(start, end)]

@@ -64,6 +64,13 @@ class FolderFollower(Follower):
         self._pause = PAUSE if latest == before else 0.0
         return start if latest == before else progress_to_json(latest)
 
+    def available(self, end: Offset) -> Offset:
+        if self._pause:
+            return end
+        reached = json_to_progress(end)
+        last = self._latest(reached, None, None)
+        return end if last == reached else progress_to_json(last)
+
     def tasks(self, start: Offset, end: Offset) -> list[Task]:
         found = self._scanned(json_to_progress(start), json_to_progress(end))
         if not found:

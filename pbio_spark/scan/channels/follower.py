@@ -47,6 +47,7 @@ class ChannelFollower(Follower):
         self._end: Position | None = None
         self._backoff, self._pause = Backoff(0.01, LONGEST_PAUSE), 0.0
         self._made: Offset | None = None
+        self._has_moved = False
 
     def _open(
         self, said: Mapping[str, Any] | None = None
@@ -115,12 +116,20 @@ class ChannelFollower(Follower):
         latest = log.latest(place, self._end, limits.items, limits.size)
         if log.eager is not None:
             log.eager.tell()
+        self._has_moved = latest != place
         is_idle = latest == place and not log.space.folder.is_local
         if not is_idle:
             self._backoff.reset()
         self._pause = self._backoff.pause() if is_idle else 0.0
         self._made = self._to_json(said if latest == place else latest)
         return self._made
+
+    def available(self, end: Offset) -> Offset:
+        log, *_ = self._open()
+        if not self._has_moved:
+            return end
+        reached, last = json_to_offset(end, log.space.id), log.now()
+        return self._to_json(reached.at(last)) if reached.position < last else end
 
     def tasks(self, start: Offset, end: Offset) -> list[Task]:
         log, planner, _ = self._open(start)

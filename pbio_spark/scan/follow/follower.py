@@ -60,6 +60,8 @@ class FileFollower:
         self._sights: dict[str, Sight] = {}
         """By path, the files of that batch, as seen then."""
         self._pause = 0.0
+        self.unread = 0, 0
+        """The files and bytes that the limits of the most recently planned batch left for later ones."""
 
     def stop_growing(self) -> None:
         """Consider the files complete as they are now."""
@@ -83,16 +85,21 @@ class FileFollower:
         oldest = start.watermark - self._options.max_file_age
         taken: dict[str, Advance] = {}
         room = max_bytes
+        left_over: list[int] = []
         for sight in sights:
-            if len(taken) == max_files or (room is not None and room <= 0):
-                break
             origin = matched.origins.get(sight.path)
             if origin is None and sight.file.modified < oldest:
                 continue
-            found = self._advance(sight, origin, room)
-            if found is not None:
+            if len(taken) == max_files or (room is not None and room <= 0):
+                offset = 0 if origin is None else origin.to.offset
+                if sight.file.size > offset and (sight.stamp, offset) not in self._seen:
+                    left_over.append(sight.file.size - offset)
+            elif (found := self._advance(sight, origin, room)) is not None:
                 taken[sight.path] = found
                 room = None if room is None else room - (found.to.offset - found.start.offset)
+                if not found.is_all:
+                    left_over.append(sight.file.size - found.to.offset)
+        self.unread = len(left_over), sum(left_over)
         gone = {(file.key, file.to.digest) for file in matched.gone}
         # Of files in a folder that is gone nothing is known; a file that has returned is missed no longer.
         self._missed = self._missed & gone if self.folders.absent else gone

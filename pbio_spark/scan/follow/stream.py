@@ -71,6 +71,11 @@ class FileStream(Follower):
         self._latest = progress_to_json(replace(latest, units=self._planner.units(self._follower.coming)))
         return self._latest
 
+    def available(self, end: Offset) -> Offset:
+        """An offset has digests of the bytes before it, so the rest is only counted."""
+        files, size = self._follower.unread
+        return {**end, "unread": {"files": files, "bytes": size}} if files else end
+
     def tasks(self, start: Offset, end: Offset) -> list[Task]:
         if start == end:
             return []

@@ -21,13 +21,14 @@ from pyspark.find_spark_home import _find_spark_home
 
 from ecode.native.cache import folder
 from pbio_spark.errors import PbioError
+from pbio_spark.source.compat import VERSION
 
 SERVICE = "META-INF/services/org.apache.spark.sql.sources.DataSourceRegister"
 
 
 def adapter_jar() -> Path:
     """The jar for the installed Spark, in the private cache. Raises PBIO_NO_ADAPTER."""
-    minor = ".".join(pyspark.__version__.split(".")[:2])
+    minor = ".".join(map(str, VERSION))
     texts = [files(__package__).joinpath(name).read_text("utf-8") for name in ("Relay.java", "Columnar.java")]
     relay, columnar = (text.replace("@SPARK@", minor) for text in texts)
     key = hashlib.sha256(f"{pyspark.__version__}{relay}{columnar}".encode()).hexdigest()[:16]

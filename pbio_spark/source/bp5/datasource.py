@@ -6,8 +6,6 @@ from collections.abc import Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from pyspark.sql.datasource import DataSourceStreamReader
-
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import paths_of
@@ -16,6 +14,7 @@ from pbio_spark.source.table import TableSource
 
 if TYPE_CHECKING:
     import pyarrow as pa
+    from pyspark.sql.datasource import DataSourceStreamReader
     from pyspark.sql.types import StructType
 
     from pbio_spark.pushdown.pruning import Pushdown
@@ -66,7 +65,7 @@ class Bp5DataSource(TableSource):
     def streamReader(self, schema: StructType) -> DataSourceStreamReader:  # noqa: N802 - Spark's name
         from pbio_spark.source.stream import stream_reader
 
-        return stream_reader(lambda: self._follower(schema))
+        return stream_reader(lambda: self._follower(schema), self.options)
 
     def _follower(self, schema: StructType) -> Follower:
         from pbio_spark.options.options import refuse_inference

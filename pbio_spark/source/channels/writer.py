@@ -18,7 +18,7 @@ from dataclasses import dataclass, replace
 import pyarrow as pa
 from cachetools import LRUCache
 from pyspark import TaskContext
-from pyspark.sql.datasource import DataSourceArrowWriter, DataSourceStreamArrowWriter, WriterCommitMessage
+from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
 from pbio_spark.channels import (
     ChannelInfo,
@@ -42,6 +42,7 @@ from pbio_spark.formats import Format
 from pbio_spark.options.options import Options, machine_of, nulls_of, options_to_key
 from pbio_spark.scan.query.naming import find_format
 from pbio_spark.source.arrow import with_schema
+from pbio_spark.source.compat import DataSourceStreamArrowWriter
 from pbio_spark.source.reason_first import says_reason_first
 
 log = logging.getLogger("pbio_spark.source")

@@ -9,12 +9,12 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 import pytest
-from pyspark.sql.streaming.datasource import ReadAllAvailable, ReadMaxRows
 
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Scope
 from pbio_spark.scan.bp5.follower import FolderFollower
 from pbio_spark.scan.bp5.options import parse_bp5_options
+from pbio_spark.source.compat import ReadAllAvailable, ReadMaxRows
 from pbio_spark.source.stream import StreamReader
 from tests.bp5.made import Maker, make
 from tests.bp5.values import read

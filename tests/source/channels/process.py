@@ -10,6 +10,7 @@ from pathlib import Path
 from pyspark.sql import DataFrame, SparkSession
 
 from pbio_spark.channels import ChannelSpace
+from pbio_spark.source.compat import VERSION
 from pbio_spark.source.datasource import PbioDataSource
 
 
@@ -49,7 +50,8 @@ def read(root: str, kept: str, checkpoint: str) -> None:
         hidden.rename(path)
 
     stream = _session().readStream.format("pbio").option("channel", "events").option("startingOffsets", "earliest")
-    rows = stream.option("metadataColumn", "at").option("maxRecordsPerTrigger", 100).load(root)
+    limit = {"maxRecordsPerTrigger": 100} if VERSION >= (4, 2) else {}
+    rows = stream.load(root, metadataColumn="at", **limit)
     query = rows.writeStream.foreachBatch(keep).option("checkpointLocation", checkpoint).start()
     query.awaitTermination()
 

@@ -53,7 +53,8 @@ class Process:
         self.start()
 
     def start(self) -> None:
-        environment = os.environ | {"PYSPARK_PYTHON": sys.executable, "PYTHONPATH": str(ROOT)}
+        paths = os.pathsep.join(filter(None, (str(ROOT), os.environ.get("PYTHONPATH"))))  # it may have another Spark
+        environment = os.environ | {"PYSPARK_PYTHON": sys.executable, "PYTHONPATH": paths}
         with self._errors.open("w") as errors:
             self._running = subprocess.Popen(
                 self._command, cwd=ROOT, env=environment, stderr=errors, start_new_session=True

@@ -1,0 +1,56 @@
+"""Tests on other versions of Spark; `python -m tests.platforms.sparks [VERSION ...]` runs the main ones."""
+
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import pyspark
+
+from tests.conftest import ROOT
+
+OLDER = ("4.0.5", "4.1.4", "4.2.0")
+"""One release of each minor version before the pinned one."""
+
+SHORT = ("tests/platforms/test_every_spark.py",)
+MAIN = (
+    *SHORT,
+    "tests/source/values/test_roundtrip.py",
+    "tests/source/values/test_nulls.py",
+    "tests/source/test_functions.py",
+    "tests/source/channels/test_kills.py",
+    "tests/pushdown/test_adapter.py",
+)
+
+
+def installed(version):
+    """The folder with a version of PySpark. It is installed once for all checkouts, and takes 500 MB."""
+    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "pbio-spark-tests"
+    folder = cache / f"pyspark-{version}"
+    if not folder.is_dir():
+        cache.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=cache) as scratch:
+            pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--no-compile"]
+            subprocess.run([*pip, "--target", f"{scratch}/new", f"pyspark=={version}"], check=True)
+            if not folder.is_dir():
+                os.rename(f"{scratch}/new", folder)
+    return folder
+
+
+def run_tests(version, *arguments, **how):
+    """Run pytest on the tests that need the JVM. The worker processes, too, import that version."""
+    paths = [ROOT] if version == pyspark.__version__ else [installed(version), ROOT]
+    known = {name: value for name, value in os.environ.items() if not name.startswith(("SPARK_HOME", "PYTEST_"))}
+    environment = known | {"PYTHONPATH": os.pathsep.join(map(str, paths)), "PBIO_SPARK": version}
+    # Older versions leave sockets open.
+    command = [sys.executable, "-m", "pytest", "-q", "-m", "spark", "-W", "ignore::ResourceWarning", *arguments]
+    return subprocess.run(command, env=environment, cwd=ROOT, check=False, **how)
+
+
+if __name__ == "__main__":
+    failed = []
+    for one in sys.argv[1:] or dict.fromkeys((*OLDER, pyspark.__version__)):
+        print(f"Spark {one}", flush=True)
+        failed += [one] if run_tests(one, *MAIN).returncode else []
+    sys.exit(f"failed on Spark {', '.join(failed)}" if failed else 0)

@@ -1,0 +1,98 @@
+"""What differs between the versions of Spark, in few queries: `make test` runs this on the oldest too."""
+
+import json
+import os
+
+import pytest
+from pyspark.errors import StreamingQueryException
+from pyspark.sql.functions import col, struct
+
+import pbio_spark as pb
+from pbio_spark.source.compat import VERSION
+from tests.bp5.made import make
+from tests.pushdown.test_adapter import on, plan_of  # noqa: F401 - a fixture
+from tests.pushdown.test_scan import save
+
+EVERYDAY = """select * from values
+    (1, 9007199254740993L, double('NaN'), timestamp'0001-01-02 03:04:05', interval '1 02:03:04.000005' day to second,
+     array(interval '-90' minute), null, array(null), map('k', interval '3' day), named_struct('x', 1, 'y', null),
+     array()),
+    (2, null, null, null, null, array(null), null, array(), map('k', null), null, array())
+    as t(n, long, double, at, span, spans, nothing, nothings, map, part, empty)"""
+
+
+@pytest.fixture(scope="module")
+def rows(spark):
+    assert spark.version == os.environ.get("PBIO_SPARK", spark.version)
+    return spark.sql(EVERYDAY).withMetadata("long", {"comment": "größe", "units": "m"}).coalesce(1)
+
+
+def check(found, rows):
+    assert found.schema.simpleString() == rows.schema.simpleString()
+    texts = [f"string({name})" for name in rows.columns]
+    assert sorted(found.selectExpr(texts).collect()) == rows.selectExpr(texts).collect()
+
+
+def test_files_with_pushdown(on, rows, tmp_path):  # noqa: F811
+    rows.write.format("pbio").mode("append").save(str(tmp_path))
+    found = on.read.format("pbio").load(str(tmp_path))
+    check(found, rows)
+    assert [field.metadata for field in found.schema] == [field.metadata for field in rows.schema]
+    some = found.where("n = 1").select("long")
+    assert some.collect() == [(9007199254740993,)]
+    assert all(part in plan_of(some) for part in ("ColumnarToRow", "n = 1"))
+
+
+def test_functions(rows, tmp_path):
+    options = {"formatStore": str(tmp_path)}
+    records = rows.select(pb.to_pbio(struct("*"), rows.schema, options | {"nulls": "mask"}).alias("r"))
+    found = records.select(pb.from_pbio("r", rows.schema, options=options, origin=struct(col("r"))).alias("r"))
+    check(found.select("r.*"), rows)
+    assert found.select("r.*").schema["long"].metadata == rows.schema["long"].metadata
+
+
+@pytest.mark.parametrize("source", ["files", "channel", pytest.param("bp5", marks=pytest.mark.long)])
+def test_a_stream_is_exactly_once_when_a_batch_is_repeated(spark, tmp_path, source):
+    space = pb.ChannelSpace.create(str(tmp_path / "space"))
+    given, _ = (space.create_channel(name, pb.parse_record({"r": {"n": "long"}})) for name in ("given", "made"))
+    (folder := tmp_path / "in").mkdir()
+    add, where = {
+        "files": (lambda n: save(folder / f"{n}.ffs", {"n": "long"}, [(n,)]), {"path": str(folder)}),
+        "channel": (
+            lambda n: given.submit({"n": n}),
+            {"path": space.root, "channel": "given", "startingOffsets": "earliest"},
+        ),
+        "bp5": (lambda n: make(folder / f"{n}.bp", [{"n": n}]), {"path": str(folder)}),
+    }[source]
+    stream = spark.readStream.format("bp5" if source == "bp5" else "pbio").schema("n LONG").load(**where)
+    writer = stream.writeStream.format("pbio").options(channel="made", checkpointLocation=str(tmp_path / "state"))
+    add(0)
+    writer.trigger(availableNow=True).start(space.root).awaitTermination()
+    for path in (tmp_path / "state" / "commits").iterdir():  # as after a crash between the sink's commit and Spark's
+        path.unlink()
+    add(1)
+    query = writer.trigger(processingTime="0 seconds").start(space.root)
+    try:
+        query.processAllAvailable()
+        add(2)
+        while sum(batch.numInputRows for batch in query.recentProgress) < 3:
+            query.processAllAvailable()
+    finally:
+        query.stop()
+    assert [event.values["n"] for event in space.channel("made").subscribe(start="earliest").events()] == [0, 1, 2]
+
+
+def test_a_limit_shows_the_lag_or_is_refused(spark, tmp_path):
+    space = pb.ChannelSpace.create(str(tmp_path / "space"))
+    space.create_channel("c", pb.parse_record({"r": {"n": "long"}})).submit([{"n": 0}, {"n": 1}])
+    options = {"channel": "c", "startingOffsets": "earliest", "maxRecordsPerTrigger": 1}
+    stream = spark.readStream.format("pbio").schema("n LONG").load(space.root, **options)
+    writer = stream.writeStream.format("noop").trigger(availableNow=True)
+    query = writer.start(checkpointLocation=str(tmp_path / "state"))
+    if VERSION < (4, 2):
+        with pytest.raises(StreamingQueryException, match=r"PBIO_SPARK_VERSION.*maxRecordsPerTrigger.* 4\.2"):
+            query.awaitTermination()
+        return
+    query.awaitTermination()
+    first, last = (json.loads(batch.json)["sources"][0] for batch in query.recentProgress)
+    assert first["endOffset"] != first["latestOffset"] == last["endOffset"] == last["latestOffset"]

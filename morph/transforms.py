@@ -130,11 +130,6 @@ def _likely(text: str) -> list[tuple[str, str]]:
     return sorted(NAMES, key=lambda pair: -sum(words[name] for name in pair))
 
 
-def output_name(program: ecode.Program) -> str:
-    """The name of the record to fill, in a transform."""
-    return next(param.name for param in program.params if param.mode is ecode.Mode.OUT)
-
-
 def nominal_cost(program: ecode.Program) -> float:
     """The most operations of a transform for a record whose arrays have `NOMINAL_SIZE` elements; inf if unbounded.
 

@@ -27,6 +27,7 @@ from __future__ import annotations
 import hashlib
 import re
 import uuid
+from typing import Literal
 
 from pbio_spark.formats.store import FORMAT_NAME as FORMAT_NAME
 from pbio_spark.formats.store import FORMATS as FORMATS
@@ -37,6 +38,8 @@ SUBSCRIBERS = "_subscribers"
 DATA = "data"
 FOLDERS = (FORMATS, LOG, SUBSCRIBERS, DATA)
 NEWEST = f"{LOG}/_newest"
+
+BesideKind = Literal["groups", "numbers", "states"]
 
 _COMMIT = re.compile(r"(\d{20})\.json")
 _CHECKPOINT = re.compile(r"(\d{20})\.checkpoint")
@@ -74,19 +77,9 @@ def fold_path(first: int, count: int) -> str:
     return f"{LOG}/{first:020}-{first + count - 1:020}.fold"
 
 
-def new_groups_path() -> str:
-    """A new path for the groups of a commit."""
-    return f"{LOG}/{uuid.uuid4().hex}.groups"
-
-
-def new_numbers_path() -> str:
-    """A new path for the numbers of single events."""
-    return f"{LOG}/{uuid.uuid4().hex}.numbers"
-
-
-def new_states_path() -> str:
-    """A new path for the states of derivations."""
-    return f"{LOG}/{uuid.uuid4().hex}.states"
+def new_beside_path(kind: BesideKind) -> str:
+    """A new path for what is too long for a commit itself."""
+    return f"{LOG}/{uuid.uuid4().hex}.{kind}"
 
 
 def new_data_path() -> str:
@@ -157,27 +150,13 @@ def is_data_path(path: str) -> bool:
     return _in_folder(path, DATA) and _DATA.fullmatch(name_of(path)) is not None
 
 
-def is_groups_path(path: str) -> bool:
-    """Whether a path is that of the groups of a commit."""
-    return _kind_beside(path) == "groups"
-
-
-def is_numbers_path(path: str) -> bool:
-    """Whether a path is that of the numbers of single events."""
-    return _kind_beside(path) == "numbers"
-
-
-def is_states_path(path: str) -> bool:
-    """Whether a path is that of the states of derivations."""
-    return _kind_beside(path) == "states"
-
-
 def is_named_by_commits(path: str) -> bool:
     """Whether a file belongs to the space only if a commit names it: data, groups, numbers and states."""
-    return is_data_path(path) or _kind_beside(path) is not None
+    return is_data_path(path) or kind_beside(path) is not None
 
 
-def _kind_beside(path: str) -> str | None:
+def kind_beside(path: str) -> str | None:
+    """The `BesideKind` of a file beside the log; None for any other path."""
     found = _BESIDE.fullmatch(name_of(path)) if _in_folder(path, LOG) else None
     return None if found is None else found[1]
 

@@ -8,7 +8,17 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from pbio_spark.channels import PUT_BACK, Channel, DataFiles, LogFollower, LogOffset, Piece, Position, Stretch
+from pbio_spark.channels import (
+    PUT_BACK,
+    Channel,
+    DataFiles,
+    LogFollower,
+    LogOffset,
+    Piece,
+    Position,
+    Stretch,
+    stored_format,
+)
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.wire import ItemKind, Scanner
@@ -63,10 +73,7 @@ class EventReader:
         group = piece.group
         stretch = Stretch.of([piece], {group.channel: self._name})
         items = self._files.read_bytes(stretch) or b""
-        form = self._formats.get(bytes.fromhex(group.format))
-        if form is None:
-            reason = "the space has lost the body of this format"
-            raise PbioError("PBIO_UNKNOWN_FORMAT", reason, format=group.format, hint=PUT_BACK)
+        form = stored_format(group.format, self._formats)
         # An offset of 0 would mean that the bytes begin with a file's magic.
         scanner = Scanner(io.BytesIO(b"\0" + items), piece.path, offset=1, formats={form.id: form}, search=False)
         records = [item for item in scanner.items() if item.kind is ItemKind.DATA]

@@ -24,7 +24,6 @@ from pbio_spark.channels import (
     LATEST,
     Batcher,
     Channel,
-    ChannelInfo,
     Columns,
     Deriver,
     Prepared,
@@ -37,10 +36,10 @@ from pbio_spark.formats import Format
 from pbio_spark.kafka.address import Address
 from pbio_spark.kafka.client import READ_ONLY, Client, log
 from pbio_spark.kafka.outward import FORMATS
-from pbio_spark.kafka.stores import format_missing, open_store, put_with_priors, refuse_own
+from pbio_spark.kafka.stores import format_of_record, open_store, put_with_priors, refuse_own
 from pbio_spark.quantities import Duration
-from pbio_spark.wire import ItemKind
 from pbio_spark.wire.container import legible_id
+from pbio_spark.wire.writer import record_to_item
 
 MOST_MESSAGES = 10_000
 """How many messages are fetched at once, and how many may wait for their commit before fetching pauses."""
@@ -280,27 +279,17 @@ class RelayIn:
             for producer, own in zip(map(_producer, by_key), by_key.values(), strict=True)
             for message in own
         ]
+        find = self._channel.space.find
         runs = (self._records(list(run)) for _, run in groupby(events, lambda event: event.time is None))
-        return [prepared for records in runs for prepared in self._preparer.prepare(records, self._find)]
-
-    def _find(self, name: str) -> ChannelInfo:
-        info = self._channel.space.find(name)
-        if info.id != self._channel.id:
-            raise PbioError(
-                "PBIO_UNKNOWN_CHANNEL",
-                f"the channel {name!r} was dropped and created again",
-                hint="start the relay again for the channel that is there now",
-            )
-        return info
+        return [prepared for records in runs for prepared in self._preparer.prepare(records, find)]
 
     def _records(self, events: Sequence[_Event]) -> Records:
         values, producers, times = zip(*events, strict=True)
-        heads = [(ItemKind.DATA << 24 | len(v) >> 32).to_bytes(4) + (len(v) & 0xFFFFFFFF).to_bytes(4) for v in values]
         forms = [self._format(value) for value in values]
         numbers = {form: number for number, form in enumerate(dict.fromkeys(forms))}
         return Records(
-            self._channel.name,
-            b"".join(part for pair in zip(heads, values, strict=True) for part in pair),
+            self._channel,
+            b"".join(map(record_to_item, values)),
             np.cumsum([0, *(8 + len(value) for value in values)], dtype=np.int64),
             tuple(numbers),
             np.array([numbers[form] for form in forms], np.int32),
@@ -312,12 +301,7 @@ class RelayIn:
         format_id = legible_id(value[:12])
         known = self._formats.get(format_id)
         if known is None:
-            found = self._store.find([format_id]) if format_id else []
-            if not found:
-                if format_id:
-                    self._store.get(format_id)  # raises the reason, if it knows one
-                raise format_missing(value, self._store)
-            known = self._formats[format_id] = found[0]
+            known = self._formats[format_id] = format_of_record(value, self._store)
             put_with_priors(known, self._store, self._channel.space.formats)
         return known
 

@@ -188,7 +188,7 @@ class RelayOut:
                 self._put(self._progress, delivered, key=self._key, value=f"{end} {self._topic_id}".encode())
                 self._commit()
             except self._client.kafka.KafkaException as exception:
-                if not _is_fatal(exception):
+                if not exception.args[0].fatal():
                     self._producer.abort_transaction(self._client.timeout)
                 if bad:
                     raise self._refused(events, bad[0]) from None
@@ -232,7 +232,3 @@ class RelayOut:
         if error.code() == self._client.kafka.KafkaError.MSG_SIZE_TOO_LARGE:
             refused.hint = f"a record has {largest} bytes: raise the topic's max.message.bytes above that"
         return refused.at(record=f"events {events[0].position} to {events[-1].position}")
-
-
-def _is_fatal(exception: Exception) -> bool:
-    return bool(exception.args[0].fatal())

@@ -29,7 +29,7 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.kafka.settings import NO_SETTINGS
-from pbio_spark.kafka.stores import format_missing, to_store
+from pbio_spark.kafka.stores import format_of_record, to_store
 from pbio_spark.keywords import suggesting_class
 from pbio_spark.quantities import Duration
 from pbio_spark.values.python_rows import sound_rows
@@ -163,12 +163,8 @@ class PbioDeserializer:
         known = self._known.get(format_id)
         if known is not None:
             return known
-        found = self._formats.find([format_id]) if format_id else []
-        if not found:
-            if format_id:
-                self._formats.get(format_id)  # raises the reason, if it knows one
-            raise format_missing(value, self._formats)
-        self._known[format_id] = known = found[0], _shown(found[0])
+        form = format_of_record(value, self._formats)
+        self._known[format_id] = known = form, _shown(form)
         return known
 
     def _reader(self, form: Format, type_: Record) -> ValueReader:

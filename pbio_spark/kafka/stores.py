@@ -15,6 +15,7 @@ from pbio_spark.kafka.address import Address, is_kafka, parse_address
 from pbio_spark.kafka.settings import NO_SETTINGS
 from pbio_spark.quantities import Duration, to_seconds
 from pbio_spark.storage.backoff import Backoff
+from pbio_spark.wire.container import legible_id
 from pbio_spark.wire.foreign import unknown_format
 
 MOST_IN_VAIN = 10_000
@@ -78,9 +79,13 @@ def put_with_priors(form: Format, source: FormatStore, target: FormatStore) -> N
         target.put(one)
 
 
-def format_missing(record: bytes, store: FormatStore) -> PbioError:
-    """PBIO_UNKNOWN_FORMAT for bytes that should be a record, after a search for the format in a store."""
-    return unknown_format(record, missing_hint(store))
+def format_of_record(record: bytes, store: FormatStore) -> Format:
+    """The format of bytes that should be a record. Raises PBIO_UNKNOWN_FORMAT, and what the store raises."""
+    if format_id := legible_id(record[:12]):
+        if found := store.find([format_id]):
+            return found[0]
+        store.get(format_id)  # raises the reason, if it knows one
+    raise unknown_format(record, missing_hint(store))
 
 
 class PatientStore:

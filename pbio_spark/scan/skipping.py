@@ -7,7 +7,7 @@ file is still the one that the outline describes.
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import cache, partial
 from typing import TYPE_CHECKING, BinaryIO
@@ -20,6 +20,7 @@ from pbio_spark.columns import ReadPlan, plan_to_excluding
 from pbio_spark.scan.listing import ListedFile
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
+from pbio_spark.wire.hints.ranges import runs_of
 from pbio_spark.wire.hints.sidecar import Outline, Point, sample_of
 from pbio_spark.wire.resync import numbered
 
@@ -98,8 +99,8 @@ def _is_trusted(outline: Outline) -> bool:
 def with_skips(split: Split, outline: Outline, excluded: npt.NDArray[np.bool_]) -> Split:
     """A split that skips its excluded blocks."""
     places = (Point(0, 0), *outline.points, Point(outline.size, sum(outline.counts)))
-    inside = [number for number, place in enumerate(places[:-1]) if split.start <= place.offset < split.end]
-    skips = tuple(_runs(places, [number for number in inside if excluded[number]]))
+    inside = np.array([split.start <= place.offset < split.end for place in places[:-1]])
+    skips = tuple(_skip(places[first], places[stop], stop - first) for first, stop in runs_of(excluded & inside))
     if not skips:
         return split
     edges = {0, outline.size, *(edge for skip in skips for edge in (skip.start, skip.end))}
@@ -108,16 +109,10 @@ def with_skips(split: Split, outline: Outline, excluded: npt.NDArray[np.bool_]) 
     return replace(split, formats=outline.formats, skips=skips, samples=tuple(sorted(samples)))
 
 
-def _runs(places: Sequence[Point], blocks: Sequence[int]) -> Iterator[Skip]:
-    first = 0
-    for at, block in enumerate(blocks):
-        if at + 1 < len(blocks) and blocks[at + 1] == block + 1:
-            continue
-        start, end = places[blocks[first]], places[block + 1]
-        assert start.ordinal is not None
-        assert end.ordinal is not None
-        yield Skip(start.offset, end.offset, at + 1 - first, end.ordinal - start.ordinal, end.ordinal)
-        first = at + 1
+def _skip(start: Point, end: Point, blocks: int) -> Skip:
+    assert start.ordinal is not None
+    assert end.ordinal is not None
+    return Skip(start.offset, end.offset, blocks, end.ordinal - start.ordinal, end.ordinal)
 
 
 def joined(splits: Iterable[Split], most: int) -> Iterator[Split]:

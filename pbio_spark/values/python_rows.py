@@ -65,21 +65,11 @@ def batch_to_rows(
     return rows
 
 
-def sound_rows(
-    batch: pa.RecordBatch, *, file: str | None = None, first: int = 0, hint: str | None = None
-) -> Iterator[dict[str, Any]]:
-    """The rows of a batch.
-
-    Args:
-        file, first: for errors, the file of the rows and the number of the first one in it.
-        hint: what to do about a row that Python cannot hold.
-
-    Raises PBIO_BAD_VALUE for a row that Python cannot hold, after those before it.
-    """
-    for number, row in enumerate(batch_to_rows(batch), first):
+def sound_rows(batch: pa.RecordBatch) -> Iterator[dict[str, Any]]:
+    """The rows of a batch. Raises PBIO_BAD_VALUE for a row that Python cannot hold, after those before it."""
+    for number, row in enumerate(batch_to_rows(batch)):
         if isinstance(row, PbioError):
-            row.hint = hint or row.hint
-            raise row.at(file=file, record=number)
+            raise row.at(record=number)
         yield row
 
 

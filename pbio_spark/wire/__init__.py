@@ -16,40 +16,26 @@ Reading goes down this list, writing goes up:
     jsonl       items as lines of JSON
 """
 
-from pbio_spark.wire.attributes import Attribute, attribute, attributes_from_bytes, attributes_to_bytes
-from pbio_spark.wire.container import MAGIC, Item, ItemKind, Scanner, TruncatedError, open_file, refuse_bp_folder
-from pbio_spark.wire.decode import EXPANSION_LIMIT, EXPANSION_ROOM, VALUE_COST, decode, room_of
-from pbio_spark.wire.encode import encode
-from pbio_spark.wire.hints.index import IndexBlock, IndexCheck, IndexEntry, read_block, read_index
-from pbio_spark.wire.images import Value
-from pbio_spark.wire.jsonl import items_to_json, record_to_json
-from pbio_spark.wire.writer import FileWriter
-
-__all__ = [
-    "Scanner",
-    "Item",
-    "ItemKind",
-    "TruncatedError",
-    "MAGIC",
-    "open_file",
-    "refuse_bp_folder",
-    "read_index",
-    "read_block",
-    "IndexBlock",
-    "IndexEntry",
-    "IndexCheck",
-    "Attribute",
-    "attribute",
-    "attributes_from_bytes",
-    "attributes_to_bytes",
-    "decode",
-    "encode",
-    "Value",
-    "EXPANSION_LIMIT",
-    "EXPANSION_ROOM",
-    "VALUE_COST",
-    "room_of",
-    "FileWriter",
-    "items_to_json",
-    "record_to_json",
-]
+from pbio_spark.wire.attributes import Attribute as Attribute
+from pbio_spark.wire.attributes import attribute as attribute
+from pbio_spark.wire.attributes import attributes_from_bytes as attributes_from_bytes
+from pbio_spark.wire.attributes import attributes_to_bytes as attributes_to_bytes
+from pbio_spark.wire.container import MAGIC as MAGIC
+from pbio_spark.wire.container import Item as Item
+from pbio_spark.wire.container import ItemKind as ItemKind
+from pbio_spark.wire.container import Scanner as Scanner
+from pbio_spark.wire.container import TruncatedError as TruncatedError
+from pbio_spark.wire.container import refuse_bp_folder as refuse_bp_folder
+from pbio_spark.wire.decode import EXPANSION_LIMIT as EXPANSION_LIMIT
+from pbio_spark.wire.decode import EXPANSION_ROOM as EXPANSION_ROOM
+from pbio_spark.wire.decode import VALUE_COST as VALUE_COST
+from pbio_spark.wire.decode import decode as decode
+from pbio_spark.wire.decode import room_of as room_of
+from pbio_spark.wire.encode import encode as encode
+from pbio_spark.wire.hints.index import IndexBlock as IndexBlock
+from pbio_spark.wire.hints.index import IndexCheck as IndexCheck
+from pbio_spark.wire.hints.index import read_block as read_block
+from pbio_spark.wire.hints.index import read_index as read_index
+from pbio_spark.wire.jsonl import items_to_json as items_to_json
+from pbio_spark.wire.jsonl import record_to_json as record_to_json
+from pbio_spark.wire.writer import FileWriter as FileWriter

@@ -21,7 +21,7 @@ from codecs import getincrementaldecoder
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import IntEnum
-from typing import BinaryIO, NoReturn
+from typing import NoReturn
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -363,13 +363,6 @@ def legible_id(start: bytes) -> bytes:
     except PbioError:
         return b""
     return start[:length] if len(start) >= length else b""
-
-
-def open_file(path: str | os.PathLike[str]) -> BinaryIO:
-    """Opens a local FFS file; PBIO_NOT_FFS if the path is a folder of another format."""
-    if os.path.isdir(path):
-        refuse_bp_folder(os.fspath(path), os.listdir(path))
-    return open(path, "rb")
 
 
 def refuse_bp_folder(folder: str, names: Iterable[str]) -> None:

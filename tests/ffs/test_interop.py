@@ -35,7 +35,7 @@ from ecode.types import (
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.opt_info import FormatTransform, transform_to_opt_info
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.wire import FileWriter, Scanner, attribute, encode, items_to_json, open_file, record_to_json
+from pbio_spark.wire import FileWriter, Scanner, attribute, encode, items_to_json, record_to_json
 from tests.ffs.native import NativeField, NativeStruct
 from tests.ffs.strategies import Nested, records
 from tests.ffs_library import Context, Item, read_file, write_file
@@ -59,7 +59,7 @@ def native(made: Format) -> tuple[NativeStruct, ...]:
 
 def our_values(path: Path) -> list[Any]:
     """The values of the records of a file as our decoder reads them."""
-    with open_file(path) as file:
+    with open(path, "rb") as file:
         return [line["value"] for line in map(json.loads, items_to_json(Scanner(file))) if line["kind"] == "data"]
 
 

@@ -126,12 +126,12 @@ def test_maps_as_dicts_have_each_key_once() -> None:
 
 def test_rows_before_the_bad_one_come() -> None:
     batch = pa.record_batch({"n": [0, 1, 2], "v": pa.array([0, 2932897, 0], pa.date32())})
-    found = sound_rows(batch, file="a.ffs", first=40, hint="so")
+    found = sound_rows(batch)
     assert next(found)["n"] == 0
     with pytest.raises(PbioError) as raised:
         next(found)
     error = raised.value
-    assert (error.file, error.record, error.field, error.hint) == ("a.ffs", 41, "$.v", "so")
+    assert (error.code, error.record, error.field) == ("PBIO_BAD_VALUE", 1, "$.v")
 
 
 def test_a_year_of_six_digits_has_no_text() -> None:

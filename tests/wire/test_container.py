@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from pbio_spark.errors import PbioError
-from pbio_spark.wire import MAGIC, FileWriter, Item, ItemKind, Scanner, TruncatedError, open_file
+from pbio_spark.wire import MAGIC, FileWriter, Item, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.window import CHUNK, Window
 from tests.wire.samples import POINT, READING, sample
 
@@ -196,14 +196,6 @@ def test_walks_a_part() -> None:
     assert list(scanner.items(stop=items[7].offset)) == items[:7]
     assert list(scanner.items(stop=items[9].offset + 1)) == items[7:10]
     assert list(scanner.items()) == items[10:]
-
-
-def test_a_bp_folder_is_named(tmp_path: Path) -> None:
-    folder = tmp_path / "run.bp"
-    folder.mkdir()
-    (folder / "md.idx").write_bytes(bytes(64))
-    with pytest.raises(PbioError, match=r"PBIO_NOT_FFS.*ADIOS2 BP folder"):
-        open_file(folder)
 
 
 def test_errors_survive_pickling() -> None:

@@ -106,13 +106,7 @@ def read_blocks(located: Located, name: str, dimensions: int | None, *, column_m
     """
     puts: list[_Puts] = []
     variable: Variable | None = None
-    for group in located.groups:
-        place = group.form.places.get(name)
-        if place is None:
-            continue
-        rows = np.flatnonzero(group.present(place))
-        if not len(rows):
-            continue
+    for group, place, rows in located.having(name):
         if not place.variable.is_array or (variable is not None and variable != place.variable):
             raise _changed(group, int(rows[0]), name, "type")
         variable = place.variable
@@ -185,7 +179,7 @@ def _optional(
 ) -> Int64s:
     """Numbers that pointers point to; a null pointer counts as zero."""
     listed = record.lists[key]
-    has = group.pointers(listed.pointer, rows) != 0
+    has = group.integers(listed.pointer, rows) != 0
     found = group.gather(listed, rows[has], counts[has], name).astype(np.int64)
     if has.all():
         return found.reshape(-1, dimensions) if dimensions else np.zeros((len(found), 0), np.int64)
@@ -211,7 +205,7 @@ def _statistics(
     listed = record.lists.get("MinMax")
     if listed is None or variable.type in (11, 12, 13, STRUCTURE):
         return None, None
-    if (group.pointers(listed.pointer, rows) == 0).any():
+    if (group.integers(listed.pointer, rows) == 0).any():
         return None, None
     pairs = group.gather(listed, rows, 2 * blocks, variable.name)
     return pairs[0::2], pairs[1::2]

@@ -115,23 +115,20 @@ def parse_index(data: bytes, file: str) -> StepIndex:
     steps: list[Step] = []
     subfiles: Int64s | None = None
     at = HEADER
-    while at < len(data):
-        try:
+    try:
+        while at < len(data):
             length = _body_length(data, at, header.order, subfiles, file)
-        except PbioError as error:
-            return StepIndex(header, tuple(steps), at, error)
-        if length is None:
-            return StepIndex(header, tuple(steps), at, is_cut=True)
-        words = np.frombuffer(data, f"{header.order}i8", length // 8, at + _PREFIX).astype(np.int64)
-        try:
+            if length is None:
+                return StepIndex(header, tuple(steps), at, is_cut=True)
+            words = np.frombuffer(data, f"{header.order}i8", length // 8, at + _PREFIX).astype(np.int64)
             if data[at] == ord("w"):
                 subfiles = _writer_map(words, file, at)
             else:
                 assert subfiles is not None
                 steps.append(_step(len(steps), words, subfiles, file, at))
-        except PbioError as error:
-            return StepIndex(header, tuple(steps), at, error)
-        at += _PREFIX + length
+            at += _PREFIX + length
+    except PbioError as error:
+        return StepIndex(header, tuple(steps), at, error)
     return StepIndex(header, tuple(steps), at)
 
 

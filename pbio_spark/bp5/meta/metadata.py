@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -42,29 +43,17 @@ class FormatBlocks:
     start: Int64s
     room: Int64s
     located: Located
-    _fixed: Bytes | None = None
-    _bits: Array | None = None
 
     def __len__(self) -> int:
         return len(self.start)
 
     def fail(self, row: int, reason: str, variable: str | None = None) -> PbioError:
-        return bad(
-            reason,
-            file=self.located.file,
-            offset=self.located.offset_in_file(int(self.step[row])),
-            step=self.located.steps[int(self.step[row])].number,
-            writer=int(self.writer[row]),
-            variable=variable,
-        )
+        return self.located.fail(int(self.step[row]), int(self.writer[row]), reason, variable)
 
-    @property
+    @cached_property
     def fixed(self) -> Bytes:
         """The fixed parts, one row for each block."""
-        if self._fixed is None:
-            windows = np.lib.stride_tricks.sliding_window_view(self.buffer, self.form.record_length)
-            self._fixed = windows[self.start]
-        return self._fixed
+        return np.lib.stride_tricks.sliding_window_view(self.buffer, self.form.record_length)[self.start]
 
     def numbers(self, slot: Slot, rows: Int64s | None = None) -> Array:
         """The content of a slot, in the writer's byte order."""
@@ -75,21 +64,16 @@ class FormatBlocks:
         return numbers
 
     def integers(self, slot: Slot, rows: Int64s | None = None) -> Int64s:
+        """Counts, or pointers: 0 is null; those beyond 2^63 are negative."""
         return self.numbers(slot, rows).astype(np.int64)
 
-    def pointers(self, slot: Slot, rows: Int64s | None = None) -> Int64s:
-        """Pointers: 0 is null; those beyond 2^63 are negative."""
-        return self.numbers(slot, rows).astype(np.int64)
-
-    def gather(
-        self, listed: Listed, rows: Int64s, counts: Int64s, variable: str | None = None, *, may_be_null: bool = False
-    ) -> Array:
+    def gather(self, listed: Listed, rows: Int64s, counts: Int64s, variable: str | None = None) -> Array:
         """The numbers of all lists of some blocks, one after the other; `counts` says how many each has.
 
         Raises PBIO_BAD_BP5 for a list outside its block.
         """
         kind = np.dtype(listed.type)
-        targets = self.pointers(listed.pointer, rows)
+        targets = self.integers(listed.pointer, rows)
         room = self.room[rows]
         wrong = (targets < 0) | (targets > room) | (counts < 0) | (counts > (room - targets) // kind.itemsize)
         wrong |= (targets == 0) & (counts > 0)
@@ -116,21 +100,19 @@ class FormatBlocks:
             return np.zeros(len(self), np.bool_)
         return (words[:, word] >> np.uint64(bit) & np.uint64(1)).astype(np.bool_)
 
-    @property
+    @cached_property
     def bits(self) -> Array:
         """The words of presence bits, a row for each block; missing ones are zero."""
-        if self._bits is None:
-            counts = self.integers(self.form.bit_count)
-            rows = np.arange(len(self))
-            flat = self.gather(self.form.bits, rows, counts).astype(np.uint64)
-            most = -(-len(self.form.form.structs[0].fields) // 64) + 1
-            words = np.zeros((len(self), min(int(counts.max(initial=0)), most)), np.uint64)
-            ends = np.cumsum(counts)
-            for word in range(words.shape[1]):
-                has = counts > word
-                words[has, word] = flat[(ends - counts)[has] + word]
-            self._bits = words
-        return self._bits
+        counts = self.integers(self.form.bit_count)
+        rows = np.arange(len(self))
+        flat = self.gather(self.form.bits, rows, counts).astype(np.uint64)
+        most = -(-len(self.form.form.structs[0].fields) // 64) + 1
+        words = np.zeros((len(self), min(int(counts.max(initial=0)), most)), np.uint64)
+        ends = np.cumsum(counts)
+        for word in range(words.shape[1]):
+            has = counts > word
+            words[has, word] = flat[(ends - counts)[has] + word]
+        return words
 
 
 @dataclass
@@ -156,8 +138,17 @@ class Located:
         """The row that each step belongs to."""
         return np.zeros_like(step) if self.flatten else step
 
-    def offset_in_file(self, step: int) -> int:
-        return self.steps[step].position
+    def fail(self, step: int, writer: int | None, reason: str, variable: str | None = None) -> PbioError:
+        """The error of damage in a step, given by its place in `steps`."""
+        at = self.steps[step]
+        return bad(reason, file=self.file, offset=at.position, step=at.number, writer=writer, variable=variable)
+
+    def having(self, name: str) -> Iterator[tuple[FormatBlocks, VariablePlace, Int64s]]:
+        """The groups in which some blocks have a variable, with its place and these blocks."""
+        for group in self.groups:
+            place = group.form.places.get(name)
+            if place is not None and len(rows := np.flatnonzero(group.present(place))):
+                yield group, place, rows
 
 
 def locate(folder: DatasetFolder, steps: Sequence[Step], formats: Formats, header: Header) -> Located:
@@ -174,7 +165,7 @@ def locate(folder: DatasetFolder, steps: Sequence[Step], formats: Formats, heade
     wrong = (heads < 0) | (heads > length - HEAD)
     if wrong.any():
         row = int(np.flatnonzero(wrong)[0])
-        raise _fail(located, int(step[row]), int(writer[row]), f"a block says that {heads[row]} bytes follow")
+        raise located.fail(int(step[row]), int(writer[row]), f"a block says that {heads[row]} bytes follow")
     for number, key in enumerate(keys):
         rows = np.flatnonzero(group_of.reshape(-1) == number)
         located.groups.append(_group(located, formats, key.tobytes(), buffer, rows, (step, writer, start, heads)))
@@ -196,7 +187,7 @@ def attribute_blocks(folder: DatasetFolder, steps: Sequence[Step], header: Heade
         block = folder.read(NAME, step.position + start, length)
         if len(block) < length:
             reason = f"the metadata is beyond the end of md.0: {step.length} bytes at {step.position}"
-            raise _fail(located, place, writer, reason)
+            raise located.fail(place, writer, reason)
         yield step, writer, block
 
 
@@ -218,7 +209,7 @@ def _group(
     if (room < form.record_length).any():
         row = int(np.flatnonzero(room < form.record_length)[0])
         reason = f"a metadata block of {room[row]} bytes is shorter than its format's {form.record_length}"
-        raise _fail(located, int(step[row]), int(writer[row]), reason)
+        raise located.fail(int(step[row]), int(writer[row]), reason)
     return FormatBlocks(form, buffer, step, writer, start + HEAD, room, located)
 
 
@@ -265,7 +256,7 @@ def _blocks(
         lengths = np.array([steps[row].length for row in rows.tolist()], np.int64)
         short = lengths < 8 + 16 * width
         if short.any():
-            raise _fail(located, int(rows[short][0]), None, "the metadata is shorter than its own head")
+            raise located.fail(int(rows[short][0]), None, "the metadata is shorter than its own head")
         heads = buffer[(bases[rows] + 8)[:, None] + np.arange(16 * width)].view(f"{order}u8")
         wrong = heads > lengths[:, None].astype(np.uint64)
         sizes = np.where(wrong, 0, heads).astype(np.int64)
@@ -274,11 +265,11 @@ def _blocks(
         if wrong.any():
             row, column = (int(x[0]) for x in np.nonzero(wrong))
             reason = "a block leads beyond the end of the step's metadata"
-            raise _fail(located, int(rows[row]), column % width, reason)
+            raise located.fail(int(rows[row]), column % width, reason)
         if (ends[:, -1] != lengths).any():
             row = int(np.flatnonzero(ends[:, -1] != lengths)[0])
             reason = f"the blocks end at {ends[row, -1]} of the {lengths[row]} bytes of the step's metadata"
-            raise _fail(located, int(rows[row]), None, reason)
+            raise located.fail(int(rows[row]), None, reason)
         starts = ends - sizes
         of_step = np.repeat(rows[:, None], width, axis=1)
         of_writer = np.repeat(np.arange(width)[None, :], len(rows), axis=0)
@@ -290,15 +281,5 @@ def _blocks(
     step, writer, start, length = blocks
     if (length < HEAD).any():
         row = int(np.flatnonzero(length < HEAD)[0])
-        raise _fail(located, int(step[row]), int(writer[row]), f"a block has {length[row]} bytes, fewer than its head")
+        raise located.fail(int(step[row]), int(writer[row]), f"a block has {length[row]} bytes, fewer than its head")
     return step, writer, start, length
-
-
-def _fail(located: Located, step: int, writer: int | None, reason: str) -> PbioError:
-    return bad(
-        reason,
-        file=located.file,
-        offset=located.offset_in_file(step),
-        step=located.steps[step].number,
-        writer=writer,
-    )

@@ -44,13 +44,7 @@ def read_scalars(located: Located, name: str) -> Scalars | None:
     """
     parts: list[tuple[Int64s, Int64s, Array]] = []
     variable: Variable | None = None
-    for group in located.groups:
-        place = group.form.places.get(name)
-        if place is None:
-            continue
-        rows = np.flatnonzero(group.present(place))
-        if not len(rows):
-            continue
+    for group, place, rows in located.having(name):
         if place.variable.is_array or (variable is not None and variable != place.variable):
             number = located.steps[int(group.step[rows[0]])].number
             reason = "the type of the variable differs from earlier steps or other writers"
@@ -71,7 +65,7 @@ def _values(group: FormatBlocks, place: VariablePlace, rows: Int64s) -> Array:
     if place.variable.type != STRING:
         return group.numbers(place.value, rows)
     values = np.empty(len(rows), object)
-    targets = group.pointers(place.value, rows)
+    targets = group.integers(place.value, rows)
     wrong = (targets < 0) | (targets >= group.room[rows])
     if wrong.any():
         row = int(np.flatnonzero(wrong)[0])

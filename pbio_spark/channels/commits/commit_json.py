@@ -52,7 +52,7 @@ from pbio_spark.channels.commits.derivation import (
     json_to_derivation,
 )
 from pbio_spark.channels.commits.groups import Groups, groups_to_json, json_to_groups
-from pbio_spark.channels.layout import is_data_path, is_groups_path, is_numbers_path, is_states_path
+from pbio_spark.channels.layout import is_data_path, kind_beside
 from pbio_spark.channels.position import Position
 from pbio_spark.versions import COMMIT
 
@@ -243,9 +243,8 @@ def _check_data(data: Data, version: int) -> None:
     check_paths([file.path for file in data.files])
     if len({file.path for file in data.files}) < len(data.files):
         bad("a data file is named twice")
-    beside = (data.directory, is_groups_path), (data.numbers, is_numbers_path), (data.states_file, is_states_path)
-    for file, is_right in beside:
-        if file is not None and not is_right(file.path):
+    for kind, file in {"groups": data.directory, "numbers": data.numbers, "states": data.states_file}.items():
+        if file is not None and kind_beside(file.path) != kind:
             bad(f"{file.path[:80]!r} is not the path of such a file beside the log")
     check_known(version, data.control, *(channel for channel, _ in (*data.refused, *data.suspended)))
     for one in data.made:

@@ -19,7 +19,7 @@ from pbio_spark.channels.derive.modulator import Modulator, changed_block, value
 from pbio_spark.channels.log.derived import SharedBlock
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
-from pbio_spark.channels.log.state import ChannelInfo, State
+from pbio_spark.channels.log.state import ChannelInfo, State, dropped_to_error
 from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, new_anonymous
@@ -108,11 +108,7 @@ class Control:
         def change(state: State) -> Replace:
             now = self.named(name, state)
             if now.id != info.id:
-                raise PbioError(
-                    "PBIO_UNKNOWN_CHANNEL",
-                    f"the channel {info.name!r} was dropped and created again",
-                    hint="open it again, with space.channel(name), and repeat the call",
-                )
+                raise dropped_to_error(info.name, recreated=True)
             # If another program has replaced the code meanwhile, this replaces that.
             return Replace(info.id, own.id.hex(), current(made.derivation, state), self._kept(form, now) == made.kept)
 
@@ -217,11 +213,7 @@ class Control:
 
         def create(state: State) -> Create | None:
             if derivation.parent not in state.channels:
-                raise PbioError(
-                    "PBIO_UNKNOWN_CHANNEL",
-                    f"the channel {parent.name!r} has been dropped",
-                    hint="channels() of the space lists those that exist",
-                )
+                raise dropped_to_error(parent.name)
             return None if name in state.names else Create(name, own.id.hex(), current(derivation, state))
 
         while True:

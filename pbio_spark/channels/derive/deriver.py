@@ -14,7 +14,6 @@ from typing import Any, TypeAlias
 import numpy as np
 from cachetools import LRUCache
 
-import ecode
 from ecode.columns import loop_kernels
 from ecode.native import Kernel, adopt
 from pbio_spark.channels.commits.derivation import NO_BLOCK, Derivation
@@ -197,10 +196,6 @@ class Deriver:
         """The format of a channel's type."""
         return channel_format(channel, self._formats)
 
-    def granted(self, how: Derivation) -> tuple[ecode.Function, ...]:
-        """The functions that a derivation may call. Raises PBIO_BAD_PROGRAM for one that the source does not grant."""
-        return self.source.granted(how.services)
-
     def _enqueue(self, parent: Format, own: Format, how: Derivation) -> Stage:
         return self._stage(parent, own if how.transform is not None else None, how, how.filter, how.transform)
 
@@ -208,7 +203,7 @@ class Deriver:
         self, input_: Format, output: Format | None, how: Derivation, filter_: str | None, transform: str | None
     ) -> Stage:
         try:
-            functions = self.granted(how)
+            functions = self.source.granted(how.services)
         except PbioError as error:
             raise _NotGrantedError(error.code, error.reason, hint=error.hint) from None
         most = self.source.max_cost

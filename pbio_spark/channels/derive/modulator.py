@@ -125,7 +125,8 @@ class Modulator:
             )
         for prototype in self.services:
             declared(prototype)
-        block, parameters = shared or (0, values_to_block(_own(self.parameters)))
+        own = None if isinstance(self.parameters, str) else self.parameters
+        block, parameters = shared or (0, values_to_block(own))
         return Derivation(
             parent,
             self.filter,
@@ -185,11 +186,6 @@ def to_modulator(modulator: Modulator | None, options: ModulatorOptions) -> Modu
         if name not in ModulatorOptions.__annotations__:
             raise unknown_argument(name, ModulatorOptions.__annotations__)
     return Modulator(**options) if modulator is None else modulator
-
-
-def _own(parameters: Mapping[str, Any] | str | None) -> Mapping[str, Any] | None:
-    assert not isinstance(parameters, str)
-    return parameters
 
 
 def _whole(value: int, what: str, hint: str) -> int:

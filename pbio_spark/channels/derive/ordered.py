@@ -104,7 +104,7 @@ class _Ordered:
         """The program that makes events of its own."""
         assert self.how.period is not None
         params = [*period_params(self.own.record), *shared_params(self.how)]
-        functions, limits = self.deriver.granted(self.how), ecode.Limits(budget=self.how.max_cost)
+        functions, limits = self.deriver.source.granted(self.how.services), ecode.Limits(budget=self.how.max_cost)
         return ecode.compile(self.how.period, params, functions=functions, limits=limits)
 
     def run(self, arrived: Sequence[Arrived], whole: Derivatives) -> list[Prepared]:

@@ -94,10 +94,7 @@ def versions_of(history: History, info: ChannelInfo) -> list[DerivationVersion]:
     how: Derivation | None = None
     with history.lock:
         last = history.catch_up().version
-    for version in range(info.id, last + 1):
-        entry = history.entry(version)
-        if entry is None:
-            continue
+    for version, entry in history.commits(range(info.id, last + 1)):
         match entry.change:
             case Create(derivation=Derivation() as begun) if version == info.id:
                 how = begun

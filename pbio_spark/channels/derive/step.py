@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Protocol, TypeAlias
+from typing import Any, TypeAlias
 
 import numpy as np
 import pyarrow as pa
@@ -208,21 +208,8 @@ class Tally:
             self.add(len(traps), next((str(error) for error in traps.values() if error), DAMAGED))
 
 
-class StageStep(Protocol):
-    """A compiled stage, for events of one format."""
-
-    @property
-    def statics(self) -> Statics:
-        """What its programs keep before the first event: `state`, and their own static variables."""
-
-    def run(self, events: Lying, values: Mapping[str, Any], statics: Statics | None, tally: Tally) -> Iterator[Came]:
-        """Run over events in order.
-
-        Args:
-            values: of the parameters.
-            statics: what the programs keep, which is updated; None if they keep nothing.
-            tally: counts the events on which a program trapped.
-        """
+StageStep: TypeAlias = "NativeStep | PlainProgram"
+"""A compiled stage, for events of one format."""
 
 
 def compiled(stage: Stage, form: Format, formats: FormatStore) -> StageStep:
@@ -270,6 +257,7 @@ class NativeStep:
 
     @property
     def statics(self) -> Statics:
+        """What its programs keep before the first event: `state`, and their own static variables."""
         return statics_of(self.converter)
 
     @property
@@ -278,6 +266,13 @@ class NativeStep:
         return self.encoder is None and isinstance(self.converter, FilterConverter)
 
     def run(self, events: Lying, values: Mapping[str, Any], statics: Statics | None, tally: Tally) -> Iterator[Came]:
+        """Run over events in order.
+
+        Args:
+            values: of the parameters.
+            statics: what the programs keep, which is updated; None if they keep nothing.
+            tally: counts the events on which a program trapped.
+        """
         decoder = self.given(values, statics).decoder()
         if self.encoder is None and isinstance(decoder, FilterDecoder):
             yield self._selected(decoder, events, tally)

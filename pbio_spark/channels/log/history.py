@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import time
 import uuid
+from bisect import bisect_left
 from collections.abc import Callable
 from dataclasses import replace
 
@@ -12,7 +13,7 @@ from pbio_spark.channels.commits.checked import bad, encode
 from pbio_spark.channels.commits.commit import AnyChange, Commit, Compact, Data, DataFile
 from pbio_spark.channels.commits.commit_json import commit_to_json, digest_of, json_to_commit, states_to_json
 from pbio_spark.channels.commits.groups import groups_to_json, set_aside
-from pbio_spark.channels.layout import commit_path, new_groups_path, new_numbers_path, new_states_path
+from pbio_spark.channels.layout import commit_path, new_beside_path
 from pbio_spark.channels.log.log import SAFE_TO_RETRY, FolderLog
 from pbio_spark.channels.log.reader import LogReader
 from pbio_spark.channels.log.state import State
@@ -80,19 +81,19 @@ class History(LogReader):
         many."""
         stated = encode(STATES.marked({"states": states_to_json(data.states)}))
         if len(stated) > LONGEST_STATES:
-            path = new_states_path()
+            path = new_beside_path("states")
             self._log.attach(path, stated)
             data = replace(data, states_file=DataFile(path, len(stated)))
         own = (*data.groups.sequences.values(), *data.groups.event_times.values())
         if sum(map(len, own)) > MOST_NUMBERS:
             groups, values = set_aside(data.groups)
-            numbers = DataFile(new_numbers_path(), 8 * sum(map(len, values)))
+            numbers = DataFile(new_beside_path("numbers"), 8 * sum(map(len, values)))
             self._log.attach_numbers(numbers.path, values)
             data = replace(data, groups=groups, numbers=numbers)
         said = encode(GROUPS.marked(groups_to_json(data.groups)))
         if len(said) <= LONGEST_GROUPS:
             return data
-        path = new_groups_path()
+        path = new_beside_path("groups")
         self._log.attach(path, said)
         return replace(data, directory=DataFile(path, len(said)))
 
@@ -125,30 +126,22 @@ class History(LogReader):
 
     def first_since(self, time: int, first: int) -> int:
         """The first version from `first` on that was published at a time or later."""
-        end = self.catch_up().version + 1
-        while first < end:
-            middle = (first + end) // 2
-            entry = self.entry(middle)
-            if entry is not None and entry.time < time:
-                first = middle + 1
-            else:
-                end = middle
-        return first
+        return first + bisect_left(range(first, self.catch_up().version + 1), time, key=self._published)
 
     def age_ends(self, time: int, first: int, now: int) -> int:
         """`first_since` for expiry: a commit far ahead of `now` counts as old as its file.
 
         After a writer with a fast clock, all later commits have its time.
         """
-        end = self.catch_up().version + 1
-        while first < end:
-            middle = (first + end) // 2
-            entry = self.entry(middle)
-            published = 0 if entry is None else entry.time
-            if published - now > AHEAD:
-                published = self._log.modified(middle)
-            first, end = (middle + 1, end) if published < time else (first, middle)
-        return first
+
+        def aged(version: int) -> int:
+            published = self._published(version)
+            return self._log.modified(version) if published - now > AHEAD else published
+
+        return first + bisect_left(range(first, self.catch_up().version + 1), time, key=aged)
+
+    def _published(self, version: int) -> int:
+        return (self.entry(version) or bad(f"commit {version} is missing")).time
 
     def certain_now(self) -> int:
         """The time by this machine's clock, or by the log's clock if this machine's is ahead.
@@ -158,14 +151,8 @@ class History(LogReader):
         now, there = time.time_ns() // 1000, self._log.now()
         return there if now - there > _APART else now
 
-    def locate(self, version: int, path: str) -> tuple[str, int] | None:
-        """Where a commit's data file is now: its new path, and the shift of its items there in bytes."""
-        with self.lock:
-            self.catch_up()
-            return self.located(version, path)
-
     def located(self, version: int, path: str) -> tuple[str, int] | None:
-        """`locate`, without reading the log again."""
+        """Where a commit's data file is, by the known commits: its new path, and the shift of its items in bytes."""
         with self.lock:
             for first, last, compaction in reversed(self.state.compactions):
                 if first <= version <= last and path in (parts := self._parts(compaction)):
@@ -181,7 +168,7 @@ class History(LogReader):
             self._compacted = {compaction: {path: (file, further) for path, further in entry.change.parts}}
         return self._compacted[compaction]
 
-    def commit(self, make: Callable[[State], AnyChange | None], holder: str = "") -> int | None:
+    def commit(self, make: Callable[[State], AnyChange | None]) -> int | None:
         """Commit a change computed from the state; recompute it until no other commit is faster.
 
         The caller must not hold `lock`, which other threads need meanwhile.
@@ -194,7 +181,7 @@ class History(LogReader):
             begun = time.monotonic()
             with self.lock:
                 change = make(self.catch_up())
-                version = None if change is None else self.append(change, holder)
+                version = None if change is None else self.append(change)
             if change is None or version is not None:
                 return version
             pause(lost, time.monotonic() - begun)
@@ -322,10 +309,5 @@ class History(LogReader):
 
 def has_events(history: History, channel: int, position: Position, end: int) -> bool:
     """Whether commits from a position up to a version have events of a channel."""
-    for version in range(position.version, end):
-        entry = history.entry(version)
-        if entry is not None and isinstance(entry.change, Data):
-            ends = [group.end_in(version) for group in history.groups(entry.change, {channel})]
-            if any(end > position for end in ends):
-                return True
-    return False
+    groups = history.groups_of(channel, range(position.version, end))
+    return any(group.end_in(version) > position for version, group in groups)

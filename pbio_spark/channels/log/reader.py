@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Container
+from collections.abc import Container, Iterable, Iterator
 from dataclasses import replace
 from threading import Lock, RLock
 
@@ -163,6 +163,16 @@ class LogReader:
         """Where the events of a commit are: of all channels or of some, in the order of positions."""
         groups = self.all_groups(data)
         return list(groups) if channels is None else groups.having(channels)
+
+    def commits(self, versions: Iterable[int]) -> Iterator[tuple[int, Commit]]:
+        """Some commits with their versions, as far as they exist yet."""
+        return ((version, entry) for version in versions if (entry := self.entry(version)) is not None)
+
+    def groups_of(self, channel: int, versions: Iterable[int]) -> Iterator[tuple[int, Group]]:
+        """Where the events of a channel are in some commits, with the versions of these."""
+        for version, entry in self.commits(versions):
+            if isinstance(entry.change, Data):
+                yield from ((version, group) for group in self.groups(entry.change, {channel}))
 
     def all_groups(self, data: Data) -> Groups:
         """Where the events of a commit are, from its directory if it has one. Raises PBIO_BAD_LOG."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import time
 import uuid
+from collections import Counter
 from collections.abc import Container
 from dataclasses import asdict, dataclass
 from datetime import timedelta
@@ -13,7 +14,6 @@ from typing import Annotated
 from msgspec import Meta
 
 from pbio_spark.channels.commits.checked import MOST, Number, Time, a_name, a_position, bad, check_name, parse, typed
-from pbio_spark.channels.commits.commit import Data
 from pbio_spark.channels.layout import SUBSCRIBERS, is_subscriber_named, missing_path, name_to_channel, subscriber_path
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
@@ -163,16 +163,10 @@ def backlog(history: History, subscriber: Subscriber) -> tuple[int, int]:
     """
     with history.lock:
         info = history.catch_up().channels.get(subscriber.channel)
-    commits = events = 0
     first, end = (0, 0) if info is None else (max(info.first, subscriber.position.version), info.last + 1)
-    for version in range(first, end):
-        entry = history.entry(version)
-        if entry is None or not isinstance(entry.change, Data):
-            continue
-        left = 0
-        for group in history.groups(entry.change, {subscriber.channel}):
-            place = max(Position(version, group.file, group.ordinal), subscriber.position)
-            left += max(0, group.ordinal + group.count - place.ordinal) if place.file == group.file else 0
-        commits += left > 0
-        events += left
-    return commits, events
+    left: Counter[int] = Counter()
+    for version, group in history.groups_of(subscriber.channel, range(first, end)):
+        place = max(Position(version, group.file, group.ordinal), subscriber.position)
+        if place.file == group.file and place.ordinal < group.ordinal + group.count:
+            left[version] += group.ordinal + group.count - place.ordinal
+    return len(left), left.total()

@@ -5,7 +5,6 @@ A record is published byte for byte, so additional fields, byte order and transf
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import TypeAlias
 
@@ -17,8 +16,9 @@ from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.datafiles.prepared import Prepared, split
 from pbio_spark.channels.log.state import ChannelInfo
+from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.publish.admission import Admission
-from pbio_spark.channels.publish.grouping import column_of, group
+from pbio_spark.channels.publish.grouping import Find, column_of, group
 from pbio_spark.channels.publish.submission import Columns, Submission
 from pbio_spark.channels.types import channel_format
 from pbio_spark.columns import (
@@ -36,7 +36,7 @@ class Records:
     """Records for a channel, as consecutive data items of a file (ffs-wire-format 2.2).
 
     Attributes:
-        channel: its name.
+        channel: its name, or the channel itself.
         items: the bytes.
         offsets: int64, one more than records: where each item starts, then where the last one ends.
         formats: the formats of the records.
@@ -46,7 +46,7 @@ class Records:
         beside: columns that come with the records, such as the keys and times of messages.
     """
 
-    channel: str
+    channel: AnyChannel
     items: bytes
     offsets: Int64s
     formats: tuple[Format, ...]
@@ -72,7 +72,7 @@ class RecordPreparer:
         self._formats = formats
         self._admission = Admission(formats, is_foreign=True)
 
-    def prepare(self, records: Records, find: Callable[[str], ChannelInfo]) -> list[Prepared]:
+    def prepare(self, records: Records, find: Find) -> list[Prepared]:
         """The records as events that `Publisher.publish` takes, in their order.
 
         Their formats are in the space when this returns.

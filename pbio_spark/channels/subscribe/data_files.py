@@ -17,7 +17,7 @@ from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.log.root import no_space_to_error, read_id
-from pbio_spark.channels.log.state import ChannelInfo
+from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
 from pbio_spark.channels.subscribe.reading import Stretch, read_stretch
 from pbio_spark.columns import ReadPlan
 from pbio_spark.errors import PbioError
@@ -68,7 +68,8 @@ class DataFiles:
             return self._folder.open(stretch.path), stretch.path, 0
         except FileNotFoundError:
             history = self._history = self._history or _open_history(self._folder)
-        located = history.locate(stretch.version, stretch.path)
+        history.catch_up()
+        located = history.located(stretch.version, stretch.path)
         if located is not None:
             name, shift = located
             with suppress(FileNotFoundError):
@@ -97,18 +98,9 @@ def loss_to_error(history: History, channel: int, name: str, version: int, path:
     with history.lock:
         info = history.catch_up().channels.get(channel)
     if info is None:
-        return PbioError(
-            "PBIO_UNKNOWN_CHANNEL",
-            f"the channel {name!r} has been dropped",
-            hint="channels() of the space lists those that exist",
-        )
+        return dropped_to_error(name)
     if version >= info.first:
-        return PbioError(
-            "PBIO_BAD_LOG",
-            "a data file that the log names is missing",
-            file=path,
-            hint=PUT_BACK,
-        )
+        return PbioError("PBIO_BAD_LOG", "a data file that the log names is missing", file=path, hint=PUT_BACK)
     return gone_to_error(info)
 
 

@@ -127,9 +127,9 @@ class EagerSubscription(Subscription):
     def _also_take(self, form: Format) -> None:
         """Accept events of another type, too, with the handler of the first type."""
         known = next(iter(self._handlers.values()), None)
-        types = dict(records_to_targets([*self._types.values(), form.record]))
-        if known is not None and form.record not in self._types.values():
-            self._handlers |= {name: known for name in types if name not in self._types}
         if form.record not in self._types.values():
+            types = dict(records_to_targets([*self._types.values(), form.record]))
+            if known is not None:
+                self._handlers |= {name: known for name in types if name not in self._types}
             self._types = types
         self._plans.clear()

@@ -16,7 +16,7 @@ from pbio_spark.channels.commits.commit import Commit, Create, Data, Drop
 from pbio_spark.channels.log.blocks import FoldBlock, Placed
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
-from pbio_spark.channels.log.state import ChannelInfo
+from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.subscribe.data_files import gone_to_error, loss_to_error
 from pbio_spark.channels.subscribe.offset import LogOffset
@@ -193,11 +193,7 @@ class LogFollower:
             if self.dropped is not None and self.dropped[1] == version:
                 if events:
                     break
-                raise PbioError(
-                    "PBIO_UNKNOWN_CHANNEL",
-                    f"the channel {self.dropped[0].name!r} has been dropped",
-                    hint="channels() of the space lists those that exist",
-                )
+                raise dropped_to_error(self.dropped[0].name)
             for whole in pieces:
                 piece = whole.between(start.start(whole.group.channel), end)
                 if piece is None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Literal
 
 import pyarrow as pa
@@ -26,19 +25,15 @@ def format_to_plan(
     store: FormatStore,
     request: Request | None,
     *,
-    others: Sequence[Format] = (),
     mode: Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"] = "FAILFAST",
 ) -> ReadPlan:
     """The plan that reads events of a format as the columns of a schema, the last of which may be PLACE.
-
-    Args:
-        others: formats that may help to find a route to the requested type.
 
     Raises what `compile_converter` raises.
     """
     place = PLACE.name if PLACE.name in schema.names else None
     selection = Selection(schema, metadata_column=place, request=request, units=request.units if request else NO_UNITS)
-    return plan_read(selection, (form, *others), coming=[form], store=store, errors=ErrorPolicy(mode))
+    return plan_read(selection, (form,), coming=[form], store=store, errors=ErrorPolicy(mode))
 
 
 def split_place(batch: pa.RecordBatch) -> tuple[pa.RecordBatch, Int64s]:

@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 import numpy as np
 import numpy.typing as npt
+from cachetools import FIFOCache
 
 from pbio_spark.channels.datafiles.footer import DamagedFooterError, Footer, read_footer
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.subscribe.reading import Extent, Piece
 from pbio_spark.errors import PbioError
 from pbio_spark.versions import LaterVersionError
+from pbio_spark.wire.hints.ranges import runs_of
 from pbio_spark.wire.resync import numbered
 
 if TYPE_CHECKING:
@@ -47,7 +49,7 @@ class Footers:
         """`level` is the log level of the message that reports how much is skipped."""
         self._folder = folder
         self._level = level
-        self._known: dict[str, Footer | None] = {}
+        self._known: FIFOCache[str, Footer | None] = FIFOCache(_KEPT)
 
     def kept(self, pieces: Sequence[Piece], excluding_of: Callable[[Piece], Excluding | None]) -> list[Piece]:
         """Some events in order, without those that a filter certainly refuses.
@@ -90,18 +92,16 @@ class Footers:
             )
         return made
 
-    def _read(self, paths: Iterable[str]) -> dict[str, Footer]:
-        wanted = list(paths)
-        new = [path for path in wanted if path not in self._known]
+    def _read(self, paths: Sequence[str]) -> dict[str, Footer | None]:
+        footers = {path: self._known[path] for path in paths if path in self._known}
+        new = [path for path in paths if path not in footers]
         if len(new) > 1 and not self._folder.is_local:
             with ThreadPoolExecutor(_READERS) as pool:
                 found = list(pool.map(self._footer, new))
         else:
             found = [self._footer(path) for path in new]
-        self._known |= zip(new, found, strict=True)
-        footers = {path: footer for path in wanted if (footer := self._known[path]) is not None}
-        while len(self._known) > _KEPT:
-            del self._known[next(iter(self._known))]
+        footers |= zip(new, found, strict=True)
+        self._known.update(footers)
         return footers
 
     def _footer(self, path: str) -> Footer | None:
@@ -149,8 +149,7 @@ def _kept(piece: Piece, footer: Footer, excluded: npt.NDArray[np.bool_] | None) 
     if offsets[first] != start or offsets[last] != end or ordinals[-1] - place.ordinal != place.count:
         yield piece  # its blocks are not only its own
         return
-    edges = np.flatnonzero(np.diff(here, prepend=True, append=True))
-    for one, other in zip(edges[::2].tolist(), edges[1::2].tolist(), strict=True):
+    for one, other in runs_of(~here):
         where = slice(one, other + 1, other - one)
         (begin, finish), (ordinal, stop) = offsets[first:][where].tolist(), ordinals[where].tolist()
         extent = Extent(begin - piece.shift, finish - piece.shift, ordinal, stop - ordinal)

@@ -76,9 +76,8 @@ def _problems(space: ChannelSpace) -> Iterator[PbioError]:
             reason = f"commit {version} is missing, but a checkpoint of it exists"
             yield PbioError("PBIO_BAD_LOG", reason, hint=COPY)
     parts: dict[str, list[tuple[int, int]]] = {}
-    for version in range(1, state.version + 1):
-        entry = space.history.entry(version)
-        match None if entry is None else entry.change:
+    for version, entry in space.history.commits(range(1, state.version + 1)):
+        match entry.change:
             case Create(_, format_id):
                 try:
                     stored_format(format_id, space.formats)
@@ -111,9 +110,8 @@ def _subscriber_problems(space: ChannelSpace, end: Position | None) -> Iterator[
 def leftovers(space: ChannelSpace) -> list[str]:
     """The data files that no commit names, left by active or dead writers."""
     found = {f"{DATA}/{name}" for name in space.folder.names(DATA)}.difference(space.folder.strangers())
-    for version in range(1, space.history.catch_up().version + 1):
-        entry = space.history.entry(version)
-        match None if entry is None else entry.change:
+    for _, entry in space.history.commits(range(1, space.history.catch_up().version + 1)):
+        match entry.change:
             case Data(_, files):
                 found -= {file.path for file in files}
             case Compact(_, _, file):

@@ -225,11 +225,8 @@ def _before(history: History, info: ChannelInfo, acknowledged: Sequence[Position
 def _last_end(history: History, info: ChannelInfo, before: int) -> Position | None:
     """The position after a channel's last kept event before a version; None if there is none."""
     for version in range(min(before - 1, info.last), info.first - 1, -1):
-        entry = history.entry(version)
-        if entry is not None and isinstance(entry.change, Data):
-            ends = [group.end_in(version) for group in history.groups(entry.change, {info.id})]
-            if ends:
-                return max(ends)
+        if ends := [group.end_in(version) for _, group in history.groups_of(info.id, [version])]:
+            return max(ends)
     return None
 
 
@@ -285,11 +282,7 @@ def is_alive(channels: Iterable[int], version: int, state: State) -> bool:
 
 
 def _entries(history: History) -> Iterator[tuple[int, Commit]]:
-    for version in range(1, history.catch_up().version + 1):
-        entry = history.entry(version)
-        if entry is None:
-            bad(f"commit {version} is missing")
-        yield version, entry
+    return history.commits(range(1, history.catch_up().version + 1))
 
 
 def _age(folder: Folder, name: str, now: float) -> float:

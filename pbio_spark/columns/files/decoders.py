@@ -12,6 +12,7 @@ from pbio_spark.columns.files.compile import compile_converter, plan_to_shared, 
 from pbio_spark.columns.files.names import warn_of_new_columns
 from pbio_spark.columns.files.plan import ReadPlan
 from pbio_spark.columns.files.prefilter import PrefilterDecoder
+from pbio_spark.columns.programs.converter import with_state
 from pbio_spark.formats import Format
 
 if TYPE_CHECKING:
@@ -33,7 +34,7 @@ class Decoders:
         self._decoders: dict[tuple[int, ...], AnyDecoder] = {}
         self._shared: SharedPlans | None = None
         self.is_ordered = plan.selection.request is not None and plan.selection.request.ordered
-        given = (getattr(converter, "statics", None) for converter in plan.converters.values())
+        given = (one.programs.statics for one in plan.converters.values() if not isinstance(one, Converter | Rejection))
         self._state: Statics = next((statics for statics in given if statics is not None), {})
 
     def find(self, number: int, form: Format) -> AnyDecoder | Rejection:
@@ -93,9 +94,9 @@ class Decoders:
             converter = compile_converter(plan, form, self._shared, fused=False)
         if isinstance(converter, Rejection | Converter):
             return converter
-        if self.is_ordered and converter.statics is None:
+        if self.is_ordered and converter.programs.statics is None:
             # One state for records of all formats.
-            converter = converter.with_state(self._state)
+            converter = with_state(converter, self._state)
         return converter
 
 

@@ -6,7 +6,7 @@ a route as one kernel, from record bytes to columns. Both travel compiled, as pl
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from typing import Any, TypeAlias
@@ -64,7 +64,7 @@ def route_to_converter(
             programs = _programs(form, steps, len(route.transforms), spec.aliases)
             inner = ProgramConverter(programs, output, route.text, route.target)
             # Columns that can never be are found here, by a batch of nothing.
-            tried = inner.with_samples(dict.fromkeys(samples_of(inner), 0.0))
+            tried = with_samples(inner, dict.fromkeys(samples_of(inner), 0.0))
             tried.decoder().decode(np.empty(0, np.int64), np.empty(0, np.int64))
         if route.keep is None or not is_apart:
             return inner
@@ -84,7 +84,7 @@ def with_parameters(converter: AnyConverter, block: Mapping[str, Any]) -> AnyCon
     Raises:
         ecode.ParameterError: a value does not fit its field, or there is no such field.
     """
-    return converter if isinstance(converter, Converter) else converter.with_block(block)
+    return _with_programs(converter, lambda programs: programs.with_block(block))
 
 
 def with_state(converter: AnyConverter, statics: Statics) -> AnyConverter:
@@ -100,7 +100,9 @@ def with_state(converter: AnyConverter, statics: Statics) -> AnyConverter:
         statics: the values by name (see `statics_of`); what it lacks has its initial value. Converters of several
             formats may have one, if records are decoded one after another.
     """
-    return converter if isinstance(converter, Converter) else converter.with_state(statics)
+    if isinstance(converter, Converter):
+        return converter
+    return replace(converter, programs=replace(converter.programs, statics=statics))
 
 
 def with_samples(converter: AnyConverter, samples: Mapping[str, float]) -> AnyConverter:
@@ -108,7 +110,17 @@ def with_samples(converter: AnyConverter, samples: Mapping[str, float]) -> AnyCo
 
     Decoding raises ecode.ParameterError where one is missing.
     """
-    return converter if isinstance(converter, Converter) else converter.with_samples(samples)
+    return _with_programs(converter, lambda programs: replace(programs, samples=samples))
+
+
+def _with_programs(converter: AnyConverter, change: Callable[[Programs], Programs]) -> AnyConverter:
+    if isinstance(converter, Converter):
+        return converter
+    if isinstance(converter, FilterConverter):
+        inner = _with_programs(converter.inner, change)
+        assert not isinstance(inner, FilterConverter)
+        converter = replace(converter, inner=inner)
+    return replace(converter, programs=change(converter.programs))
 
 
 def samples_of(converter: AnyConverter) -> frozenset[str]:
@@ -274,22 +286,6 @@ class FilterConverter:
         """The text of all kernels."""
         return f"{self.programs.program.kernel.source}\n\n{self.inner.source}"
 
-    @property
-    def statics(self) -> Statics | None:
-        """The state that outlives decoders."""
-        return self.programs.statics
-
-    def with_block(self, values: Mapping[str, Any]) -> FilterConverter:
-        inner = self.inner if isinstance(self.inner, Converter) else self.inner.with_block(values)
-        return replace(self, inner=inner, programs=self.programs.with_block(values))
-
-    def with_samples(self, samples: Mapping[str, float]) -> FilterConverter:
-        inner = self.inner if isinstance(self.inner, Converter) else self.inner.with_samples(samples)
-        return replace(self, inner=inner, programs=replace(self.programs, samples=samples))
-
-    def with_state(self, statics: Statics) -> FilterConverter:
-        return replace(self, programs=replace(self.programs, statics=statics))
-
     def decoder(self, most_bytes: int = MOST_BYTES) -> FilterDecoder:
         return FilterDecoder(self, most_bytes)
 
@@ -345,20 +341,6 @@ class ProgramConverter:
     def source(self) -> str:
         """The text of the kernel."""
         return self.programs.program.kernel.source
-
-    @property
-    def statics(self) -> Statics | None:
-        """The state that outlives decoders."""
-        return self.programs.statics
-
-    def with_block(self, values: Mapping[str, Any]) -> ProgramConverter:
-        return replace(self, programs=self.programs.with_block(values))
-
-    def with_samples(self, samples: Mapping[str, float]) -> ProgramConverter:
-        return replace(self, programs=replace(self.programs, samples=samples))
-
-    def with_state(self, statics: Statics) -> ProgramConverter:
-        return replace(self, programs=replace(self.programs, statics=statics))
 
     def decoder(self, most_bytes: int = MOST_BYTES) -> ProgramDecoder:
         return ProgramDecoder(self, most_bytes)

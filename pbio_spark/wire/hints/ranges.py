@@ -89,6 +89,16 @@ class Ranges:
                 yield f"the NaN in {'.'.join(path)}", block
 
 
+def runs_of(blocks: npt.NDArray[np.bool_]) -> list[tuple[int, int]]:
+    """The start and the stop of each run of marked blocks.
+
+    >>> runs_of(np.array([True, True, False, True]))
+    [(0, 2), (3, 4)]
+    """
+    edges = np.flatnonzero(np.diff(blocks, prepend=False, append=False)).tolist()
+    return list(zip(edges[::2], edges[1::2], strict=True))
+
+
 def keys_to_values(keys: npt.NDArray[np.int64], kind: str) -> npt.NDArray[Any]:
     """The values that int64 keys represent, in the same order.
 

@@ -44,9 +44,9 @@ def test_a_subscriber_is_found_by_channel_and_by_name(channel: int, name: str, o
     ("path", "is_named"),
     [
         (layout.new_data_path, True),
-        (layout.new_groups_path, True),
-        (layout.new_numbers_path, True),
-        (layout.new_states_path, True),
+        (lambda: layout.new_beside_path("groups"), True),
+        (lambda: layout.new_beside_path("numbers"), True),
+        (lambda: layout.new_beside_path("states"), True),
         (lambda: layout.commit_path(1), False),
         (lambda: layout.NEWEST, False),
         (layout.new_temporary_path, False),

@@ -90,7 +90,8 @@ def test_everyone_waits_for_a_turn_and_threads_of_its_process_too(
     thread.start()
     thread.join(0.3)
     assert thread.is_alive()
-    version = space.history.commit(lambda _: Turn("somebody", 0), "somebody")
+    with space.history.lock:
+        version = space.history.append(Turn("somebody", 0), "somebody")
     assert version == 3
     thread.join()
     assert space.history.catch_up().version == 4

@@ -208,6 +208,11 @@ class GridGateway(Role):
         assert channel is not None
         return self._space.create_channel(channel, node_to_record(event, channel), exist_ok=True)
 
+    @property
+    def archive(self) -> Archive:
+        """The archive that commits the events of producers."""
+        return self._archive
+
     def claim(self, session: Session, channel: str, producer: str) -> None:
         """Claim the numbering of a producer's events on a channel. Raises PBIO_REFUSED if another connection has it."""
         owner = self._producers.setdefault((channel, producer), session)
@@ -296,7 +301,7 @@ class _Either:
             except PbioError as error:
                 self._inflow.error = error
                 self._inflow.tell()
-        await self._gateway._archive.take(self._inflow, self._incoming, item, size)
+        await self._gateway.archive.take(self._inflow, self._incoming, item, size)
 
     def _failed(self) -> None:
         """No more events are accepted: inform the producer."""
@@ -314,7 +319,7 @@ class _Either:
                 self.waiting.cancel()
             return Handed(self._others, self._reason).to_text()
         try:
-            return await self._gateway._archive.settle(self._inflow)
+            return await self._gateway.archive.settle(self._inflow)
         finally:
             assert self._channel is not None
             self._gateway.release(self._session, self._channel.name, self._producer)

@@ -22,7 +22,7 @@ from ecode.typed import (
     root,
     walk,
 )
-from ecode.types import STRING, Array, Ref
+from ecode.types import STRING, Array, Ref, item_type
 
 # The values of a program's static variables by name, as plain values. It is a plain dict: copy, save and restore it at
 # will.
@@ -107,7 +107,7 @@ def text_bytes(value: Any, type_: ValueType, structs: Structs) -> int:
         case Array():
             if not holds_strings(type_, structs):
                 return 0
-            inner = type_.element if len(type_.dims) < 2 else Array(type_.element, type_.dims[1:])
+            inner = item_type(type_)
             return sum(text_bytes(item, inner, structs) for item in value)
         case Ref():
             fields = structs[type_.name].fields

@@ -25,6 +25,7 @@ This module is not about E-code. It lives in `ecode` because every package uses 
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
@@ -276,6 +277,16 @@ def flat(type_: Type) -> Type:
                 return Array(element.element, (*type_.dims, *element.dims))
             return Array(element, type_.dims)
     return type_
+
+
+def item_type(array: Array) -> Type:
+    """The type of `array[i]`."""
+    return Array(array.element, array.dims[1:]) if len(array.dims) > 1 else array.element
+
+
+def static_count(array: Array) -> int:
+    """The product of an array's static extents."""
+    return math.prod(dim for dim in array.dims if isinstance(dim, int))
 
 
 def references(type_: Type) -> Iterator[str]:

@@ -74,7 +74,7 @@ def map_fields(source: Record, wanted: Record, conversions: Conversions = CONVER
         present = set()
         for want in theirs[other].fields:
             have = fields.get(want.name)
-            if have is not None and _fits(have, want, conversions):
+            if have is not None and can_fill(have, want, conversions):
                 present.add(want.name)
                 sources.append(FieldSource(want.name, True))
                 for pair in _inner_pair(have, want):
@@ -89,7 +89,8 @@ def map_fields(source: Record, wanted: Record, conversions: Conversions = CONVER
     return tuple(maps)
 
 
-def _fits(have: Field, want: Field, conversions: Conversions) -> bool:
+def can_fill(have: Field, want: Field, conversions: Conversions = CONVERTIBLE) -> bool:
+    """Whether a field can be the source of another, whatever the fields of their structures are."""
     one, other = shape(have.type), shape(want.type)
     if isinstance(one.core, str) and isinstance(other.core, str):
         return extents_fit(one.dims, other.dims)

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ecode.columns.column import ITEMS, TARGET, static_count
+from ecode.columns.column import ITEMS, TARGET
 from ecode.typed import ValueType
 from ecode.typed_to_numba.emitter import Emitter
 from ecode.typed_to_numba.stored import loaded, plus, zero_of
-from ecode.types import STRING, Array, Basic, Field, Pointer
+from ecode.types import STRING, Array, Basic, Field, Pointer, static_count
 
 # Which buffer of which column the host passes in: parameter, path of children, attribute of `Column`.
 Source = tuple[str, tuple[str, ...], str]

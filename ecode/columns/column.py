@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -15,7 +14,7 @@ from ecode.interpreter.convert import nest
 from ecode.semantics.arithmetic import plain
 from ecode.semantics.values import zero
 from ecode.typed import Structs, ValueType
-from ecode.types import STRING, Array, Basic, Pointer, Ref
+from ecode.types import STRING, Array, Basic, Pointer, Ref, static_count
 
 Buffer = npt.NDArray[Any]
 
@@ -53,11 +52,6 @@ class Column:
 def dtype_of(type_: Basic) -> np.dtype[Any]:
     """The numpy type of a number."""
     return np.dtype(str(plain(type_)))
-
-
-def static_count(array: Array) -> int:
-    """The product of an array's static extents."""
-    return math.prod(dim for dim in array.dims if isinstance(dim, int))
 
 
 def columns_of(values: Sequence[Any], type_: ValueType, structs: Structs) -> Column:
@@ -100,7 +94,7 @@ def _column(values: Sequence[Any], type_: ValueType, structs: Structs) -> Column
             return Column(count, None, None, present, children)
         case Array():
             filled = [zero(type_, structs) if v is None else v for v in values]
-            flat = [_flat(value, len(type_.dims)) for value in filled]
+            flat = [flattened(value, len(type_.dims)) for value in filled]
             items = _column([item for part in flat for item in part], type_.element, structs)
             offsets = _offsets([len(part) for part in flat]) if type_.is_dynamic else None
             return Column(count, None, offsets, present, {ITEMS: items})
@@ -120,8 +114,9 @@ def _offsets(lengths: Sequence[int]) -> Buffer:
     return np.concatenate([[0], np.cumsum(lengths)]).astype(np.int32)
 
 
-def _flat(value: Any, rank: int) -> list[Any]:
-    return list(value) if rank == 1 else [item for part in value for item in _flat(part, rank - 1)]
+def flattened(value: Any, rank: int) -> list[Any]:
+    """The elements of lists that are nested `rank` deep."""
+    return list(value) if rank == 1 else [item for part in value for item in flattened(part, rank - 1)]
 
 
 def values_of(column: Column, type_: ValueType, structs: Structs) -> list[Any]:

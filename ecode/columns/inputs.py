@@ -8,11 +8,11 @@ from typing import Any
 import numpy as np
 
 from ecode.columns.binding import Source
-from ecode.columns.column import ITEMS, Buffer, Column, dtype_of, static_count
+from ecode.columns.column import ITEMS, Buffer, Column, dtype_of
 from ecode.errors import ParameterError
 from ecode.semantics.arithmetic import plain
 from ecode.typed import Structs, ValueType
-from ecode.types import STRING, Array, Basic, Pointer, Ref
+from ecode.types import STRING, Array, Basic, Pointer, Ref, static_count
 
 # An empty buffer needs an address too: strings of length 0 must not look absent.
 _NOTHING = np.zeros(8, np.uint8)

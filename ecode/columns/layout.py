@@ -9,9 +9,9 @@ from typing import Any
 
 import numpy as np
 
-from ecode.columns.column import ITEMS, TARGET, Column, static_count
+from ecode.columns.column import ITEMS, TARGET, Column
 from ecode.typed import Structs, ValueType
-from ecode.types import Array, Pointer, Ref
+from ecode.types import Array, Pointer, Ref, static_count
 
 OFFSET = struct.Struct("i")
 """An offset: int32, as in Arrow."""

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
-from ecode.columns.column import ITEMS, TARGET, static_count
+from ecode.columns.column import ITEMS, TARGET
 from ecode.columns.layout import OutputBuffer
 from ecode.errors import NotCompilable, TrapKind
 from ecode.semantics.arithmetic import plain
@@ -16,7 +16,7 @@ from ecode.typed_to_numba.bindings import Reader, Site, WrittenFields
 from ecode.typed_to_numba.emitter import Emitter
 from ecode.typed_to_numba.event import MOST_COPIES
 from ecode.typed_to_numba.stored import Home, extent_of, load_name, total
-from ecode.types import STRING, Array, Basic, Pointer, Ref, Struct
+from ecode.types import STRING, Array, Basic, Pointer, Ref, Struct, static_count
 
 _MOST_PLACES = 2**31 - 1
 

@@ -10,18 +10,14 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
+from ecode.columns.column import dtype_of, flattened
 from ecode.interpreter.convert import completed
 from ecode.semantics import printf
 from ecode.semantics.arithmetic import plain
 from ecode.semantics.layout import MEMORY_LAYOUT
 from ecode.typed import Structs, ValueType
 from ecode.typed_to_numba.nodes.calls import LOG_ABSENT, LOG_FLOAT, LOG_TEXT, LOG_UNSIGNED
-from ecode.types import STRING, Array, Basic, Ref
-
-_FORMATS = {
-    "int8": "b", "uint8": "B", "int16": "h", "uint16": "H", "int32": "i", "uint32": "I",
-    "int64": "q", "uint64": "Q", "float32": "f", "float64": "d",
-}  # fmt: skip
+from ecode.types import STRING, Array, Basic, Ref, item_type
 
 
 def checked(value: Any, type_: ValueType, structs: Structs, path: str) -> Any:
@@ -51,7 +47,7 @@ def _numbers(value: Any, type_: Array, element: Basic) -> npt.NDArray[Any] | Non
         given = np.asarray(value)
     except (ValueError, OverflowError):
         return None
-    dtype = np.dtype(str(plain(element)))
+    dtype = dtype_of(element)
     if given.shape != type_.dims or given.dtype.kind not in ("iuf" if dtype.kind == "f" else "iu"):
         return None
     if dtype.kind != "f" and given.size:
@@ -71,12 +67,12 @@ def pack(
             text = value.encode("utf-8", "surrogateescape") if isinstance(value, str) else value
             struct.pack_into("qq", block, at, 0 if text is None else keep(text), len(text or b""))
         case Basic():
-            struct.pack_into(_FORMATS[str(plain(type_))], block, at, value)
+            struct.pack_into(dtype_of(type_).char, block, at, value)
         case Array() if isinstance(value, np.ndarray):
             block[at : at + value.nbytes] = value.tobytes()
         case Array():
             size = MEMORY_LAYOUT.size(type_.element, structs)
-            for i, item in enumerate(_flat(value, len(type_.dims))):
+            for i, item in enumerate(flattened(value, len(type_.dims))):
                 pack(item, type_.element, structs, block, at + i * size, keep)
         case Ref():
             offsets = MEMORY_LAYOUT.offsets(type_.name, structs)
@@ -92,10 +88,6 @@ def text_bytes(value: Any) -> int:
     return sum(map(text_bytes, parts))
 
 
-def _flat(value: Any, rank: int) -> list[Any]:
-    return list(value) if rank == 1 else [item for part in value for item in _flat(part, rank - 1)]
-
-
 def unpack(type_: ValueType, structs: Structs, block: memoryview, at: int, fetch: Callable[[int, int], bytes]) -> Any:
     """Reads a plain value from memory. `fetch` returns the text at an address."""
     match type_:
@@ -103,13 +95,13 @@ def unpack(type_: ValueType, structs: Structs, block: memoryview, at: int, fetch
             address, length = struct.unpack_from("qq", block, at)
             return fetch(address, length) if address else None
         case Basic():
-            return struct.unpack_from(_FORMATS[str(plain(type_))], block, at)[0]
+            return struct.unpack_from(dtype_of(type_).char, block, at)[0]
         case Array(Basic() as element) if plain(element) is not None:
             dims = [int(dim) for dim in type_.dims]
-            found: Any = np.frombuffer(block, np.dtype(str(plain(element))), math.prod(dims), at)
+            found: Any = np.frombuffer(block, dtype_of(element), math.prod(dims), at)
             return found.reshape(dims).tolist()
         case Array():
-            inner = Array(type_.element, type_.dims[1:]) if len(type_.dims) > 1 else type_.element
+            inner = item_type(type_)
             size = MEMORY_LAYOUT.size(inner, structs)
             return [unpack(inner, structs, block, at + i * size, fetch) for i in range(int(type_.dims[0]))]
         case Ref():

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from ecode.errors import TrapKind
 from ecode.semantics.layout import MEMORY_LAYOUT, align
 from ecode.typed import Structs, ValueType
-from ecode.types import Array, Basic, Kind, Ref
+from ecode.types import Array, Basic, Kind, Ref, static_count
 
 NO_LIMIT = 1 << 62
 """More elements than any array has."""
@@ -104,13 +104,6 @@ def fresh(type_: ValueType, structs: Structs) -> Any:
         case Ref():
             return RecordValue([fresh(field.type, structs) for field in structs[type_.name].fields])
     return None
-
-
-def static_count(type_: Array) -> int:
-    count = 1
-    for dim in type_.dims:
-        count *= int(dim)
-    return count
 
 
 def clear(items: list[Any], index: int, type_: ValueType, structs: Structs) -> None:

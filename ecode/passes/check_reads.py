@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from ecode.errors import Category, Diagnostic, diagnostic
 from ecode.typed import (
-    AddressOf,
     Assign,
     Block,
     Choice,
@@ -22,8 +21,7 @@ from ecode.typed import (
     TypedProgram,
     Variable,
     children,
-    root,
-    walk,
+    pointed_variables,
 )
 from ecode.types import Basic, Pointer
 
@@ -43,11 +41,7 @@ class _Reads:
     def __init__(self, program: TypedProgram) -> None:
         self.program = program
         self.found: list[Diagnostic] = []
-        self.told: set[Variable] = {
-            base.variable
-            for node in walk(program.body)
-            if isinstance(node, AddressOf) and isinstance(base := root(node.place), Local)
-        }
+        self.told = pointed_variables(program.body)
 
     def statement(self, node: Statement, written: set[Variable]) -> None:
         match node:

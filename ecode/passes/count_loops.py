@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ecode.typed import (
-    AddressOf,
     Arithmetic,
     Assign,
     Block,
@@ -37,6 +36,7 @@ from ecode.typed import (
     Typed,
     TypedProgram,
     Variable,
+    pointed_variables,
     root,
     walk,
 )
@@ -47,12 +47,7 @@ _MIRRORED = {"<": ">", "<=": ">=", ">": "<", ">=": "<="}
 
 def count_loops(program: TypedProgram) -> TypedProgram:
     """The program with `Loop.counted` filled."""
-    pointed = {
-        base.variable
-        for node in walk(program.body)
-        if isinstance(node, AddressOf) and isinstance(base := root(node.place), Local)
-    }
-    return replace(program, body=_counted(program.body, pointed))
+    return replace(program, body=_counted(program.body, pointed_variables(program.body)))
 
 
 def _counted(statement: Statement, pointed: set[Variable]) -> Statement:

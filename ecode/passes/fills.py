@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from ecode.analysis.bounds import flat_statements
 from ecode.environment import Mode
 from ecode.passes.count_loops import writes
 from ecode.typed import (
-    AddressOf,
     Arithmetic,
     Assign,
     Block,
@@ -39,7 +39,9 @@ from ecode.typed import (
     Statement,
     Typed,
     TypedProgram,
+    pointed_variables,
     root,
+    static_path,
     walk,
 )
 from ecode.types import STRING, Array, Basic, Kind, Record
@@ -78,7 +80,7 @@ def find_fills(program: TypedProgram, param: str) -> Iterator[Fill]:
     """The fills of the arrays of an output."""
     if not isinstance(program.body, Block) or not _is_read_by_fields(program, param):
         return
-    statements = list(_flat(program.body))
+    statements = flat_statements(program.body)
     resizing = [n for n in walk(program.body) if isinstance(n, Assign | CompoundAssign) and n.resizes]
     sized: dict[str, Assign] = {}
     for number, statement in enumerate(statements):
@@ -115,14 +117,6 @@ def takes_once(program: TypedProgram, param: str, names: Sequence[str]) -> bool:
             if isinstance(node, Read) and isinstance(node.place, Element) and node.place.array in nodes:
                 return len(nodes) == 1 and _variable(node.place.index) is fill.counted.variable
     return False
-
-
-def _flat(block: Block) -> Iterator[Statement]:
-    for statement in block.statements:
-        if isinstance(statement, Block):
-            yield from _flat(statement)
-        else:
-            yield statement
 
 
 def _is_of(place: Place, param: str) -> bool:
@@ -175,11 +169,11 @@ def _is_whole(bound: Expression, size: Assign, param: str) -> bool:
     bound, given = _unwidened(bound), _unwidened(size.value)
     if not isinstance(bound, Read):
         return isinstance(bound, Constant) and isinstance(given, Constant) and bound.value == given.value
-    if _path(bound.place) == _path(size.place):
+    if static_path(bound.place) == static_path(size.place):
         return True
-    path = _path(bound.place)
+    path = static_path(bound.place)
     is_fixed = path is not None and _is_fixed(root(bound.place))
-    return is_fixed and isinstance(given, Read) and _path(given.place) == path
+    return is_fixed and isinstance(given, Read) and static_path(given.place) == path
 
 
 def _is_fixed(place: Place) -> bool:
@@ -191,23 +185,13 @@ def _is_fixed(place: Place) -> bool:
     )
 
 
-def _path(place: Place) -> tuple[str, ...] | None:
-    """The names on the way to a field outside arrays and pointers."""
-    names: list[str] = []
-    while isinstance(place, FieldOf):
-        names.append(place.name)
-        place = place.record
-    return (place.param.name, *reversed(names)) if isinstance(place, Parameter) else None
-
-
 def _can_wait(program: TypedProgram, value: Expression, counted: Counted, later: Sequence[Typed]) -> bool:
-    pointed = [root(node.place) for node in walk(program.body) if isinstance(node, AddressOf)]
+    pointed = pointed_variables(program.body)
     for node in walk(value):
         if not isinstance(node, _PURE) or (isinstance(node, Parameter) and not _is_fixed(node)):
             return False
         if isinstance(node, Local) and node.variable is not counted.variable:
-            is_pointed = any(isinstance(place, Local) and place.variable is node.variable for place in pointed)
             is_number = isinstance(node.type, Basic) and node.type != STRING
-            if node.variable.is_static or is_pointed or not is_number or writes([*later], node.variable):
+            if node.variable.is_static or node.variable in pointed or not is_number or writes([*later], node.variable):
                 return False
     return True

@@ -7,11 +7,29 @@ Integers are Python integers inside the range of their type; a `float32` is the 
 from __future__ import annotations
 
 import math
+import operator
+from collections.abc import Callable
 from ctypes import c_float
+from typing import Any
 
 from ecode.types import FLOAT32, FLOAT64, INT32, INT64, UINT32, UINT64, Basic, Kind
 
 Number = int | float
+
+_AS_IN_PYTHON: dict[str, Callable[[Any, Any], Any]] = {
+    "+": operator.add,
+    "-": operator.sub,
+    "*": operator.mul,
+    "&": operator.and_,
+    "|": operator.or_,
+    "^": operator.xor,
+    "<": operator.lt,
+    "<=": operator.le,
+    ">": operator.gt,
+    ">=": operator.ge,
+    "==": operator.eq,
+    "!=": operator.ne,
+}
 
 
 def plain(type_: Basic) -> Basic | None:
@@ -108,61 +126,29 @@ def compute(op: str, left: Number, right: Number, type_: Basic) -> Number:
 
 def _compute_integer(op: str, left: int, right: int, bits: int) -> int:
     match op:
-        case "+":
-            return left + right
-        case "-":
-            return left - right
-        case "*":
-            return left * right
         case "/":
             quotient = abs(left) // abs(right)
             return quotient if (left < 0) == (right < 0) else -quotient
         case "%":
             remainder = abs(left) % abs(right)
             return -remainder if left < 0 else remainder
-        case "&":
-            return left & right
-        case "|":
-            return left | right
-        case "^":
-            return left ^ right
         case "<<":
             return left << (right & bits - 1)
         case ">>":
             return left >> (right & bits - 1)
-    raise ValueError(op)
+    return int(_AS_IN_PYTHON[op](left, right))
 
 
 def _compute_floating(op: str, left: float, right: float) -> float:
-    match op:
-        case "+":
-            return left + right
-        case "-":
-            return left - right
-        case "*":
-            return left * right
-        case "/":
-            if right != 0:
-                return left / right
-            if left == 0 or math.isnan(left):
-                return math.nan
-            return math.copysign(math.inf, left) * math.copysign(1, right)
-    raise ValueError(op)
+    if op != "/":
+        return float(_AS_IN_PYTHON[op](left, right))
+    if right != 0:
+        return left / right
+    if left == 0 or math.isnan(left):
+        return math.nan
+    return math.copysign(math.inf, left) * math.copysign(1, right)
 
 
 def compare(op: str, left: Number, right: Number) -> int:
     """0 or 1; with NaN only `!=` is true."""
-    match op:
-        case "<":
-            return int(left < right)
-        case "<=":
-            return int(left <= right)
-        case ">":
-            return int(left > right)
-        case ">=":
-            return int(left >= right)
-        case "==":
-            return int(left == right)
-        case "!=":
-            return int(left != right)
-    raise ValueError(op)
+    return int(_AS_IN_PYTHON[op](left, right))

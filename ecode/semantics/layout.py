@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from ecode.typed import Structs, ValueType
-from ecode.types import Array, Basic, Kind, Pointer, Ref
+from ecode.types import Array, Basic, Kind, Pointer, Ref, static_count
 
 # Larger than any type that a program may use; sums of absurd extents stay finite.
 TOO_LARGE = 1 << 62
@@ -36,10 +36,7 @@ class Layout:
             case Array() if type_.is_dynamic:
                 return self.dynamic
             case Array():
-                count = 1
-                for dim in type_.dims:
-                    count *= int(dim)
-                return min(count * self.size(type_.element, structs), TOO_LARGE)
+                return min(static_count(type_) * self.size(type_.element, structs), TOO_LARGE)
             case Ref():
                 return self.offsets(type_.name, structs)[-1]
             case _:

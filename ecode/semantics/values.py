@@ -7,7 +7,7 @@ pointer is the value that it points to, or None.
 from __future__ import annotations
 
 from ecode.typed import Structs, ValueType
-from ecode.types import Array, Basic, Kind, Ref
+from ecode.types import Array, Basic, Kind, Ref, item_type
 
 
 def zero(type_: ValueType, structs: Structs) -> object:
@@ -22,8 +22,7 @@ def zero(type_: ValueType, structs: Structs) -> object:
         case Array() if type_.is_dynamic:
             return []
         case Array():
-            inner = Array(type_.element, type_.dims[1:]) if len(type_.dims) > 1 else type_.element
-            return [zero(inner, structs) for _ in range(int(type_.dims[0]))]
+            return [zero(item_type(type_), structs) for _ in range(int(type_.dims[0]))]
         case Ref():
             return {field.name: zero(field.type, structs) for field in structs[type_.name].fields}
     return None

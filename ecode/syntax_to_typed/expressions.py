@@ -36,7 +36,22 @@ from ecode.typed import (
     place_text,
     root,
 )
-from ecode.types import CHAR, FLOAT32, FLOAT64, INT32, INT64, STRING, UINT32, UINT64, Array, Basic, Pointer, Record, Ref
+from ecode.types import (
+    CHAR,
+    FLOAT32,
+    FLOAT64,
+    INT32,
+    INT64,
+    STRING,
+    UINT32,
+    UINT64,
+    Array,
+    Basic,
+    Pointer,
+    Record,
+    Ref,
+    item_type,
+)
 
 MOST_NAMES = 12
 """The most fields that a hint names."""
@@ -193,8 +208,7 @@ def _index(context: Context, node: syntax.Index) -> Place | Expression:
         return field(context, array, node.index.value.decode("utf-8", "surrogateescape"), node.index.at)
     index = to_index(context, value(context, node.index))
     if isinstance(array, Place) and isinstance(array.type, Array):
-        element, dims = array.type.element, array.type.dims
-        return Element(node.at, Array(element, dims[1:]) if len(dims) > 1 else element, array, index)
+        return Element(node.at, item_type(array.type), array, index)
     operand = _load(context, array) if isinstance(array, Place) else array
     if operand.type == STRING:
         return Character(node.at, INT32, operand, index)

@@ -64,7 +64,9 @@ from ecode.typed.walking import is_array as is_array
 from ecode.typed.walking import is_of_input as is_of_input
 from ecode.typed.walking import is_record as is_record
 from ecode.typed.walking import place_text as place_text
+from ecode.typed.walking import pointed_variables as pointed_variables
 from ecode.typed.walking import rewritten as rewritten
 from ecode.typed.walking import root as root
+from ecode.typed.walking import static_path as static_path
 from ecode.typed.walking import value_text as value_text
 from ecode.typed.walking import walk as walk

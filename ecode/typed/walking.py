@@ -7,8 +7,8 @@ from dataclasses import fields, replace
 from typing import Any, TypeVar, cast
 
 from ecode.environment import Mode
-from ecode.typed.expressions import Expression, Read
-from ecode.typed.places import Element, FieldOf, Local, Parameter, Place, Target, Typed, ValueType
+from ecode.typed.expressions import AddressOf, Expression, Read
+from ecode.typed.places import Element, FieldOf, Local, Parameter, Place, Target, Typed, ValueType, Variable
 from ecode.types import Array, Ref
 
 
@@ -84,6 +84,21 @@ def root(place: Place) -> Place:
     while isinstance(place, FieldOf | Element):
         place = place.record if isinstance(place, FieldOf) else place.array
     return place
+
+
+def static_path(place: Place) -> tuple[str, ...] | None:
+    """Parameter and field names of a place outside arrays and pointers; None for any other place."""
+    names: list[str] = []
+    while isinstance(place, FieldOf):
+        names.append(place.name)
+        place = place.record
+    return (place.param.name, *reversed(names)) if isinstance(place, Parameter) else None
+
+
+def pointed_variables(node: Typed) -> set[Variable]:
+    """The variables whose address is taken in a tree."""
+    roots = (root(inner.place) for inner in walk(node) if isinstance(inner, AddressOf))
+    return {place.variable for place in roots if isinstance(place, Local)}
 
 
 def is_record(type_: ValueType | None) -> bool:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from ecode.analysis.work import Work
 from ecode.errors import TrapKind
-from ecode.typed import Convert, Expression, FieldOf, Local, Parameter, Place, Read, TypedProgram, Variable
+from ecode.typed import Convert, Expression, Local, Read, TypedProgram, Variable
 from ecode.typed_to_numba.bindings import Reader, Site
 from ecode.typed_to_numba.emitter import Emitter
 from ecode.typed_to_numba.stored import MemoryBlock, Stored, StoredSite, plus
@@ -141,15 +141,6 @@ class Code:
 
     def is_stored(self, reader: Reader) -> bool:
         return reader is self.stored
-
-
-def static_path(place: Place) -> tuple[str, ...] | None:
-    """Parameter and field names of a place outside arrays and pointers; None for any other place."""
-    names: list[str] = []
-    while isinstance(place, FieldOf):
-        names.append(place.name)
-        place = place.record
-    return (place.param.name, *reversed(names)) if isinstance(place, Parameter) else None
 
 
 def in_order(code: Code, *evaluations: Callable[[], Parts]) -> Iterator[Parts]:

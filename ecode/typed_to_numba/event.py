@@ -38,10 +38,11 @@ from ecode.typed import (
     TypedProgram,
     children,
     root,
+    static_path,
     walk,
 )
 from ecode.typed_to_numba.bindings import Binding, HomeSink, Sink, WrittenFields
-from ecode.typed_to_numba.code import Code, Literals, Parts, static_path
+from ecode.typed_to_numba.code import Code, Literals, Parts
 from ecode.typed_to_numba.emitter import DROPPED, PASSED, Emitter
 from ecode.typed_to_numba.fills import place_fills
 from ecode.typed_to_numba.kernel import EventKernel, assembled

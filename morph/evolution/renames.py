@@ -14,8 +14,9 @@ from __future__ import annotations
 import difflib
 from collections.abc import Collection, Mapping
 
-from ecode.types import Basic, Field, Record, Struct
-from morph.comparison.convertible import CONVERTIBLE, extents_fit, field_fits, shape
+from ecode.types import Record, Struct
+from morph.comparison.convertible import shape
+from morph.field_map import can_fill
 
 SIMILAR = 0.6
 """The least ratio of similar names."""
@@ -73,7 +74,7 @@ def _pairs(mine: Struct, theirs: Struct) -> Mapping[str, str]:
     for number, want in enumerate(theirs.fields):
         if want.name in names or want.notes.hidden:
             continue
-        fitting = [name for name, have in free.items() if name not in pairs.values() and _fits(have, want)]
+        fitting = [name for name, have in free.items() if name not in pairs.values() and can_fill(have, want)]
         likely = similar_name(want.name, fitting)
         if likely is None and number < len(mine.fields) and mine.fields[number].name in fitting:
             likely = mine.fields[number].name if _neighbours(mine, number) == _neighbours(theirs, number) else None
@@ -85,10 +86,3 @@ def _pairs(mine: Struct, theirs: Struct) -> Mapping[str, str]:
 def _neighbours(struct: Struct, number: int) -> tuple[str | None, str | None]:
     names = [None, *(f.name for f in struct.fields), None]
     return names[number], names[number + 2]
-
-
-def _fits(have: Field, want: Field) -> bool:
-    one, other = shape(have.type), shape(want.type)
-    if isinstance(one.core, Basic) and isinstance(other.core, Basic):
-        return field_fits(have, want, CONVERTIBLE)
-    return isinstance(one.core, str) and isinstance(other.core, str) and extents_fit(one.dims, other.dims)

@@ -21,7 +21,7 @@ from functools import lru_cache
 from math import isfinite, isnan
 from typing import Any, TypeAlias
 
-from ecode.types import CHAR, INT64, Array, Basic, Field, Kind, Pointer, Ref, Type
+from ecode.types import CHAR, INT64, Array, Basic, Field, Kind, Pointer, Ref, Type, item_type
 from morph.comparison.convertible import shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, StructLayout
@@ -207,9 +207,9 @@ class _ValueText:
                 text.append(f'{{"$node":{self.node(value, type_)}}}')
                 return
         match type_, value:
-            case Array(element, dims), list():
+            case Array() as array, list():
                 self.spend(value)
-                inner = Array(element, dims[1:]) if dims[1:] else element
+                inner = item_type(array)
                 self.todo.append((text, "]"))
                 for part in reversed(value[1:]):
                     self.todo += ((text, inner, part, shares), (text, ","))

@@ -7,9 +7,21 @@ from functools import partial
 
 from ecode.errors import TrapKind
 from ecode.semantics.layout import MEMORY_LAYOUT
-from ecode.typed import AddressOf, Element, FieldOf, Local, Parameter, Place, Read, Target, is_of_input, place_text
+from ecode.typed import (
+    AddressOf,
+    Element,
+    FieldOf,
+    Local,
+    Parameter,
+    Place,
+    Read,
+    Target,
+    is_of_input,
+    place_text,
+    static_path,
+)
 from ecode.typed_to_numba.bindings import Reader, Site
-from ecode.typed_to_numba.code import Code, Parts, in_order, static_path
+from ecode.typed_to_numba.code import Code, Parts, in_order
 from ecode.typed_to_numba.stored import InMemory
 from ecode.types import Array, Basic
 

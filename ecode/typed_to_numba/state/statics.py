@@ -15,8 +15,7 @@ from dataclasses import dataclass, replace
 
 from ecode.outcome import holds_strings, static_names, stores_strings
 from ecode.semantics.layout import MEMORY_LAYOUT
-from ecode.typed import AddressOf, Structs, TypedProgram, ValueType, Variable, root, walk
-from ecode.typed.places import Local
+from ecode.typed import Structs, TypedProgram, ValueType, Variable, pointed_variables
 from ecode.typed_to_numba.code import Code
 from ecode.typed_to_numba.emitter import Emitter
 from ecode.typed_to_numba.stored import InMemory, MemoryBlock, Scattered, Stored, StoredSite
@@ -66,7 +65,7 @@ class StaticsText:
         shared: dict[str, InMemory] = {}
         for name, program in programs:
             stored = Stored(program.structs, self.block, 0)
-            pointed = {base.variable for base in _pointed(program)}
+            pointed = pointed_variables(program.body)
             for variable, key in static_names(program, name).items():
                 home = shared.get(key) if variable.is_shared else None
                 if home is None:
@@ -191,13 +190,6 @@ class StaticsText:
     def restore(self) -> list[str]:
         """The kernel's lines after an event that failed."""
         return [f"copy(statics, saved, {self.block.size})"] if self.is_saved else []
-
-
-def _pointed(program: TypedProgram) -> Iterator[Local]:
-    """The variables whose address a program takes."""
-    for node in walk(program.body):
-        if isinstance(node, AddressOf) and isinstance(base := root(node.place), Local):
-            yield base
 
 
 def _parts(type_: ValueType, structs: Structs) -> int:

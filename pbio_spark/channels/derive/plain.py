@@ -11,7 +11,7 @@ import numpy as np
 import pyarrow as pa
 
 import ecode
-from ecode.types import STRING, Array, Basic, Pointer, Record, Ref, Struct, Type
+from ecode.types import STRING, Array, Basic, Pointer, Record, Ref, Struct, Type, item_type
 from pbio_spark.channels.commits.derivation import block_to_inputs
 from pbio_spark.columns import PARAMETERS, Encoded, RecordRoute
 from pbio_spark.errors import PbioError
@@ -116,7 +116,7 @@ def _fitted(value: Any, type_: Type | Record, record: Record | None = None) -> A
             there = [f for f in fields if given.get(f.name) is not None or (f.name in given and not _is_number(f.type))]
             return {f.name: _fitted(given[f.name], f.type, record) for f in there}
         case Array():
-            inner = Array(type_.element, type_.dims[1:]) if len(type_.dims) > 1 else type_.element
+            inner = item_type(type_)
             return [] if value is None else [_fitted(one, inner, record) for one in value]
         case Pointer():
             return None if value is None else _fitted(value, type_.target, record)

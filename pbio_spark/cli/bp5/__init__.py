@@ -31,12 +31,12 @@ def _scan(folders: list[str], **options: str) -> DatasetScan:
     return scan_datasets(folders, parse_bp5_options({"recursiveFileLookup": "true", **options}, Scope.READ))
 
 
-def _batches(scan: DatasetScan, schema: pa.Schema | None = None) -> Iterator[pa.RecordBatch]:
+def _batches(scan: DatasetScan) -> Iterator[pa.RecordBatch]:
     from pbio_spark.bp5.rows.read import read_part
     from pbio_spark.scan.bp5.plan import plan_parts, scan_to_schema, scan_to_wanted
 
-    scan = scan if schema is not None else scan.surveyed()
-    wanted = scan_to_wanted(scan, scan_to_schema(scan, checked=False) if schema is None else schema)
+    scan = scan.surveyed()
+    wanted = scan_to_wanted(scan, scan_to_schema(scan, checked=False))
     with progress_bar() as bar:
         for parts in bar.track(plan_parts(scan, wanted), description="reading"):
             for part in parts:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Annotated
@@ -58,11 +59,8 @@ def relay(
 
     settings, topic = said.settings(), parse_address(to)
     options = OutwardOptions(subscriber, start_of(start), said.formats, settings)
-    made = RelayOut(open_space(root).channel(name), topic, options)
-    try:
+    with closing(RelayOut(open_space(root).channel(name), topic, options)) as made:
         print(f"{printable(name)}: events relayed: {made.run(follow=said.follow)}")
-    finally:
-        made.close()
 
 
 @takes(RelayOptions)
@@ -87,11 +85,8 @@ def archive(
 
     settings, topic = said.settings(), parse_address(source)
     options = InwardOptions(said.formats, settings, wait, "skip" if skip_bad else "fail")
-    made = RelayIn(open_space(root).channel(name), topic, options)
-    try:
+    with closing(RelayIn(open_space(root).channel(name), topic, options)) as made:
         print(f"{printable(name)}: events archived: {made.run(follow=said.follow)}")
-    finally:
-        made.close()
 
 
 def start_of(text: str) -> Where:

@@ -32,6 +32,8 @@ check: $(READY)  ## Before a commit: lint, and the quick tests, without JVM, bro
 test: $(READY)  ## Lint and run all tests, JOBS=2 files at a time; LONG=1 runs their thorough forms
 	@command -v mvn >/dev/null || scripts/install.sh "Maven, for the tests' Kafka broker," \
 		apt-get:maven dnf:maven apk:maven brew:maven || true
+	@command -v npm >/dev/null || scripts/install.sh "npm, for the tests' emulator of Azure," \
+		apt-get:npm dnf:npm apk:npm brew:node || true
 	@status=0; $(MAKE) lint || status=1; $(SPARK) $(PYTEST) || status=1; exit $$status
 
 ifeq ($(VENV),.venv)

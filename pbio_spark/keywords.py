@@ -13,7 +13,7 @@ P = ParamSpec("P")
 R = TypeVar("R")
 T = TypeVar("T")
 
-_OF_ANY_FILE_SYSTEM = frozenset(
+OF_ANY_FILE_SYSTEM = frozenset(
     {"auto_mkdir", "asynchronous", "loop", "batch_size"}
     | {"use_listings_cache", "listings_expiry_time", "max_paths", "skip_instance_cache"}
 )
@@ -67,6 +67,6 @@ def check_storage_options(given: Iterable[str], own: Iterable[str], *, is_local:
     for name in given:
         if hint := did_you_mean(name, own):
             raise PbioError("PBIO_BAD_OPTION", f"unknown argument {name!r}", hint=hint)
-        if is_local and name not in _OF_ANY_FILE_SYSTEM:
+        if is_local and name not in OF_ANY_FILE_SYSTEM:
             hint = "leave it out: the local disk has no such options, unlike a URL such as s3://bucket/space"
             raise PbioError("PBIO_BAD_OPTION", f"unknown argument {name!r}", hint=hint)

@@ -31,8 +31,10 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.format import check_format
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
+from pbio_spark.keywords import check_storage_options
 from pbio_spark.options.from_python import options_of, options_to_strings
 from pbio_spark.options.options import Options, Scope, machine_of, option_name
+from pbio_spark.options.parse import locations_of
 from pbio_spark.output.write_format import formats_to_write
 from pbio_spark.pushdown.pruning import Pushdown, chosen
 from pbio_spark.scan.outlines import paths_to_formats
@@ -43,6 +45,7 @@ from pbio_spark.scan.splits import read_splits, scan_to_plan
 from pbio_spark.storage.errors import into_what_is_there, translated
 from pbio_spark.storage.files import open_to_write
 from pbio_spark.storage.locations import is_local, locate
+from pbio_spark.storage.settings import with_options
 from pbio_spark.wire import FileWriter
 
 log = logging.getLogger("pbio_spark")
@@ -59,7 +62,7 @@ _FIXED = frozenset({bool, int, float, str, bytes, type(None)})
 _SUBSCRIBE = "pbio_spark.ChannelSpace.open(path).channel(name).subscribe(...) reads the events of a channel"
 
 _DECIDED_BY_A_FORMAT = ("machine", "byte_order", "pointer_size", "nulls", "format_name", "transforms", "write_format")
-_OF_ONE_FILE = (*_DECIDED_BY_A_FORMAT, "null_value", "format_store", "kafka")
+_OF_ONE_FILE = (*_DECIDED_BY_A_FORMAT, "null_value", "format_store", "kafka", "storage")
 
 
 def read(paths: Path | Sequence[Path], **options: Any) -> Iterator[dict[str, Any]]:
@@ -107,8 +110,9 @@ def read_batches(
         PbioError: PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNKNOWN_COLUMN, PBIO_PATH_NOT_FOUND, PBIO_SEVERAL_FORMATS,
             PBIO_UNFILLED and the other planning errors at once; errors of records when their batch is read.
     """
-    parsed = options_of(options, Scope.READ, ("schema", "columns"))
     listed = _listed(paths)
+    parsed = options_of(options, Scope.READ, ("schema", "columns"), listed[0])
+    listed = locations_of(listed, options_to_strings(options))
     if parsed.reads_channels:
         raise PbioError("PBIO_BAD_OPTION", "channels are not files", file=listed[0], hint=_SUBSCRIBE)
     if schema is not None and columns is not None:
@@ -130,9 +134,17 @@ def read_batches(
     return pa.RecordBatchReader.from_batches(plan.schema, batches)
 
 
-def read_formats(paths: Path | Sequence[Path]) -> list[Format]:
-    """The formats that files describe, in the order of their appearance. Raises PBIO_PATH_NOT_FOUND, PBIO_NOT_FFS."""
-    return list(paths_to_formats(_listed(paths)))
+def read_formats(paths: Path | Sequence[Path], **storage_options: Any) -> list[Format]:
+    """The formats that files describe, in the order of their appearance.
+
+    Args:
+        storage_options: arguments for fsspec, or options `storage.*`.
+
+    Raises PBIO_PATH_NOT_FOUND, PBIO_NOT_FFS, PBIO_BAD_OPTION.
+    """
+    listed = _listed(paths)
+    check_storage_options(storage_options, (), is_local=not any("://" in path for path in listed))
+    return list(paths_to_formats([with_options(path, storage_options) for path in listed]))
 
 
 def open_writer(
@@ -166,7 +178,8 @@ def open_writer(
         hint = "the path comes first, and then the type of the records"
         raise PbioError("PBIO_BAD_PATH", f"a path cannot be of type {_kind(path)}", hint=hint)
     given = options_to_strings(options)
-    parsed = options_of(options, Scope.WRITE, ("type", "append", "indexed", "beside"))
+    parsed = options_of(options, Scope.WRITE, ("type", "append", "indexed", "beside"), os.fsdecode(path))
+    (path,) = locations_of([os.fsdecode(path)], given)
     allowed = [option_name(name) for name in _OF_ONE_FILE]
     for name in given:
         if name.lower().partition(".")[0] not in (one.lower() for one in allowed):

@@ -34,6 +34,13 @@ if not os.environ.get("PBIO_LONG"):
     # That files and folders are synced, in order, is in tests/channels/faults.
     os.fsync = lambda _: None
 
+# A client of a store that has lost its settings fails on this machine, also in Spark's processes: it asks no cloud.
+os.environ.update(
+    AWS_ENDPOINT_URL="http://127.0.0.1:1",
+    AWS_EC2_METADATA_DISABLED="true",
+    AZURE_STORAGE_CONNECTION_STRING="AccountName=nobody;AccountKey=bm9uZQ==;BlobEndpoint=http://127.0.0.1:1/nobody",
+)
+
 
 def pytest_collection_finish() -> None:
     """The collector need not walk thousands of tests and their modules again and again."""

@@ -14,6 +14,7 @@ import numpy.typing as npt
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import opened
+from pbio_spark.storage.locations import like
 
 Bytes: TypeAlias = npt.NDArray[np.uint8]
 """Memory. Not a memoryview: one that an error's traceback keeps may crash Python's garbage collection."""
@@ -26,12 +27,12 @@ class DatasetFolder:
     """The files of a folder. Files are opened when they are first read, and stay open until `close`."""
 
     def __init__(self, path: str) -> None:
-        self.path = path.rstrip("/")
+        self.path = like(path.rstrip("/"), path)
         self._open: OrderedDict[str, tuple[ExitStack, BinaryIO]] = OrderedDict()
 
     def file(self, name: str) -> str:
         """The path of a file, for errors."""
-        return f"{self.path}/{name}"
+        return like(f"{self.path}/{name}", self.path)
 
     def size(self, name: str) -> int | None:
         """The current size of a file, in bytes; None if it does not exist."""

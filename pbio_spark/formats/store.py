@@ -16,7 +16,8 @@ from pbio_spark.keywords import check_storage_options
 from pbio_spark.storage.atomic import create_file, sync_folder
 from pbio_spark.storage.errors import definite, into_what_is_there, translated
 from pbio_spark.storage.files import make_folder, move_file, open_file
-from pbio_spark.storage.locations import is_local, locate
+from pbio_spark.storage.locations import BUCKETS, is_local, locate, protocols
+from pbio_spark.storage.settings import with_options
 
 FORMATS = "_formats"
 """The folder below a root that holds the bodies."""
@@ -101,9 +102,10 @@ class FolderStore:
     """
 
     def __init__(self, root: str | os.PathLike[str], **storage_options: Any) -> None:
-        """`storage_options` go to fsspec."""
+        """`storage_options` are arguments for fsspec, or options `storage.*`."""
+        root = with_options(root, storage_options)
         # A cached listing of a folder would hide what others have put there since.
-        self._fs, path = locate(root, **{**storage_options, "use_listings_cache": False})
+        self._fs, path = locate(root, use_listings_cache=False)
         self.root = os.fsdecode(root)
         self._folder = f"{path.rstrip('/')}/{FORMATS}"
         self._is_local = is_local(self._fs)
@@ -176,7 +178,9 @@ class FolderStore:
         # A format whose outcome is open can be put again, because `put` looks for it first.
         with into_what_is_there(self.root), translated(path, self._fs), definite():
             make_folder(self._fs, self._folder)
-            if not self._is_local:
+            if not BUCKETS.isdisjoint(protocols(self._fs)):  # an object appears whole
+                self._fs.pipe_file(path, body)
+            elif not self._is_local:
                 temporary = f"{self._folder}/.{uuid.uuid4().hex}.tmp"
                 self._fs.pipe_file(temporary, body)
                 move_file(self._fs, temporary, path)

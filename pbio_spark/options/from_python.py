@@ -18,11 +18,11 @@ from pbio_spark.options.options import Options, Scope
 from pbio_spark.options.parse import check_known, parse_options
 
 
-def options_of(options: Mapping[str, Any], scope: Scope, own: Iterable[str]) -> Options:
-    """The options of a call that also has its own arguments, which may be misspelled."""
+def options_of(options: Mapping[str, Any], scope: Scope, own: Iterable[str], path: str = "") -> Options:
+    """The options of a call for a path. The call also has its own arguments, which may be misspelled."""
     try:
         check_known(options, scope)
-        return parse_options(options_to_strings(options), scope)
+        return parse_options({**options_to_strings(options), "path": path}, scope)
     except PbioError as error:
         if error.code == "PBIO_UNKNOWN_OPTION" and "did you mean" not in (error.hint or ""):
             near = (did_you_mean(name, own) for name in options if repr(name).lower() in error.reason.lower())

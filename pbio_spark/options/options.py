@@ -89,6 +89,13 @@ class Options:
         doc="A prefix, not one option: `kafka.security.protocol`, `kafka.sasl.jaas.config` and all other settings "
         "of Kafka's clients, for a `formatStore` in a topic, with the names of Spark's own Kafka source.",
     )
+    storage: Mapping[str, Any] = option(
+        values.arguments,
+        dict,
+        *Scope,
+        doc="Also a prefix: `storage.endpoint_url`, `storage.key`, `storage.secret` and all other arguments of the "
+        "file system of a URL, with fsspec's names; see [storage](../spark/storage.md).",
+    )
     format_name: tuple[str, ...] = option(
         values.names,
         (),
@@ -553,7 +560,7 @@ def machine_of(options: Options) -> str:
 def options_to_key(options: Options) -> Hashable:
     """The values of all options, as the key of a cache."""
     values = (getattr(options, one.name) for one in fields(options))
-    return tuple(tuple(value.items()) if isinstance(value, Mapping) else value for value in values)
+    return tuple(repr(value) if isinstance(value, Mapping) else value for value in values)
 
 
 def refuse_inference(schema_inference: bool) -> None:

@@ -15,7 +15,8 @@ from __future__ import annotations
 
 import json
 import logging
-from collections.abc import Collection, Mapping
+import re
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import Field, fields
 from datetime import tzinfo
 from json import JSONDecodeError
@@ -28,12 +29,16 @@ from pbio_spark.errors import PbioError
 from pbio_spark.kafka.address import is_kafka, parse_address
 from pbio_spark.options.options import KAFKA_PREFIX, READS, WRITES, Options, Scope, option_name
 from pbio_spark.options.values import NotAValue, instant
+from pbio_spark.storage.settings import STORAGE, StorageSettings, is_storage
+
+HADOOP = "hadoopsecrets"
+"""The option in which a source has Hadoop's settings, as JSON. Spark hides options of such a name."""
 
 TOLERATED = frozenset(
-    {"path", "paths", "checkpointlocation", "queryname", "outputmode"}
+    {HADOOP, "path", "paths", "checkpointlocation", "queryname", "outputmode"}
     | {"serialization.format", "location", "provider", "owner", "comment", "external", "collation"}
 )
-"""Options that Spark itself adds, in the second line when it creates a table."""
+"""Options that Spark itself or the adapter adds, in the second line when it creates a table."""
 
 OF_CHANNELS = frozenset(
     {"starting_offsets", "starting_timestamp", "ending_offsets", "max_records_per_trigger"}
@@ -101,9 +106,13 @@ def parse_table(table: type[Any], given: Mapping[str, str], *scopes: Scope) -> d
     """
     parsed: dict[str, object] = {}
     times: dict[str, str] = {}
+    settings = _settings(given)
     for key, value in given.items():
         entry = _entry(table, key, scopes, given)
         if entry is None:
+            continue
+        if entry.name == STORAGE:
+            parsed[STORAGE] = settings.arguments
             continue
         if entry.name == "kafka" and key.lower().startswith(KAFKA_PREFIX):
             setting = key[len(KAFKA_PREFIX) :].lower()
@@ -112,6 +121,8 @@ def parse_table(table: type[Any], given: Mapping[str, str], *scopes: Scope) -> d
         if not value.strip() and entry.name not in MAY_BE_EMPTY:
             hint = "leave it out for the default, and check for empty variables"
             raise PbioError("PBIO_BAD_OPTION", f"option {option_name(entry.name)!r} is empty", hint=hint)
+        if _is_location(entry.name, value):
+            value = settings.location(value, beside=next(iter(given_paths(given)), ""))
         try:
             parsed[entry.name] = entry.metadata["parse"](value)
         except (*WRONG, PbioError) as error:
@@ -123,6 +134,17 @@ def parse_table(table: type[Any], given: Mapping[str, str], *scopes: Scope) -> d
             times[entry.name] = value
     zone = parsed.get("time_zone")
     return parsed | {name: instant(value, zone) for name, value in times.items() if isinstance(zone, tzinfo)}
+
+
+def _settings(given: Mapping[str, str]) -> StorageSettings:
+    return StorageSettings.of(given, json.loads(given.get(HADOOP, "{}")))
+
+
+def _is_location(name: str, value: str) -> bool:
+    """Whether a value is a path in a store. Files that only the driver reads are on its disk unless they are URLs."""
+    if name == "format_store":
+        return not is_kafka(value)
+    return name in ("write_format", "transforms") and re.match(r"\w+://", value) is not None
 
 
 def check_known(names: Collection[str], *scopes: Scope) -> None:
@@ -141,7 +163,7 @@ def _entry(table: type[Any], key: str, scopes: tuple[Scope, ...], given: Collect
         return None
     entries = {option_name(f.name).lower(): f for f in fields(table)}
     is_setting = name.startswith(KAFKA_PREFIX) and name != KAFKA_PREFIX
-    entry = entries.get(KAFKA_PREFIX[:-1] if is_setting else name)
+    entry = entries.get(name.partition(".")[0] if is_setting or is_storage(name) else name)
     if entry is not None and set(scopes) & set(entry.metadata["scopes"]):
         return entry
     if entry is None or TABLE_PROPERTY_PREFIX + name not in map(str.lower, given):
@@ -261,9 +283,11 @@ def _unknown(table_of: type[Any], key: str, scopes: tuple[Scope, ...]) -> PbioEr
 
 
 def paths_of(given: Mapping[str, str]) -> tuple[str, ...]:
-    """The paths to load or save. Raises PBIO_NO_PATH if none is given."""
-    folded = {key.lower(): value for key, value in given.items()}
-    paths = (folded["path"],) if "path" in folded else tuple(json.loads(folded.get("paths", "[]")))
+    """The paths to load or save, as every process understands them; call it on the driver.
+
+    Raises PBIO_NO_PATH if none is given, and what `StorageSettings.location` raises.
+    """
+    paths = given_paths(given)
     if not paths:
         raise PbioError(
             "PBIO_NO_PATH",
@@ -272,7 +296,22 @@ def paths_of(given: Mapping[str, str]) -> tuple[str, ...]:
             "options only with the JVM adapter, which pbio_spark.register(spark) switches on; without it, use CREATE "
             "TEMPORARY VIEW, SELECT * FROM t WITH (path = '...'), or INSERT INTO t WITH (path = '...') SELECT ...",
         )
-    return paths
+    return locations_of(paths, given)
+
+
+def locations_of(paths: Sequence[str], given: Mapping[str, str]) -> tuple[str, ...]:
+    """Paths with the settings that options give for their stores. Raises what `StorageSettings.location` raises."""
+    settings = _settings(given)
+    found = tuple(settings.location(path) if HADOOP in given or "://" in path else path for path in paths)
+    others = (value for name, value in given.items() if not is_storage(name) and name != HADOOP)
+    if settings.arguments and not any("://" in text for text in (*found, *others)):
+        log.warning("options %s.* have no effect on the local disk", STORAGE)
+    return found
+
+
+def given_paths(given: Mapping[str, str]) -> tuple[str, ...]:
+    folded = {key.lower(): value for key, value in given.items()}
+    return (folded["path"],) if "path" in folded else tuple(json.loads(folded.get("paths", "[]")))
 
 
 def space_of(given: Mapping[str, str]) -> str:

@@ -27,6 +27,7 @@ from pbio_spark.storage.files import opened, saved_text
 from pbio_spark.storage.globs import compile_glob
 from pbio_spark.storage.listing import find_entry, folder_entries
 from pbio_spark.storage.locations import full_path, locate
+from pbio_spark.storage.settings import STORAGE, to_arguments
 
 if TYPE_CHECKING:
     from ecode import Function
@@ -55,6 +56,11 @@ def text(value: str) -> str:
 def prefix(value: str) -> str:
     """the rest of the name: this is only a prefix"""
     raise NotAValue(f"{value[:80]!r} lacks the name of a setting")
+
+
+def arguments(value: str) -> Mapping[str, Any]:
+    """a JSON object, or one option for each of its members"""
+    return to_arguments({STORAGE: value})
 
 
 def names(value: str) -> tuple[str, ...]:

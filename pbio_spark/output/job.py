@@ -215,7 +215,7 @@ class WriteJob:
                 with suppress(FileNotFoundError):  # another overwrite may have removed it
                     fs.rm_file(path)
         remove_folder(fs, f"{root}/{self.staging}")
-        fs.touch(f"{root}/_SUCCESS")
+        fs.pipe_file(f"{root}/_SUCCESS", b"")  # `touch` also sets times, which mounted buckets refuse
 
     def abort(self) -> None:
         """Remove what tasks have written."""

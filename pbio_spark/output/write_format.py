@@ -21,7 +21,7 @@ from pbio_spark.scan.query.naming import find_format
 from pbio_spark.scan.query.schema import check_names, formats_with_records, infer_schema
 from pbio_spark.scan.query.store import store_of
 from pbio_spark.storage.listing import find_entry
-from pbio_spark.storage.locations import locate
+from pbio_spark.storage.locations import AZURE, like, locate
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -160,6 +160,7 @@ def _find(options: Options, said: str, target: str | None) -> tuple[Format, tupl
         known = tuple(dict.fromkeys((*stored, *there)))
         return find_format(said, options, known), known
     path, which = split_choice(said, _is_there)
+    path = like(path, said)
     if not _is_there(path):
         reason = f"option 'writeFormat' does not name a file: {said!r}"
         hint = 'give FILE, FILE#NAME, FILE#ID, the ID of a format in formatStore, or JSON {"name": {"field": "type"}}'
@@ -169,6 +170,8 @@ def _find(options: Options, said: str, target: str | None) -> tuple[Format, tupl
 
 
 def _is_there(path: str) -> bool:
+    if "#" in path and path.partition("://")[0] in AZURE:  # where no name has one
+        return False
     fs, root = locate(path)
     fs.invalidate_cache()
     return find_entry(fs, root) is not None

@@ -269,6 +269,10 @@ class _Lister:
         before, after, modified = self.options.modified_before, self.options.modified_after, entry.version.modified
         if self.wanted is not None and not self.wanted.fullmatch(entry.name):
             return None
+        if not modified and not entry.version.identity and (before, after) != (None, None):
+            reason = "modifiedAfter and modifiedBefore need the time of each file, which this file system does not tell"
+            hint = "leave them out, and choose the files with pathGlobFilter"
+            raise PbioError("PBIO_BAD_OPTION", reason, file=full_path(self.fs, entry.path), hint=hint)
         if (before is not None and modified >= before) or (after is not None and modified <= after):
             return None
         path = full_path(self.fs, entry.path)

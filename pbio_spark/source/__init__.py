@@ -5,6 +5,7 @@ datasource    `PbioDataSource`, which Spark calls
 compat        everything that differs between the versions of Spark
 table         what it shares with the source "bp5"
 adapter       the optional JVM adapter, for pushdown
+hadoop        Hadoop's settings without the adapter
 reader        reading files as a batch
 being_read    the files that a query reads, so that it cannot overwrite them
 stream        reading files, channels or BP5 folders as a stream

@@ -21,6 +21,7 @@ from ecode.errors import EcodeError
 from morph.errors import MorphError
 from pbio_spark.errors import PbioError
 from pbio_spark.source.compat import in_worker
+from pbio_spark.source.hadoop import checking_default
 from pbio_spark.source.settled import settle
 
 log = logging.getLogger("pbio_spark.source")
@@ -70,7 +71,7 @@ def _wrapped(method: Callable[..., Any]) -> Callable[..., Any]:
     def call(*args: Any, **named: Any) -> Any:
         try:
             with reason_first():
-                result = method(*args, **named)
+                result = checking_default(method, *args, **named)
         finally:
             settle()
         return _each(result) if inspect.isgenerator(result) else result

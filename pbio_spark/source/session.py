@@ -17,6 +17,7 @@ from pyspark.sql import SparkSession
 
 from pbio_spark.errors import PbioError
 from pbio_spark.source.adapter.jar import adapter_jar
+from pbio_spark.source.hadoop import session_settings
 
 VARIABLE = "PYSPARK_PYTHON"
 ADAPTER = "spark.pbio.adapter.enabled"
@@ -24,8 +25,12 @@ ADAPTER = "spark.pbio.adapter.enabled"
 LIMIT, NO_LIMIT = "spark.sql.execution.arrow.maxBytesPerBatch", str(2**31 - 1)
 """Unless this is set, Spark recomputes the size of its batch for every row: up to half the time of a write."""
 
+REDACTED, _STORAGE = "spark.sql.redaction.options.regex", r"(?i)^(option\.)?storage(\.|$)"
+"""The options whose values Spark hides from its plans."""
+
 log = logging.getLogger("pbio_spark.source")
 _registered = WeakKeyDictionary[SparkSession, bool]()
+_settings = WeakKeyDictionary[SparkSession, dict[str, str]]()
 
 
 def spark_session(builder: SparkSession.Builder | None = None) -> SparkSession:
@@ -59,17 +64,37 @@ def register(spark: SparkSession) -> bool:
 
     Returns whether it is on. It stays off if `spark.pbio.adapter.enabled` is false, and with a warning if it does not
     fit this Spark. Queries give the same answers without it (docs/spark/pushdown.md).
+    Either way the sources get Hadoop's settings, and plans hide the options `storage.*` (docs/spark/storage.md).
 
     Raises PBIO_BAD_OPTION if given anything but a session.
     """
     if not hasattr(spark, "readStream"):
         reason = f"expected a Spark session, not {type(spark).__name__}"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="register(SparkSession.builder.getOrCreate())")
-    if spark.conf.get(ADAPTER, "true").lower() == "false":
-        return False
-    if spark not in _registered:
+    if _STORAGE not in (redacted := spark.conf.get(REDACTED)):
+        spark.conf.set(REDACTED, f"{redacted}|{_STORAGE}")
+    is_wanted = spark.conf.get(ADAPTER, "true").lower() != "false"
+    if is_wanted and spark not in _registered:
         _registered[spark] = _add_jar(spark)
-    return _registered[spark]
+    if is_wanted and _registered[spark]:
+        return True
+    _register_settings(spark)
+    return False
+
+
+def _register_settings(spark: SparkSession) -> None:
+    """Without the adapter, Hadoop's settings reach the sources only as part of their classes."""
+    settings = session_settings(spark)
+    if settings != _settings.get(spark, {}):
+        from pbio_spark.source.bp5.datasource import Bp5DataSource
+        from pbio_spark.source.datasource import PbioDataSource
+
+        try:
+            for source in (PbioDataSource, Bp5DataSource):
+                spark.dataSource.register(type(source.__name__, (source,), {"hadoop": settings}))
+        except PySparkException as error:
+            log.warning("the sources do not see Hadoop's settings of this session; use options storage.*: %s", error)
+        _settings[spark] = settings
 
 
 def _add_jar(spark: SparkSession) -> bool:

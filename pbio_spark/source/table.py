@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from copy import copy
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from pyspark.sql.datasource import DataSource, DataSourceReader
 
 from pbio_spark.errors import PbioError
+from pbio_spark.source.hadoop import complete
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -34,6 +36,13 @@ class TableSource(DataSource):
     """What `schema()` found at the paths."""
 
     _is_planned = False
+
+    hadoop: ClassVar[dict[str, str]] = {}
+    """Hadoop's settings in the session, if `register` has made a class with them."""
+
+    def __init__(self, options: dict[str, str]) -> None:
+        super().__init__(copy(options))
+        self.unchecked_path = complete(self.options, self.hadoop)
 
     @property
     def has_snapshot(self) -> bool:

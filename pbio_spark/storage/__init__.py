@@ -1,6 +1,9 @@
 """Local disks and object stores, through fsspec.
 
 locations  from a path to its file system
+settings   the options `storage.*` and the default file system, bound to a path
+hadoop     Hadoop's settings as arguments of file systems
+secrets    what errors must not quote
 errors     what a disk or a store raises, as PbioErrors
 version    which file a name leads to, and in which state
 listing    what is at a path, in a folder, and above it

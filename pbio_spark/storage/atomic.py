@@ -16,13 +16,24 @@ from typing import TYPE_CHECKING, Any
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.errors import is_conflict, translated, uncertain
-from pbio_spark.storage.locations import is_local
+from pbio_spark.storage.locations import is_local, protocols
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
 CONFLICT_RETRIES = 6
 """How often a conditional request that met another is repeated."""
+
+
+def may_create(fs: AbstractFileSystem) -> bool:
+    """Whether a file system has its own way to create a file only if it is new, which a probe can then test.
+
+    fsspec's general way looks first and writes then: it passes any probe, and loses races.
+    """
+    from fsspec import AbstractFileSystem
+
+    is_own = type(fs).pipe_file is not AbstractFileSystem.pipe_file or fs.async_impl
+    return is_local(fs) or (is_own and "http" not in protocols(fs))
 
 
 def create_file(fs: AbstractFileSystem, path: str, pieces: Sequence[Any]) -> bool:

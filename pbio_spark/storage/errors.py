@@ -9,10 +9,11 @@ import errno
 from collections.abc import Iterator
 from contextlib import contextmanager
 from traceback import walk_tb
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NoReturn
 
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.locations import full_path
+from pbio_spark.storage.secrets import hidden, scrub
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -26,8 +27,8 @@ _OWN = frozenset({"builtins", "click", "ecode", "morph", "pbio_spark", "numba", 
 """Modules whose exceptions do not come from a file system."""
 
 _NO_CREDENTIALS = (
-    "give the credentials where this process runs, and to Spark's workers: AWS_ACCESS_KEY_ID and "
-    "AWS_SECRET_ACCESS_KEY, a profile (AWS_PROFILE), or a role of the machine"
+    "give the options storage.key and storage.secret, or give the credentials where this process runs, and to Spark's "
+    "workers: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile (AWS_PROFILE), or a role of the machine"
 )
 _EXPIRED = "the credentials have expired: get new ones, and start the processes that hold the old ones again"
 _WRONG_KEY = "check the access key and the secret, and that they belong to this store (AWS_ENDPOINT_URL)"
@@ -35,8 +36,9 @@ _ACCESS = (
     "check what the credentials may do: to read takes s3:GetObject and s3:ListBucket, to write s3:PutObject and "
     "s3:DeleteObject, too"
 )
+_ACCOUNT = "check the credentials of the storage account: the options storage.*, fs.azure.*, or AZURE_STORAGE_*"
 _REGION = "the bucket is in another region: set AWS_DEFAULT_REGION to the region of the bucket"
-_REACH = "check the network and the endpoint (AWS_ENDPOINT_URL, or endpoint_url in FSSPEC_S3), and try again"
+_REACH = "check the network and the endpoint (storage.endpoint_url, or AWS_ENDPOINT_URL), and try again"
 _TLS = "check that the endpoint speaks https, and set AWS_CA_BUNDLE if its certificate is of your own authority"
 _NAME = "check the name of the bucket: lower-case letters, digits, hyphens and dots"
 _BUSY = "the store is busy: try again later, or with fewer tasks at a time"
@@ -51,7 +53,10 @@ _REFUSALS = {
     "SSOTokenLoadError": _EXPIRED,
     "DefaultCredentialsError": "give the credentials where this process runs: GOOGLE_APPLICATION_CREDENTIALS",
     "RefreshError": _EXPIRED,
-    "ClientAuthenticationError": "check the credentials of the storage account where this process runs",
+    "ClientAuthenticationError": _ACCOUNT,
+    "AuthenticationFailed": _ACCOUNT,
+    "AuthorizationFailure": _ACCOUNT,
+    "AuthorizationPermissionMismatch": "give the identity the role Storage Blob Data Reader, or Contributor to write",
     "ExpiredToken": _EXPIRED,
     "ExpiredTokenException": _EXPIRED,
     "TokenRefreshRequired": _EXPIRED,
@@ -64,7 +69,7 @@ _REFUSALS = {
     "RequestTimeTooSkewed": "set the clock of this machine: it differs too much from the store's",
     "InvalidObjectState": "the object is archived: restore it first",
 }
-"""Classes of exceptions, and codes of S3's replies, after which nothing has happened; and what to do."""
+"""Classes of exceptions, and codes of stores' replies, after which nothing has happened; and what to do."""
 
 _FAILURES = {
     "SSLError": _TLS,
@@ -113,18 +118,24 @@ def translated(path: str, fs: AbstractFileSystem | None = None, *, is_sent: bool
     except Exception as error:
         where = path if fs is None else full_path(fs, path)
         if (refused := _refusal(where, error)) is not None:
-            raise refused from error
+            _raise(refused, error)
         if isinstance(error, FileNotFoundError):
             raise
         if is_sent:
-            raise uncertain(where, error) from error
+            _raise(uncertain(where, error), error)
         if (mistake := _mistake(where, error)) is not None:
             raise mistake from None
         is_own = not isinstance(error, OSError) and type(error).__module__.partition(".")[0] in _OWN
         # A broken pipe belongs to the user of the file.
         if isinstance(error, BrokenPipeError) or (is_own and not _is_raised_by_s3(error)):
             raise
-        raise _failure(where, error) from error
+        _raise(_failure(where, error), error)
+
+
+def _raise(error: PbioError, cause: Exception) -> NoReturn:
+    error.__cause__ = cause
+    scrub(error)
+    raise error
 
 
 @contextmanager
@@ -213,7 +224,7 @@ def _failure_hint(error: BaseException) -> str | None:
     if isinstance(error, RecursionError) and _is_raised_by_s3(error):
         return _REGION  # the library follows redirects that name no region for ever
     if known is None and isinstance(error, ValueError) and _is_raised_by_s3(error):
-        return "check the endpoint (AWS_ENDPOINT_URL, or endpoint_url in FSSPEC_S3): a URL such as https://host:9000"
+        return "check the endpoint (storage.endpoint_url, or AWS_ENDPOINT_URL): a URL such as https://host:9000"
     return known
 
 
@@ -233,11 +244,13 @@ def _names(error: BaseException | None) -> Iterator[str]:
         response = getattr(error, "response", None)
         if isinstance(response, dict) and isinstance(said := response.get("Error"), dict):
             yield str(said.get("Code"))
+        if isinstance(code := getattr(error, "error_code", None), str):
+            yield getattr(code, "value", code)
         yield from (kind.__name__ for kind in type(error).__mro__ if kind.__module__.partition(".")[0] in _LIBRARIES)
         error = error.__cause__ or error.__context__
 
 
 def _said(error: BaseException) -> str:
     if isinstance(error, OSError):
-        return error.strerror or str(error) or type(error).__name__
-    return f"{type(error).__name__}: {error}"
+        return hidden(error.strerror or str(error) or type(error).__name__)
+    return hidden(f"{type(error).__name__}: {error}")

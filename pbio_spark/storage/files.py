@@ -11,13 +11,16 @@ from typing import TYPE_CHECKING, Any, BinaryIO, cast
 
 from ecode.text import TextError, read_text
 from pbio_spark.errors import PbioError
+from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.errors import translated
-from pbio_spark.storage.locations import BUCKETS, full_path, is_local, locate, protocols
+from pbio_spark.storage.locations import AZURE, BUCKETS, full_path, is_local, locate, protocols
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
 _GLOB = "*?["
+_COPYING = 600.0
+"""How many seconds a store may take to copy an object."""
 
 
 @contextmanager
@@ -117,6 +120,12 @@ def move_file(fs: AbstractFileSystem, source: str, target: str) -> None:
     """Give a file another name. Both names are plain; fsspec's own `mv` takes some for globs."""
     if is_local(fs):
         os.replace(source, target)
+    elif not AZURE.isdisjoint(protocols(fs)):
+        size = fs.size(source)
+        fs.cp_file(source, target)  # which only starts the copy: the target is empty until it is done
+        if not any(fs.info(target, refresh=True)["size"] == size for _ in Backoff(0.05).attempts(_COPYING)):
+            raise TimeoutError(f"the store has not finished the copy to {target}")
+        fs.rm_file(source)
     elif any(sign in source + target for sign in _GLOB):
         fs.cp_file(source, target)
         fs.rm_file(source)

@@ -1,24 +1,30 @@
 """Paths as users give them: from a path to its file system.
 
 A path is plain, or a URL with `://` (DESIGN decision 36): fsspec's `::` is two colons, `%20` three characters.
+A `Location` is a path that carries the arguments of its file system, such as credentials, to wherever it is opened.
 """
 
 from __future__ import annotations
 
+import inspect
 import os
 import posixpath
 import pwd
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 from pbio_spark.errors import PbioError
+from pbio_spark.keywords import OF_ANY_FILE_SYSTEM, unknown_argument
+from pbio_spark.storage.secrets import hidden, remember
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
-BUCKETS = frozenset({"s3", "s3a", "gs", "gcs", "az", "abfs", "abfss", "adl", "oss", "r2"})
+S3, AZURE, GCS = frozenset({"s3", "s3a"}), frozenset({"az", "abfs", "abfss"}), frozenset({"gs", "gcs"})
+_EXTRAS = {**dict.fromkeys(S3, "s3"), **dict.fromkeys(AZURE, "azure"), **dict.fromkeys(GCS, "gcs")}
+BUCKETS = S3 | AZURE | GCS | {"adl", "oss", "r2"}
 """Protocols of object stores, which have buckets instead of folders."""
 _KEYS = BUCKETS | {"memory"}
 """Protocols that take a path for a key: each of its characters counts."""
@@ -32,13 +38,55 @@ _CHAINS = frozenset(
 """Protocols of fsspec that wrap another file."""
 
 
+class Location(str):
+    """A path with the arguments of its file system.
+
+    Pickles keep them; messages, JSON and comparisons see only the path. So does any text that is made from it: derive
+    other paths with `full_path` or `like`.
+    """
+
+    arguments: Mapping[str, Any]
+
+    def __new__(cls, path: str, arguments: Mapping[str, Any] | None = None) -> Self:
+        made = super().__new__(cls, path)
+        made.arguments = arguments or {}
+        return made
+
+
+def arguments_of(path: object) -> Mapping[str, Any]:
+    return path.arguments if isinstance(path, Location) else {}
+
+
+def like(path: str, other: str) -> str:
+    """A path with the arguments of another one."""
+    return Location(path, other.arguments) if isinstance(other, Location) else path
+
+
+def among(path: str, given: Iterable[str]) -> str:
+    """A stored result of `full_path`, with the arguments of the given path that is in the same bucket or server."""
+    for other in given if "://" in path else ():
+        if (found := full_path(*locate(other))).split("/")[:3] == path.split("/")[:3]:
+            return like(path, found)
+    return path
+
+
+def has_scheme(path: str) -> bool:
+    """Whether a path says which file system it is in; `~` is the local home."""
+    return bool(_URL.match(path) or _FILE.match(path)) or path == "~" or path.startswith("~/")
+
+
+def absolute(path: str) -> str:
+    """A local path that means the same in every working directory. Raises PBIO_BAD_PATH."""
+    return path if path.startswith("/") else _local(_text(path)) or path
+
+
 def locate(path: str | os.PathLike[str], **storage_options: Any) -> tuple[AbstractFileSystem, str]:
     """The file system of a path or URL, and the path in its form: absolute, without a slash at the end.
 
     The resulting path leads to the same place if given again.
 
     Args:
-        storage_options: for fsspec.
+        storage_options: for fsspec, beside those of a `Location`.
 
     Raises:
         PbioError: PBIO_BAD_PATH for an empty path, the working directory, a home, or the root of a file system or
@@ -49,7 +97,7 @@ def locate(path: str | os.PathLike[str], **storage_options: Any) -> tuple[Abstra
     text = _text(path)
     local = _local(text)
     if local is None:
-        return _remote(text, storage_options)
+        return _remote(text, {**arguments_of(path), **storage_options})
     from fsspec.implementations.local import LocalFileSystem
 
     return LocalFileSystem(**storage_options), local
@@ -64,8 +112,19 @@ def protocols(fs: AbstractFileSystem) -> tuple[str, ...]:
 
 
 def full_path(fs: AbstractFileSystem, path: str) -> str:
-    """The path for `locate`: with its protocol unless it is local."""
-    return path if is_local(fs) else str(fs.unstrip_protocol(path))
+    """The path for `locate`: unless it is local, with its protocol, its host or account, and the arguments of `fs`."""
+    if is_local(fs):
+        return path
+    url, arguments = str(fs.unstrip_protocol(path)), fs.storage_options
+    protocol, _, rest = url.partition("://")
+    if protocol in AZURE and (account := arguments.get("account_name")):
+        container, slash, key = rest.partition("/")
+        cloud = str(arguments.get("account_host", "")).partition(".blob.")[2] or "core.windows.net"
+        url = f"abfss://{container}@{account}.dfs.{cloud}{slash}{key}"
+    elif (host := arguments.get("host")) and rest.startswith("/"):
+        host = f"[{host}]" if ":" in host else host
+        url = f"{protocol}://{host}{f':{port}' if (port := arguments.get('port')) else ''}{rest}"
+    return Location(url, arguments)
 
 
 def real_path(path: str) -> str:
@@ -214,28 +273,55 @@ def _remote(text: str, storage_options: Mapping[str, Any]) -> tuple[AbstractFile
     try:
         kind = fsspec.get_filesystem_class(protocol)
     except ImportError as error:
-        hint = "pip install 'pbio-spark[s3]'" if protocol in ("s3", "s3a") else "install it where Spark's Python runs"
+        extra = _EXTRAS.get(protocol)
+        hint = f"pip install 'pbio-spark[{extra}]'" if extra else "install it where Spark's Python runs"
         raise PbioError("PBIO_MISSING_EXTRA", f"{protocol} needs a library: {error}", file=text, hint=hint) from None
     except ValueError as error:
         reason = f"no file system opens the protocol {protocol}: {error}"
         hint = "use s3://, gs://, abfs:// or another protocol of fsspec, or a path on the local disk"
         raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=text, hint=hint) from None
+    if protocol in AZURE | GCS:
+        _check_arguments(kind, storage_options)
+    remember(storage_options)
     try:
         made = kind._get_kwargs_from_urls(url)
+        if protocol in AZURE and not made and (host := rest.partition("/")[0].partition("@")[2]):  # of another cloud
+            made = {"account_name": host.partition(".")[0], "account_host": host.replace(".dfs.", ".blob.")}
         plain = str(kind._strip_protocol(url)).rstrip("/")
         fs = fsspec.filesystem(protocol, **{**made, **storage_options})
     except Exception as error:
         reason = f"the file system of {protocol} cannot be used: {type(error).__name__}: {error}"
-        raise PbioError("PBIO_FILE_SYSTEM", reason, file=text) from error
+        raise PbioError("PBIO_FILE_SYSTEM", hidden(reason), file=text) from error if hidden(reason) == reason else None
+    if protocol in AZURE:
+        _check_azure(fs, made.get("account_name"), text)
     # In an object store the first name is the bucket; on the web it is the host.
     names = [name for name in (rest if "http" in protocols(fs) else plain).split("/") if name not in ("", ".")]
     depth = 0
     for name in names:
         depth += -1 if name == ".." else 1
-    if depth <= (0 if kind.root_marker else 1):
+    if depth <= (0 if kind.root_marker or plain.startswith("/") else 1):
         raise _refusal("the path is the root of a file system or bucket", text)
     check_key(url)
     return fs, plain
+
+
+def _check_arguments(kind: type, given: Iterable[str]) -> None:
+    """Raise PBIO_BAD_OPTION for an argument that a library would ignore, and then look for other credentials."""
+    known = {name for base in kind.__mro__ for name in inspect.signature(vars(base).get("__init__", id)).parameters}
+    known = (known | OF_ANY_FILE_SYSTEM) - {"self", "args", "kwargs", "obj"}
+    for name in given:
+        if name not in known:
+            raise unknown_argument(name, sorted(known))
+
+
+def _check_azure(fs: AbstractFileSystem, account: str | None, url: str) -> None:
+    """Raise PBIO_BAD_PATH if the library would lead elsewhere than a URL says."""
+    if account is not None and (reached := fs.service_client.account_name) != account:
+        reason = f"the URL names the account {account!r}, but the settings lead to {reached!r}"
+        hint = "check storage.connection_string, storage.account_name and AZURE_STORAGE_CONNECTION_STRING"
+        raise PbioError("PBIO_BAD_PATH", reason, file=url, hint=hint)
+    if "#" in url:
+        raise PbioError("PBIO_BAD_PATH", "Azure's library ends a path at a #", file=url, hint="use names without it")
 
 
 def _refusal(reason: str, path: str) -> PbioError:

@@ -92,7 +92,7 @@ def _modified(info: Mapping[str, Any]) -> float:
             return moment.timestamp()
         if isinstance(moment, int | float):
             return float(moment)
-    return 0.0
+    return float(info.get("modificationTime", 0)) / 1000  # of WebHDFS
 
 
 @cache

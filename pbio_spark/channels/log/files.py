@@ -16,21 +16,18 @@ from typing import TYPE_CHECKING, Any, BinaryIO, TypeAlias, TypeVar, cast
 from pbio_spark.channels.layout import FOLDERS, is_own, is_temporary, name_of, new_temporary_path
 from pbio_spark.errors import PbioError
 from pbio_spark.keywords import check_storage_options
-from pbio_spark.storage.atomic import create_file, replace_file, sync_folder
+from pbio_spark.storage.atomic import create_file, may_create, replace_file, sync_folder
 from pbio_spark.storage.errors import definite, translated
 from pbio_spark.storage.files import make_folder, open_file
 from pbio_spark.storage.listing import space_above
-from pbio_spark.storage.locations import is_local, locate, protocols
+from pbio_spark.storage.locations import full_path, is_local, locate, protocols
+from pbio_spark.storage.settings import with_options
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
 T = TypeVar("T")
 Path: TypeAlias = "str | os.PathLike[str]"
-
-CONDITIONAL = {"s3", "s3a", "memory"}
-"""Protocols whose file systems create a file only if it is new, in one step. The memory file system does so for the
-threads of one process."""
 
 MOST_IN_MEMORY = 64 << 20
 """The bytes of the largest file that is kept in memory when it is fetched from a store; larger ones go to a disk."""
@@ -49,23 +46,23 @@ class Folder:
     """
 
     def __init__(self, root: Path, **storage_options: Any) -> None:
-        """`storage_options` go to fsspec."""
-        fs, path = locate(root, **storage_options)
-        self.is_local = is_local(fs)
+        """`storage_options` are arguments for fsspec, or options `storage.*`."""
+        root = with_options(root, storage_options)
+        # Changes by others must be visible at once, so this file system must not cache listings.
+        self._fs: AbstractFileSystem
+        self._fs, path = locate(root, use_listings_cache=False)
+        self.is_local = is_local(self._fs)
         check_storage_options(storage_options, _OF_SPACES, is_local=self.is_local)
         self.root = root = os.fsdecode(root)
         self._path = path.rstrip("/")
-        names = set(protocols(fs))
-        if not (self.is_local or names & CONDITIONAL):
+        names = set(protocols(self._fs))
+        if not may_create(self._fs):
             raise PbioError(
                 "PBIO_CANNOT_CREATE",
                 f"the file system ({' or '.join(sorted(names))}) cannot create a file only if it is new",
                 file=root,
-                hint="keep a channel space on a local disk or on S3",
+                hint="keep a channel space on a local disk, on NFS, or in S3, Azure or GCS",
             )
-        # Changes by others must be visible at once, so this file system must not cache listings.
-        self._fs: AbstractFileSystem
-        self._fs, _ = locate(root, **{**storage_options, "use_listings_cache": False})
         self._needs_probe = not self.is_local and "memory" not in names
 
     def path(self, name: str) -> str:
@@ -78,7 +75,7 @@ class Folder:
         if self.is_local:
             return os.path.realpath(self._path)
         if "s3" not in protocols(self._fs):
-            return None
+            return None if "memory" in protocols(self._fs) else str(full_path(self._fs, self._path))
         settings = getattr(self._fs, "client_kwargs", None) or {}
         server = getattr(self._fs, "endpoint_url", None) or settings.get("endpoint_url")
         server = server or os.environ.get("AWS_ENDPOINT_URL_S3") or os.environ.get("AWS_ENDPOINT_URL") or ""
@@ -209,7 +206,7 @@ class Folder:
             self.remove(name)
         if overwrites:
             reason = "the store overwrites a file that it should create only if it is new, which loses commits"
-            hint = "use a store and proxies that honour If-None-Match, and s3fs 2024.12 or later"
+            hint = "use a store and proxies that honour If-None-Match, and a current s3fs, adlfs or gcsfs"
             raise PbioError("PBIO_CANNOT_CREATE", reason, file=self.root, hint=hint)
         self._needs_probe = False
 

@@ -19,7 +19,7 @@ _SHARED = {entry.name: entry for entry in fields(Options)}
 def shared(name: str) -> Any:
     """A row of the table of "pbio"."""
     entry = _SHARED[name]
-    return field(default=entry.default, metadata=entry.metadata)
+    return field(default=entry.default, default_factory=entry.default_factory, repr=entry.repr, metadata=entry.metadata)
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,6 +138,7 @@ class Bp5Options:
         "batch if it looks misspelled or no column is a variable; a name in `where` fails a batch, and a stream if it "
         "is close to an existing one.",
     )
+    storage: Mapping[str, Any] = shared("storage")
     schema_inference: bool = shared("schema_inference")
     max_bytes_per_trigger: int | None = shared("max_bytes_per_trigger")
 

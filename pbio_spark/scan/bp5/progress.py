@@ -37,7 +37,9 @@ def digest_of(index: bytes) -> str:
 
 
 def progress_to_json(progress: Progress) -> dict[str, Any]:
-    return BP5_OFFSET.marked({"folders": msgspec.to_builtins(dict(sorted(progress.items())))})
+    return BP5_OFFSET.marked(
+        {"folders": msgspec.to_builtins({str(path): one for path, one in sorted(progress.items())})}
+    )
 
 
 def json_to_progress(said: Mapping[str, Any]) -> dict[str, FolderProgress]:

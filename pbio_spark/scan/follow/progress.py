@@ -130,7 +130,7 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
         "names": list(progress.names),
         "formats": [form.hex() for form in progress.formats],
         "watermark": progress.watermark,
-        "files": {file.path: _file_to_json(file) for file in shown},
+        "files": {str(file.path): _file_to_json(file) for file in shown},
     }
     packed = [file for file in progress.files if file.is_gone or file.path not in paths]
     if packed:

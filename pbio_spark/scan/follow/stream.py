@@ -23,6 +23,7 @@ from pbio_spark.scan.planning import Split, pack
 from pbio_spark.scan.query.plan import Coming, QueryPlanner
 from pbio_spark.scan.query.schema import is_wanted
 from pbio_spark.scan.splits import read_splits
+from pbio_spark.storage.locations import among
 from pbio_spark.storage.version import FileVersion
 
 ATTEMPTS = 5
@@ -101,7 +102,7 @@ class FileStream(Follower):
         is_damaged = file.damaged is not None and self._follower.has_damage(sight, file)
         stop = file.damaged if is_damaged and file.damaged is not None else file.to.offset
         return FollowedSplit(
-            ListedFile(file.path, FileVersion(stop, file.modified), file.folders),
+            ListedFile(among(file.path, self._paths), FileVersion(stop, file.modified), file.folders),
             file.start.offset,
             stop,
             file.start.ordinal,

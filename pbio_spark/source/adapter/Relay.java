@@ -11,6 +11,8 @@ import java.nio.charset.StandardCharsets;
 import java.util.*;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.apache.hadoop.conf.Configuration;
+import org.apache.spark.sql.SparkSession;
 import org.apache.spark.sql.catalyst.util.DateTimeUtils;
 import org.apache.spark.sql.connector.catalog.*;
 import org.apache.spark.sql.connector.expressions.Expression;
@@ -75,7 +77,20 @@ public abstract class Relay implements TableProvider, DataSourceRegister {
         if (isRead) all.put("timeZone", DateTimeUtils.getZoneId(SQLConf.get().sessionLocalTimeZone()).normalized().getId());
         all.putAll(table);
         all.putAll(query.asCaseSensitiveMap());
+        all.put("hadoopSecrets", hadoopSettings());
         return new CaseInsensitiveStringMap(all);
+    }
+
+    /** What the session has set for Hadoop's file systems, and Hadoop's user, as JSON. */
+    static String hadoopSettings() {
+        Configuration hadoop = SparkSession.active().sessionState().newHadoopConf();
+        ObjectNode json = JsonNodeFactory.instance.objectNode();
+        for (Object key : hadoop.getValByRegex("^fs\\.(defaultFS$|s3a\\.|azure\\.|gs\\.)|^google\\.cloud\\.").keySet()) {
+            String[] sources = hadoop.getPropertySources((String) key);
+            boolean isDefault = sources != null && sources[sources.length - 1].equals("core-default.xml");
+            if (!isDefault) json.put((String) key, hadoop.get((String) key));
+        }
+        return json.put("user.name", org.apache.spark.util.Utils.getCurrentUserName()).toString();
     }
 
     public boolean supportsExternalMetadata() { return true; }

@@ -44,6 +44,7 @@ from pbio_spark.scan.query.naming import find_format
 from pbio_spark.source.arrow import with_schema
 from pbio_spark.source.compat import DataSourceStreamArrowWriter
 from pbio_spark.source.reason_first import says_reason_first
+from pbio_spark.storage.locations import arguments_of
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -51,7 +52,7 @@ log = logging.getLogger("pbio_spark.source")
 _KEPT = 16
 """How many channel spaces, writers for tasks and refusals a driver's process caches: Spark makes a new writer for
 every micro-batch, and another for its commit."""
-_spaces: LRUCache[str, ChannelSpace] = LRUCache(_KEPT)
+_spaces: LRUCache[tuple[str, str], ChannelSpace] = LRUCache(_KEPT)
 _task_writers: LRUCache[object, TaskWriter] = LRUCache(_KEPT)
 _refusals: LRUCache[tuple[str, int, str], bool] = LRUCache(_KEPT)
 
@@ -224,9 +225,10 @@ def _packed(messages: Iterable[WriterCommitMessage | None]) -> list[Packed]:
 
 def _opened(root: str) -> ChannelSpace:
     """A channel space, which this process may already have open. Raises what `ChannelSpace.open` raises."""
-    space = _spaces.get(root)
+    key = root, repr(arguments_of(root))
+    space = _spaces.get(key)
     if space is None or not space.is_there:
-        space = _spaces[root] = ChannelSpace.open(root)
+        space = _spaces[key] = ChannelSpace.open(root)
     return space
 
 
@@ -239,7 +241,7 @@ def _channels(state: State) -> list[ChannelInfo]:
 
 def _task_writer(space: ChannelSpace, options: Options, schema: pa.Schema, infos: Sequence[ChannelInfo]) -> TaskWriter:
     """The writer for some options and columns, possibly from the cache."""
-    key = space.root, space.id, schema, options_to_key(replace(options, txn_version=None))
+    key = space, schema, options_to_key(replace(options, txn_version=None))
     if key not in _task_writers:
         transforms = tuple(
             (find_format(target, options, _targets(target, space, infos)), program)

@@ -75,6 +75,9 @@ def test_the_newest_checkpoint_comes_first_and_a_wrong_hint_does_no_harm(folder:
 class Careless(MemoryFileSystem):  # type: ignore[misc]
     protocol = "careless"
 
+    def pipe_file(self, path: str, value: bytes, **options: object) -> None:
+        super().pipe_file(path, value)
+
 
 def test_a_file_system_that_cannot_create_exclusively_is_refused() -> None:
     fsspec.register_implementation("careless", Careless, clobber=True)

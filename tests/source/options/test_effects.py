@@ -16,6 +16,7 @@ from pbio_spark.options.options import Options, option_name
 from pbio_spark.scan.bp5.options import Bp5Options
 from pbio_spark.source.bp5.datasource import Bp5DataSource
 from tests.bp5.made import Maker, make
+from tests.buckets.webhdfs import serving
 
 SEEN = {Options: set(), Bp5Options: set()}
 
@@ -364,6 +365,16 @@ def test_choosing_datasets(spark, tmp_path):
     frame = spark.read.format("bp5").load(str(tmp_path), **options, recursiveFileLookup=True, ignoreMissingFiles=True)
     shutil.rmtree(tmp_path / "below" / "a3.bp")
     assert [row.year for row in frame.collect()] == [2011]
+
+
+@sees("storage")
+@sees("storage", Bp5Options)
+def test_arguments_of_the_file_system(tmp_path):
+    save(tmp_path / "files/a", 1), make(tmp_path / "a.bp", [{"x": np.zeros(1)}])
+    with serving(tmp_path) as port:
+        options = {"storage.port": str(port)}
+        assert outcome("webhdfs://127.0.0.1:1/files", **options) == {"n": [1]}
+        assert "x" in Bp5DataSource({"path": "webhdfs://127.0.0.1:1/a.bp", **options}).schema().names
 
 
 @sees("maxPartitionBytes recordsPerBatch maxBatchBytes", Bp5Options)

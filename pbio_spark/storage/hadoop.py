@@ -1,0 +1,117 @@
+"""Hadoop's settings for S3, Azure and GCS -> arguments of fsspec's file systems.
+
+>>> hadoop_to_arguments({"fs.s3a.endpoint": "a.example", "fs.s3a.bucket.b.endpoint": "b.example"}, "s3a://b/data")
+{'endpoint_url': 'https://b.example'}
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from typing import Any
+from xml.etree import ElementTree
+
+from pbio_spark.errors import PbioError
+from pbio_spark.storage.locations import AZURE, GCS, S3
+
+DEFAULT_FS = "fs.defaultFS"
+USER = "user.name"
+"""Not a setting of Hadoop: the user in whose folder relative paths start."""
+_WANTED = re.compile(r"fs\.(defaultFS$|s3a\.|azure\.|gs\.)|google\.cloud\.")
+"""The settings that matter here; the JVM adapter has the same pattern."""
+
+_ENCRYPTIONS = {"AES256": "AES256", "SSE-KMS": "aws:kms", "DSSE-KMS": "aws:kms:dsse"}
+
+
+def wanted(settings: Mapping[str, str]) -> dict[str, str]:
+    return {name: value for name, value in settings.items() if _WANTED.match(name)}
+
+
+def site_settings() -> dict[str, str]:
+    """The settings in the `core-site.xml` that Spark's launcher puts on the class path, if any."""
+    folders = [os.environ.get(name) for name in ("SPARK_CONF_DIR", "HADOOP_CONF_DIR", "YARN_CONF_DIR")]
+    if not folders[0] and (home := os.environ.get("SPARK_HOME")):
+        folders[0] = f"{home}/conf"
+    for folder in filter(None, folders):
+        with suppress(OSError, ElementTree.ParseError):
+            found = ElementTree.parse(f"{folder}/core-site.xml").iter("property")
+            return wanted({one.findtext("name", "").strip(): one.findtext("value", "") for one in found})
+    return {}
+
+
+def hadoop_to_arguments(hadoop: Mapping[str, str], url: str) -> dict[str, Any]:
+    """The arguments for the file system of a URL; settings of its bucket or account come before general ones.
+
+    Raises PBIO_BAD_OPTION for a setting that must not be ignored and cannot be followed.
+    """
+    protocol, _, rest = url.partition("://")
+    protocol, authority = protocol.lower(), rest.partition("/")[0]
+
+    def first(*names: str) -> str:
+        return next(filter(None, (hadoop.get(name, "").strip() for name in names)), "")
+
+    found: dict[str, Any] = {}
+    if protocol in S3:
+        found = _s3(lambda name: first(f"fs.s3a.bucket.{authority}.{name}", f"fs.s3a.{name}"), url)
+    elif protocol in AZURE:
+        host = authority.partition("@")[2]
+        found = _azure(lambda name: first(f"fs.azure.{name}.{host}", f"fs.azure.{name}"), host, protocol)
+    elif protocol in GCS:
+        found = _gcs(lambda name: first(f"fs.gs.{name}", f"google.cloud.{name}"))
+    return {name: value for name, value in found.items() if value}
+
+
+def _s3(said: Callable[[str], str], url: str) -> dict[str, Any]:
+    endpoint, region = said("endpoint"), said("endpoint.region")
+    if endpoint and "://" not in endpoint:
+        endpoint = f"{'http' if said('connection.ssl.enabled').lower() == 'false' else 'https'}://{endpoint}"
+    return {
+        "key": said("access.key"),
+        "secret": said("secret.key"),
+        "token": said("session.token"),
+        "anon": said("aws.credentials.provider").partition(",")[0].endswith(".AnonymousAWSCredentialsProvider"),
+        "endpoint_url": endpoint,
+        "client_kwargs": region and {"region_name": region},
+        "config_kwargs": said("path.style.access").lower() == "true" and {"s3": {"addressing_style": "path"}},
+        "requester_pays": said("requester.pays.enabled").lower() == "true",
+        "s3_additional_kwargs": _encryption(said, url),
+    }
+
+
+def _encryption(said: Callable[[str], str], url: str) -> dict[str, str]:
+    algorithm = said("encryption.algorithm") or said("server-side-encryption-algorithm")
+    key = said("encryption.key") or said("server-side-encryption.key")
+    if not algorithm:
+        return {}
+    if algorithm not in _ENCRYPTIONS:
+        reason = f"fs.s3a.encryption.algorithm is {algorithm}, which this source cannot follow"
+        raise PbioError("PBIO_BAD_OPTION", reason, file=url, hint=f"for this bucket, use {', '.join(_ENCRYPTIONS)}")
+    return {"ServerSideEncryption": _ENCRYPTIONS[algorithm], **({"SSEKMSKeyId": key} if key else {})}
+
+
+def _azure(said: Callable[[str], str], host: str, protocol: str) -> dict[str, Any]:
+    kind, key, account = said("account.auth.type").lower(), said("account.key"), host.partition(".")[0]
+    if kind == "sas":
+        return {"sas_token": said("sas.fixed.token")}
+    if kind == "oauth":
+        tenant = "".join(said("account.oauth2.client.endpoint").split("/")[3:4])
+        secret = said("account.oauth2.client.secret")
+        if not secret:  # an identity of the machine, which the library finds by itself
+            return {}
+        return {"client_id": said("account.oauth2.client.id"), "client_secret": secret, "tenant_id": tenant}
+    if key and (endpoint := said("abfs.endpoint")):
+        is_plain = protocol == "abfs" and said("always.use.https").lower() == "false"
+        server = f"{'http' if is_plain else 'https'}://{endpoint}/{account}"
+        return {"connection_string": f"AccountName={account};AccountKey={key};BlobEndpoint={server}"}
+    return {"account_key": key}
+
+
+def _gcs(said: Callable[[str], str]) -> dict[str, Any]:
+    is_anonymous = said("auth.type").upper() == "UNAUTHENTICATED"
+    return {
+        "token": "anon" if is_anonymous else said("auth.service.account.json.keyfile"),
+        "project": said("project.id"),
+        "endpoint_url": said("storage.root.url").rstrip("/"),
+    }

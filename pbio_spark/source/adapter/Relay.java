@@ -259,7 +259,10 @@ public abstract class Relay implements TableProvider, DataSourceRegister {
                 + (limit < 0 ? "" : ", PushedLimit: " + limit) + ", ReadSchema: " + columns.catalogString();
         }
 
-        Scan scanOf(PythonDataSourceV2 python) { return RelayTable.plain(python, columns).newScanBuilder(options).build(); }
+        /** A batch without columns loses its rows in some versions of PySpark, so Python sends one of nulls. */
+        StructType sent() { return columns.isEmpty() ? columns.add("none", DataTypes.NullType) : columns; }
+
+        Scan scanOf(PythonDataSourceV2 python) { return RelayTable.plain(python, sent()).newScanBuilder(options).build(); }
 
         public CustomMetric[] supportedCustomMetrics() { return scanOf(source.python).supportedCustomMetrics(); }
 
@@ -274,10 +277,11 @@ public abstract class Relay implements TableProvider, DataSourceRegister {
                 if (factory != null) return;
                 ObjectNode query = JsonNodeFactory.instance.objectNode();
                 query.put("table", table.schema.json()).put("limit", limit).put("count", isCount).set("filters", filters);
+                query.put("empty", columns.isEmpty());
                 byte[] created =
                     source.python.getOrCreateDataSourceInPython(table.name, options, Option.apply(table.schema)).dataSource();
                 byte[] call = pickledCall(new byte[][] {created, query.toString().getBytes(StandardCharsets.UTF_8), source.note});
-                Batch batch = scanOf(new Created(table.name, new PythonDataSourceCreationResult(call, columns))).toBatch();
+                Batch batch = scanOf(new Created(table.name, new PythonDataSourceCreationResult(call, sent()))).toBatch();
                 InputPartition[] all = batch.planInputPartitions();
                 byte[] note = ((PythonInputPartition) all[all.length - 1]).pickedPartition();
                 Matcher found = Pattern.compile("size=(\\d+);").matcher(new String(note, StandardCharsets.ISO_8859_1));

@@ -35,7 +35,7 @@ def relayed(source: bytes, query: bytes, note: bytes) -> TableSource:
     snapshot = pickle.loads(note).value[1] if note else None  # noqa: S301
     keeps = not note and not made.has_snapshot
     table = StructType.fromJson(json.loads(said["table"]))
-    made.relayed = Relayed(table, said["filters"], said["limit"], said["count"], snapshot, keeps)
+    made.relayed = Relayed(table, said["filters"], said["limit"], said["count"], said["empty"], snapshot, keeps)
     return made
 
 
@@ -47,6 +47,7 @@ class Relayed:
         filters: each is `[name, operand, ...]`; a column is its path, a constant the text of what Arrow stores.
         limit: the rows that suffice; negative for all.
         is_count: whether each task gives only the number of its rows.
+        is_empty: whether the query needs rows but no column; they are sent as one column of nulls.
         snapshot: what the first scan of the table has found.
         keeps_snapshot: whether later scans need that of this one.
     """
@@ -55,16 +56,17 @@ class Relayed:
     filters: list[Any]
     limit: int
     is_count: bool
+    is_empty: bool
     snapshot: Any
     keeps_snapshot: bool
 
     def pushdown(self, table: pa.Schema, result: StructType) -> Pushdown:
         predicate = all_of(_predicate(said, table) for said in self.filters)
-        return Pushdown(pa.schema([]) if self.is_count else spark_to_arrow(result), predicate)
+        return Pushdown(pa.schema([]) if self.is_count or self.is_empty else spark_to_arrow(result), predicate)
 
     def reader(self, inner: DataSourceReader) -> DataSourceReader:
         note = InputPartition((f"size={inner.size};", inner.snapshot if self.keeps_snapshot else None))
-        return _Reader(inner, self.limit, self.is_count, note)
+        return _Reader(inner, self.limit, self.is_count, self.is_empty, note)
 
 
 def _predicate(said: list[Any], table: pa.Schema) -> Predicate:
@@ -89,8 +91,11 @@ def _constant(text: str, type_: pa.DataType) -> object:
 class _Reader(DataSourceReader):
     """Applies the limit or the count. Its last partition is a note, which the adapter reads and takes away."""
 
-    def __init__(self, inner: DataSourceReader, limit: int, is_count: bool, note: InputPartition) -> None:
-        self._inner, self._limit, self._is_count, self._note = inner, limit, is_count, note
+    def __init__(
+        self, inner: DataSourceReader, limit: int, is_count: bool, is_empty: bool, note: InputPartition
+    ) -> None:
+        self._inner, self._limit, self._note = inner, limit, note
+        self._is_count, self._is_empty = is_count, is_empty
 
     def __getstate__(self) -> dict[str, object]:
         return {**self.__dict__, "_note": None}
@@ -103,6 +108,8 @@ class _Reader(DataSourceReader):
         batches = self._inner.read(partition)
         if self._is_count:
             return iter([pa.record_batch({"count": [sum(batch.num_rows for batch in batches)]})])
+        if self._is_empty:
+            batches = (pa.record_batch({"none": pa.nulls(batch.num_rows)}) for batch in batches)
         return iter(batches) if self._limit < 0 else _first(batches, self._limit)
 
 

@@ -26,6 +26,7 @@ from pbio_spark.columns.files.chunks import Chunk
 from pbio_spark.columns.files.plan import FilePart, ReadPlan
 from pbio_spark.columns.files.walk import ITEM_HEAD, Walked, Walker, values_kernel
 from pbio_spark.errors import PbioError
+from pbio_spark.formats.arrow.written import with_schema
 from pbio_spark.wire.container import legible_id
 
 _NAME = "binary values"
@@ -183,7 +184,10 @@ def _as_said(batch: pa.RecordBatch, schema: pa.Schema) -> pa.RecordBatch:
                 hint="give to_pbio the column's own schema, or cast the column",
             )
     try:
-        return batch.cast(schema)
+        for column, want in zip(batch.columns, schema, strict=True):
+            if column.null_count and not want.nullable:
+                raise ValueError(f"{want.name} has nulls")
+        return with_schema(batch, schema)
     except (pa.ArrowInvalid, pa.ArrowTypeError, pa.ArrowNotImplementedError, ValueError) as error:
         reason = f"the column does not have the schema given to to_pbio: {str(error)[:200]}"
         raise PbioError("PBIO_CANNOT_BE_NULL", reason, hint="leave NOT NULL out of the schema") from None

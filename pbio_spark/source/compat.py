@@ -45,6 +45,7 @@ __all__ = [
     "refuse_trigger_limits",
     "arrow_function",
     "in_worker",
+    "LACKING",
 ]
 
 if TYPE_CHECKING or VERSION >= (4, 2):
@@ -71,6 +72,8 @@ else:
     DataSourceStreamArrowWriter = datasource.DataSourceArrowWriter  # which gets batches in streams too
 
 C = TypeVar("C", bound=type)
+
+LACKING = "" if VERSION >= (4, 2) else "without the options that limit a trigger, which need 4.2"
 
 _OF_WORKERS = (
     "SPARK_PYTHON_RUNTIME",
@@ -128,9 +131,19 @@ class _KeepsItsStart(datasource.DataSourceStreamReader):
 
 def arrow_function(function: Callable[..., pa.Array], result: DataType, columns: Sequence[Column | str]) -> Column:
     """The column that a function of Arrow arrays makes from some columns."""
-    sent = _parse_datatype_json_value(json.loads(result.json(), object_hook=_as_arrow_has_it))
+    result = _changed(result, _with_nullable_void)
+    sent = _changed(result, _as_arrow_has_it)
     made = functions.arrow_udf(function, sent)(*columns) if VERSION >= (4, 1) else _past_pandas(function, sent, columns)
     return made if sent == result else made.cast(result)
+
+
+def _changed(type_: DataType, change: Callable[[dict[str, Any]], dict[str, Any]]) -> DataType:
+    return _parse_datatype_json_value(json.loads(type_.json(), object_hook=change))
+
+
+def _with_nullable_void(type_: dict[str, Any]) -> dict[str, Any]:
+    """Spark says that `array()` holds no nulls, which Arrow cannot say of its type null."""
+    return type_ | {"containsNull": True} if type_.get("elementType") == "void" else type_
 
 
 def _as_arrow_has_it(type_: dict[str, Any]) -> dict[str, Any]:

@@ -9,9 +9,9 @@ import pyarrow as pa
 from pyspark import TaskContext
 from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
+from pbio_spark.formats.arrow.written import with_schema
 from pbio_spark.options.options import Options
 from pbio_spark.output.job import TaskOutput, WriteJob
-from pbio_spark.source.arrow import with_schema
 from pbio_spark.source.being_read import files_read
 from pbio_spark.source.reason_first import says_reason_first
 

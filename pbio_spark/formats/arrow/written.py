@@ -44,6 +44,16 @@ def plain_schema(schema: pa.Schema) -> pa.Schema:
     return pa.schema([field.with_type(_plain_type(field.type)) for field in schema], schema.metadata)
 
 
+def with_schema(batch: pa.RecordBatch, schema: pa.Schema) -> pa.RecordBatch:
+    """The batch with the planned schema: Spark sends timestamps in the session's time zone."""
+    if batch.schema.equals(schema, check_metadata=True):
+        return batch
+    # A cast to the same type refuses the nulls below a null structure in a field that is NOT NULL.
+    pairs = zip(batch.columns, schema.types, strict=True)
+    columns = [column if column.type == type_ else column.cast(type_) for column, type_ in pairs]
+    return pa.RecordBatch.from_arrays(columns, schema=schema)
+
+
 def _plain_type(type_: pa.DataType) -> pa.DataType:
     is_ = pa.types
     if is_.is_dictionary(type_) or is_.is_run_end_encoded(type_):

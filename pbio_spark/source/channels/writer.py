@@ -39,9 +39,9 @@ from pbio_spark.channels import (
 )
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.written import with_schema
 from pbio_spark.options.options import Options, machine_of, nulls_of, options_to_key
 from pbio_spark.scan.query.naming import find_format
-from pbio_spark.source.arrow import with_schema
 from pbio_spark.source.compat import DataSourceStreamArrowWriter
 from pbio_spark.source.reason_first import says_reason_first
 from pbio_spark.storage.locations import arguments_of

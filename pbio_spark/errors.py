@@ -69,6 +69,7 @@ CODES: dict[str, str] = {
     "PBIO_EVENTS_GONE": "A subscriber is too far behind: events that it has not seen have been removed.",
     "PBIO_OUT_OF_ORDER": "The events of a producer are not in the order of their sequence numbers.",
     "PBIO_NO_ADAPTER": "The optional JVM adapter cannot be compiled for this Spark.",
+    "PBIO_BAD_SETUP": "`pbio doctor` found that Java, Python or the kernel cache cannot be used.",
     "PBIO_SPARK_VERSION": "This version of Spark cannot do what was asked.",
     "PBIO_OTHER_PYTHON": "Spark starts a Python other than the one that runs the program.",
     "PBIO_OTHER_BATCH": "A batch has the number of a published batch, but other events.",

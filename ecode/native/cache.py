@@ -27,14 +27,14 @@ _warned: list[str] = []
 
 def folder() -> Path | None:
     """The cache folder, created if it is missing; None if no folder can be trusted."""
-    return None if is_off() else _usable()[0]
+    return None if is_off() else usable()[0]
 
 
 def is_off() -> bool:
     return os.environ.get("ECODE_CACHE_DIR") == ""
 
 
-def _usable() -> tuple[Path | None, str]:
+def usable() -> tuple[Path | None, str]:
     """The folder, or else why none can be used."""
     configured = os.environ.get("ECODE_CACHE_DIR")
     try:
@@ -67,7 +67,7 @@ def save(key: str, kernel: Kernel) -> None:
     """Store a kernel, whole or not at all; warn once if that fails."""
     if is_off():
         return
-    cache, why = _usable()
+    cache, why = usable()
     if cache is None:
         _warn(why)
         return

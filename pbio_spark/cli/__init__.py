@@ -14,6 +14,7 @@ bp5        `pbio bp5`: ADIOS2's BP5 folders
 space      `pbio space`: channel spaces and the events in them; `derive`: derived channels
 query      the flags --columns and --predicate
 jar        the JVM adapter as a file
+doctor     `pbio doctor`: checks this machine and a store
 gateway    `pbio gateway`: events to and from other programs, over the network
 """
 
@@ -26,7 +27,21 @@ import typer
 
 from ecode.pipe import ends_with_its_reader, is_reader_gone
 from morph import MorphError
-from pbio_spark.cli import bp5, cat, console, convert, formats, gateway, hexdump, index, jar, matching, space, verify
+from pbio_spark.cli import (
+    bp5,
+    cat,
+    console,
+    convert,
+    doctor,
+    formats,
+    gateway,
+    hexdump,
+    index,
+    jar,
+    matching,
+    space,
+    verify,
+)
 from pbio_spark.errors import PbioError
 
 app = typer.Typer(
@@ -51,6 +66,7 @@ for verb in (
     convert.convert,
     hexdump.hexdump,
     jar.jar,
+    doctor.doctor,
 ):
     app.command()(verb)
 app.add_typer(space.app, name="space")

@@ -65,12 +65,15 @@ def register(spark: SparkSession) -> bool:
     Returns whether it is on. It stays off if `spark.pbio.adapter.enabled` is false, and with a warning if it does not
     fit this Spark. Queries give the same answers without it (docs/spark/pushdown.md).
     Either way the sources get Hadoop's settings, and plans hide the options `storage.*` (docs/spark/storage.md).
+    It also registers the sources if Spark has not found them, as with `--py-files`.
 
     Raises PBIO_BAD_OPTION if given anything but a session.
     """
     if not hasattr(spark, "readStream"):
         reason = f"expected a Spark session, not {type(spark).__name__}"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="register(SparkSession.builder.getOrCreate())")
+    if ".connect." not in type(spark).__module__:
+        _add_sources(spark)
     if _STORAGE not in (redacted := spark.conf.get(REDACTED)):
         spark.conf.set(REDACTED, f"{redacted}|{_STORAGE}")
     is_wanted = spark.conf.get(ADAPTER, "true").lower() != "false"
@@ -95,6 +98,27 @@ def _register_settings(spark: SparkSession) -> None:
         except PySparkException as error:
             log.warning("the sources do not see Hadoop's settings of this session; use options storage.*: %s", error)
         _settings[spark] = settings
+
+
+def _add_sources(spark: SparkSession) -> None:
+    """Register the sources that Spark's own search has missed: it does not look into the files of `--py-files`.
+
+    `spark.dataSource.register` would refuse their names once the JVM has the adapter.
+    """
+    from pyspark.sql.udf import _wrap_function
+
+    from pbio_spark.source.bp5.datasource import Bp5DataSource
+    from pbio_spark.source.datasource import PbioDataSource
+
+    # On the driver, a stream's processes look for those files in the wrong folder; a full path leads them to the zip.
+    archive, includes = getattr(sys.modules[__name__].__loader__, "archive", None), spark.sparkContext._python_includes
+    if archive is not None and (full := os.path.abspath(archive)) not in includes:
+        includes.insert(0, full)
+    known = spark._jsparkSession.sessionState().dataSourceManager()
+    in_jvm = spark._jvm.org.apache.spark.sql.execution.datasources.v2.python.UserDefinedPythonDataSource
+    for source in (PbioDataSource, Bp5DataSource):
+        if not known.dataSourceExists(source.name()):
+            known.registerDataSource(source.name(), in_jvm(_wrap_function(spark.sparkContext, source)))
 
 
 def _add_jar(spark: SparkSession) -> bool:

@@ -21,6 +21,7 @@ MAIN = (
     "tests/source/test_functions.py",
     "tests/source/channels/test_kills.py",
     "tests/pushdown/test_adapter.py",
+    "tests/platforms/test_cluster.py",
 )
 
 

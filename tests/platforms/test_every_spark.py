@@ -40,6 +40,7 @@ def test_files_with_pushdown(on, rows, tmp_path):  # noqa: F811
     assert [field.metadata for field in found.schema] == [field.metadata for field in rows.schema]
     some = found.where("n = 1").select("long")
     assert some.collect() == [(9007199254740993,)]
+    assert found.limit(5).count() == 2  # no column is read
     assert all(part in plan_of(some) for part in ("ColumnarToRow", "n = 1"))
 
 

@@ -212,6 +212,7 @@ def test_other_threads_have_the_adapter_and_rows_give_the_same(on, table):
     with setting(on, "spark.pbio.adapter.columnar", "false"):
         frame = load(on, table).where("seq < 2").select("seq")
         assert ("ColumnarToRow" in plan_of(frame), firsts(frame)) == (False, [0, 1])
+        assert frame.limit(5).count() == 2
 
 
 def test_it_steps_back_where_it_does_not_compile(on, monkeypatch, tmp_path, caplog):
@@ -227,12 +228,12 @@ def test_it_steps_back_where_it_does_not_compile(on, monkeypatch, tmp_path, capl
     assert (pb.register(on), pb.register(on), caplog.text.count("PBIO_NO_ADAPTER")) == (False, False, 1)
 
 
-ELSEWHERE = """
+CONNECT = """
 import sys
 from pyspark.sql import SparkSession
 import pbio_spark as pbio
 
-spark = {start}
+spark = pbio.spark_session(SparkSession.builder.remote("local[1]"))
 frame = spark.read.format("pbio").load(sys.argv[1], recordsPerBatch=7)
 some = frame.where("day = 0 AND seq < 3").select("seq", "hops.ms")
 assert [tuple(row) for row in some.collect()] == [(0, []), (1, [1]), (2, [2, 2])]
@@ -242,19 +243,11 @@ some.explain()
 
 
 @pytest.mark.spark
-@pytest.mark.parametrize(
-    "start",
-    [
-        'SparkSession.builder.master("local-cluster[1,1,1024]").config("spark.jars", sys.argv[2]).getOrCreate()',
-        'pbio.spark_session(SparkSession.builder.remote("local[1]"))',
-    ],
-    ids=["cluster", "connect"],
-)
-def test_on_a_cluster_with_the_jar_and_through_connect(table, tmp_path, pbio, start):
-    assert pbio("jar", "-o", tmp_path / "adapter.jar").code == 0
+def test_through_connect(table, tmp_path):
     known = {name: value for name, value in os.environ.items() if not name.startswith(("PYSPARK_", "SPARK_CONF"))}
-    more = {"PYTHONPATH": str(ROOT), "PYSPARK_PYTHON": sys.executable, "SPARK_LOCAL_IP": "127.0.0.1"}
-    command = [sys.executable, "-c", ELSEWHERE.format(start=start), table, tmp_path / "adapter.jar"]
+    paths = os.pathsep.join(filter(None, (str(ROOT), os.environ.get("PYTHONPATH"))))
+    more = {"PYTHONPATH": paths, "PYSPARK_PYTHON": sys.executable, "SPARK_LOCAL_IP": "127.0.0.1"}
+    command = [sys.executable, "-c", CONNECT, table]
     ran = subprocess.run(command, env=known | more, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert ran.returncode == 0, ran.stderr
     assert all(part in ran.stdout for part in ("ColumnarToRow", "seq < 3"))

@@ -11,7 +11,7 @@ from pyspark.sql import DataFrame, SparkSession
 
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.source.compat import VERSION
-from pbio_spark.source.datasource import PbioDataSource
+from pbio_spark.source.session import register
 
 
 def publish(root: str, producer: str, count: str) -> None:
@@ -63,13 +63,14 @@ def _session() -> SparkSession:
         .config("spark.driver.host", "localhost")
         .config("spark.driver.bindAddress", "127.0.0.1")
         .config("spark.driver.memory", "512m")
+        .config("spark.pbio.adapter.enabled", "false")
         .config("spark.log.level", "OFF")
         # A JVM that will be killed shortly starts with half of the work.
         .config("spark.driver.extraJavaOptions", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
         .getOrCreate()
     )
     # Spark finds it by itself, unless the machine is so busy that its search runs into its time limit.
-    session.dataSource.register(PbioDataSource)
+    register(session)
     return session
 
 

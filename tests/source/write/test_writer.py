@@ -261,7 +261,7 @@ def test_a_retried_task_leaves_no_duplicate(spark: SparkSession, tmp_path: Path)
 def test_a_refused_write_leaves_no_folder_that_it_made(tmp_path: Path) -> None:
     for folder in (tmp_path / "new", tmp_path):
         writer = PbioWriter(str(folder), Options(), SCHEMA, overwrite=False)
-        writer.job.output(fsspec.filesystem("file"), f"{folder}/{writer.job.staging}", "a").discard()
+        writer.job.output(fsspec.filesystem("file"), f"{folder}/{writer.job.staging}", "a", writer.job.format).discard()
         writer.abort([])
         assert list(tmp_path.iterdir()) == []
 
@@ -269,7 +269,10 @@ def test_a_refused_write_leaves_no_folder_that_it_made(tmp_path: Path) -> None:
 def test_abort_after_a_commit_that_failed_keeps_what_is_published(tmp_path: Path) -> None:
     writer = PbioWriter(str(tmp_path), Options(), pa.schema([("n", pa.int32())]), overwrite=False)
     fs = fsspec.filesystem("file")
-    files = [writer.job.output(fs, f"{tmp_path}/{writer.job.staging}", name).close() for name in ("a", "b")]
+    files = [
+        writer.job.output(fs, f"{tmp_path}/{writer.job.staging}", name, writer.job.format).close()
+        for name in ("a", "b")
+    ]
     (tmp_path / writer.job.staging / "b").unlink()
     with pytest.raises(FileNotFoundError):
         writer.commit([TaskMessage(tuple(files))])
@@ -317,7 +320,9 @@ def test_an_overwrite_does_not_remove_a_channel_space(spark: SparkSession, space
 def test_a_space_that_came_while_files_were_written_is_kept(tmp_path: Path, place: str) -> None:
     folder = tmp_path / "all" / "k=1"
     writer = PbioWriter(str(folder), Options(), SCHEMA, overwrite=True)
-    staged = writer.job.output(fsspec.filesystem("file"), f"{folder}/{writer.job.staging}", "a").close()
+    staged = writer.job.output(
+        fsspec.filesystem("file"), f"{folder}/{writer.job.staging}", "a", writer.job.format
+    ).close()
     made = tmp_path / place / ("" if place == "all" else "inner")
     made.mkdir(exist_ok=True)
     (made / "_space.json").touch()

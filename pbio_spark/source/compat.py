@@ -1,6 +1,7 @@
 """Everything that differs between the versions of Spark. Importing it refuses a Spark before 4.0.
 
-before 4.2  a stream is asked for its latest offset without a start or a limit; other variables mark a worker
+before 4.2  a stream is asked for its latest offset without a start or a limit; other variables mark a worker;
+            the metadata of fields does not pass through Arrow
 before 4.1  no Arrow UDFs, and no class for streams that write Arrow batches
 """
 
@@ -147,11 +148,11 @@ def _with_nullable_void(type_: dict[str, Any]) -> dict[str, Any]:
 
 
 def _as_arrow_has_it(type_: dict[str, Any]) -> dict[str, Any]:
-    """A UDF must declare the type that Spark derives from Arrow's: one kind of interval, and in 4.0 no metadata."""
+    """A UDF must declare the type that Spark derives from Arrow's: one kind of interval; before 4.2, no metadata."""
     for key in ("type", "elementType", "keyType", "valueType"):
         if isinstance(type_.get(key), str) and type_[key].startswith("interval "):
             type_[key] = "interval day to second"
-    return type_ | {"metadata": {}} if "metadata" in type_ and VERSION < (4, 1) else type_
+    return type_ | {"metadata": {}} if "metadata" in type_ and VERSION < (4, 2) else type_
 
 
 def _past_pandas(function: Callable[..., pa.Array], result: DataType, columns: Sequence[Column | str]) -> Column:

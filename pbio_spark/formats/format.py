@@ -17,7 +17,7 @@ import html
 from collections.abc import Callable, Container, Iterable
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, Self, cast
 
 from ecode.errors import valid_text
 from ecode.types import Field, Record
@@ -37,6 +37,9 @@ _KEPT = ("body", "id", "name", "base_length", "is_variant", "byte_order", "point
 
 _PARSED = frozenset({"structs", "float_format", "column_major", "record", "_layouts", "_variant", "_recursive"})
 """What it parses again from its body when it is needed."""
+
+_KEPT_BODY = 32 << 10
+"""The largest body whose format is remembered."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,6 +89,11 @@ class Format:
 
         Raises PBIO_BAD_BODY, PBIO_BAD_LAYOUT, PBIO_BAD_TYPE_STRING, PBIO_BAD_OPT_INFO and PBIO_BAD_ID.
         """
+        is_kept = type(body) is bytes and len(body) <= _KEPT_BODY and (id is None or type(id) is bytes)
+        return cast(Self, _recent(cls, body, id)) if is_kept else cls._parsed(body, id)
+
+    @classmethod
+    def _parsed(cls, body: bytes, id: bytes | None) -> Self:  # noqa: A002
         if id is None:
             id = format_id(body)  # noqa: A001
         elif id_length(id) != len(id):
@@ -337,6 +345,12 @@ def _columns(rows: Iterable[list[str]]) -> list[str]:
 
 def _row(tag: str, *cells: object) -> str:
     return "<tr>" + "".join(f"<{tag}>{html.escape(str(cell))}</{tag}>" for cell in cells) + "</tr>"
+
+
+@lru_cache(maxsize=128)
+def _recent(kind: type[Format], body: bytes, format_id: bytes | None) -> Format:
+    """Thousands of files describe the same formats."""
+    return kind._parsed(body, format_id)
 
 
 def check_format(given: object) -> None:

@@ -5,6 +5,7 @@ partitions   `k=v` folders -> columns
 outlines     files -> what is known without decoding: formats, places to split
 query        options and formats -> what a query wants
 planning     files -> splits and schema
+tasks        how many tasks read them, and what each reads
 skipping     blocks that a filter excludes, by outlines
 splits       splits -> batches
 earlier      formats that an outline lacks

@@ -25,6 +25,7 @@ from pbio_spark.scan.query.plan import options_to_pushdown
 from pbio_spark.scan.query.request import is_request
 from pbio_spark.scan.query.schema import check_names, infer_schema, wanted_formats
 from pbio_spark.scan.skipping import Pruner, Skip, counted_rows, joined, log_skips, with_skips
+from pbio_spark.scan.tasks import LEAST_BYTES, count_tasks, shared_out
 from pbio_spark.wire.hints.sidecar import ChecksumBlock, Outline, Point
 
 OPEN_COST = 4 << 20
@@ -67,9 +68,18 @@ class Split:
         """The number of bytes to read."""
         return self.end - self.start - sum(skip.end - skip.start for skip in self.skips)
 
+    @property
+    def cost(self) -> int:
+        """The time to read it, in bytes that could be read instead."""
+        return self.bytes + OPEN_COST if self.counted is None else LOOK_COST
+
 
 def plan_partitions(
-    files: Sequence[ListedFile], outlines: Sequence[Outline], options: Options, plan: ReadPlan | None = None
+    files: Sequence[ListedFile],
+    outlines: Sequence[Outline],
+    options: Options,
+    plan: ReadPlan | None = None,
+    parallelism: int = 0,
 ) -> list[tuple[Split, ...]]:
     """Splits of about `maxPartitionBytes`, several together where files are small, in the order of the files.
 
@@ -78,12 +88,24 @@ def plan_partitions(
 
     Args:
         plan: the plan of reading them, whose filter and predicate exclude files and blocks.
+        parallelism: how many tasks can run at once, if known. Without `maxPartitionBytes`, it decides their sizes.
     """
     if plan is not None and plan.pushdown is not None:
         are_read = may_have_rows(files, plan.pushdown.predicate, plan.selection.schema)
         files, outlines = list(compress(files, are_read)), list(compress(outlines, are_read))
+    if plan is None or not parallelism or options.max_partition_bytes:
+        return pack(_kept_splits(files, outlines, options, plan), options)
+    each = min(max(sum(file.size for file in files) // parallelism + 1, LEAST_BYTES), PARTITION_BYTES)
+    splits = list(_kept_splits(files, outlines, replace(options, max_partition_bytes=each), plan))
+    costs = [split.cost for split in splits]
+    return list(map(tuple, shared_out(splits, costs, count_tasks(sum(costs), PARTITION_BYTES, parallelism, plan))))
+
+
+def _kept_splits(
+    files: Sequence[ListedFile], outlines: Sequence[Outline], options: Options, plan: ReadPlan | None
+) -> Iterator[Split]:
     if plan is None or not options.skip_blocks:
-        return pack(_splits(files, outlines, options), options)
+        return _splits(files, outlines, options)
     splits = _splits(files, outlines, options, None if plan.needs_records else plan)
     pruner = Pruner(plan)
     known = {
@@ -96,7 +118,7 @@ def plan_partitions(
         for one in splits
     ]
     log_skips(found)
-    return pack(joined(found, options.max_partition_bytes or PARTITION_BYTES), options)
+    return joined(found, options.max_partition_bytes or PARTITION_BYTES)
 
 
 def pack(splits: Iterable[Split], options: Options) -> list[tuple[Split, ...]]:
@@ -104,12 +126,11 @@ def pack(splits: Iterable[Split], options: Options) -> list[tuple[Split, ...]]:
     partitions: list[list[Split]] = []
     room = 0
     for split in splits:
-        cost = split.bytes + OPEN_COST if split.counted is None else LOOK_COST
-        if cost > room or not partitions:
+        if split.cost > room or not partitions:
             partitions.append([])
             room = (options.max_partition_bytes or PARTITION_BYTES) + OPEN_COST
         partitions[-1].append(split)
-        room -= cost
+        room -= split.cost
     return [tuple(partition) for partition in partitions]
 
 

@@ -167,12 +167,13 @@ def gather(batches: Iterable[pa.RecordBatch], limits: BatchLimits) -> Iterator[p
     rows = size = 0
     for batch in batches:
         _check_nulls(batch)
-        if waiting and (rows + batch.num_rows > limits.most_records or size + batch.nbytes > limits.most_bytes):
+        more = batch.nbytes
+        if waiting and (rows + batch.num_rows > limits.most_records or size + more > limits.most_bytes):
             yield _concat(waiting)
             waiting, rows, size = [], 0, 0
         waiting.append(batch)
         rows += batch.num_rows
-        size += batch.nbytes
+        size += more
     if waiting:
         yield _concat(waiting)
 

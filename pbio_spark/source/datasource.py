@@ -62,16 +62,25 @@ class PbioDataSource(TableSource):
 
         check_known(self.options, Scope.READ)
         options, is_projection = self._reading, self._inferred is None
+        parallelism = 0 if self.relayed is None else self.relayed.parallelism
         if options.reads_channels:
             from pbio_spark.source.channels.reader import ChannelReader
 
             root = space_of(self.options)
-            return ChannelReader(root, options, table, is_projection=is_projection, pushdown=pushdown, latest=snapshot)
+            return ChannelReader(
+                root,
+                options,
+                table,
+                is_projection=is_projection,
+                pushdown=pushdown,
+                latest=snapshot,
+                parallelism=parallelism,
+            )
         scan = self._scan
         if scan is None:
             files = files_to_read(paths_of(self.options), options) if snapshot is None else snapshot
             scan = scan_files(files, options, table, pushdown)
-        return PbioReader(scan, table, is_projection=is_projection, pushdown=pushdown)
+        return PbioReader(scan, table, is_projection=is_projection, pushdown=pushdown, parallelism=parallelism)
 
     def streamReader(self, schema: StructType) -> DataSourceStreamReader:  # noqa: N802 - Spark's name
         from pbio_spark.source.stream import stream_reader

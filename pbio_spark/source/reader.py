@@ -31,19 +31,26 @@ class PbioReader(DataSourceReader):
     """Reads files in batches. The constructor plans everything, because Spark pickles the reader before it calls it."""
 
     def __init__(
-        self, scan: FileScan, schema: pa.Schema, *, is_projection: bool, pushdown: Pushdown | None = None
+        self,
+        scan: FileScan,
+        schema: pa.Schema,
+        *,
+        is_projection: bool,
+        pushdown: Pushdown | None = None,
+        parallelism: int = 0,
     ) -> None:
         """Plan.
 
         Args:
             is_projection: the user named the columns.
             pushdown: what the query needs of them.
+            parallelism: how many tasks can run at once, if known.
 
         Raises what `scan_to_plan` raises.
         """
         self._options = scan.options
         self._plan = scan_to_plan(scan, schema, is_projection=is_projection, pushdown=pushdown)
-        found = plan_partitions(scan.files, scan.outlines, scan.options, self._plan)
+        found = plan_partitions(scan.files, scan.outlines, scan.options, self._plan, parallelism)
         read = {split.file.path for splits in found for split in splits}
         spared = tuple(file.path for file in scan.files if file.size and file.path not in read)
         self.snapshot = scan.files

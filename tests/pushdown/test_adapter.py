@@ -2,6 +2,7 @@
 
 import os
 import random
+import re
 import subprocess
 import sys
 import threading
@@ -251,3 +252,11 @@ def test_through_connect(table, tmp_path):
     ran = subprocess.run(command, env=known | more, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert ran.returncode == 0, ran.stderr
     assert all(part in ran.stdout for part in ("ColumnarToRow", "seq < 3"))
+
+
+def test_the_examples_of_the_page(on, tmp_path, capsys):
+    page = (ROOT / "docs" / "spark" / "pushdown.md").read_text(encoding="utf-8").replace("build/", f"{tmp_path}/")
+    known = {}
+    exec("".join(re.findall(r"^```python\n(.*?)^```$", page, re.DOTALL | re.MULTILINE)), known)
+    assert firsts(known["busy"]) == list(range(906, 1000, 7))
+    assert "day = 3, load > 9.0], ReadSchema: struct<id:bigint,load:double>" in capsys.readouterr().out

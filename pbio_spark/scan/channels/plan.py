@@ -48,6 +48,7 @@ from pbio_spark.scan.query.request import options_to_request
 from pbio_spark.scan.query.schema import announce, infer_schema, new_format
 from pbio_spark.scan.query.unfilled import Unfilled
 from pbio_spark.scan.splits import gather
+from pbio_spark.scan.tasks import count_tasks, shared_out
 
 NEAR = 64 << 10
 """The most bytes between two groups that are read rather than skipped."""
@@ -123,12 +124,18 @@ class ChannelPlanner:
             self._number(info)
 
     def partitions(
-        self, pieces: Iterable[Piece], *, is_stream: bool = False, known: frozenset[str] | None = None
+        self,
+        pieces: Iterable[Piece],
+        *,
+        is_stream: bool = False,
+        known: frozenset[str] | None = None,
+        parallelism: int = 0,
     ) -> list[TaskReading]:
         """What tasks read; in a stream, all events of a producer are in one task.
 
         Args:
             known: the formats that a stream has seen, to announce new ones; None if unknown.
+            parallelism: how many tasks can run at once, if known.
 
         Raises PBIO_NEW_FORMAT, PBIO_REJECTED, and what else `with_formats` raises.
         """
@@ -140,6 +147,9 @@ class ChannelPlanner:
             found = self._footers.kept(found, self._excluding)
         local = self._log.space.folder.is_local
         by_default = PARTITION_BYTES if self._options.filter is None and self._pushdown is None else FILTERED_BYTES
+        if parallelism and found:
+            size = sum(piece.bytes for piece in found)
+            by_default = size // count_tasks(size, FILTERED_BYTES, parallelism, self.plans[0]) + 1
         most = self._options.max_partition_bytes or by_default
         packed = _share(found, most) if is_stream else pack(found, most, LOCAL_OPEN_COST if local else OPEN_COST)
         return [TaskReading(tuple(self._stretches(part))) for part in packed]
@@ -285,14 +295,7 @@ def pack(pieces: Sequence[Piece], most: int, cost: int) -> list[list[Piece]]:
     """
     before = [""] + [piece.path for piece in pieces]
     sizes = [piece.bytes + cost * (piece.path != path) for piece, path in zip(pieces, before, strict=False)]
-    total = sum(sizes)
-    count = -(-total // (most + cost))
-    partitions: dict[int, list[Piece]] = {}
-    start = 0
-    for piece, size in zip(pieces, sizes, strict=True):
-        partitions.setdefault((start + size // 2) * count // max(total, 1), []).append(piece)
-        start += size
-    return list(partitions.values())
+    return shared_out(pieces, sizes, -(-sum(sizes) // (most + cost)))
 
 
 def _share(pieces: Sequence[Piece], most: int) -> list[list[Piece]]:

@@ -278,6 +278,7 @@ public abstract class Relay implements TableProvider, DataSourceRegister {
                 ObjectNode query = JsonNodeFactory.instance.objectNode();
                 query.put("table", table.schema.json()).put("limit", limit).put("count", isCount).set("filters", filters);
                 query.put("empty", columns.isEmpty());
+                query.put("parallelism", org.apache.spark.sql.SparkSession.active().sparkContext().defaultParallelism());
                 byte[] created =
                     source.python.getOrCreateDataSourceInPython(table.name, options, Option.apply(table.schema)).dataSource();
                 byte[] call = pickledCall(new byte[][] {created, query.toString().getBytes(StandardCharsets.UTF_8), source.note});

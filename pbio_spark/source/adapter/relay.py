@@ -35,7 +35,9 @@ def relayed(source: bytes, query: bytes, note: bytes) -> TableSource:
     snapshot = pickle.loads(note).value[1] if note else None  # noqa: S301
     keeps = not note and not made.has_snapshot
     table = StructType.fromJson(json.loads(said["table"]))
-    made.relayed = Relayed(table, said["filters"], said["limit"], said["count"], said["empty"], snapshot, keeps)
+    made.relayed = Relayed(
+        table, said["filters"], said["limit"], said["count"], said["empty"], said["parallelism"], snapshot, keeps
+    )
     return made
 
 
@@ -48,6 +50,7 @@ class Relayed:
         limit: the rows that suffice; negative for all.
         is_count: whether each task gives only the number of its rows.
         is_empty: whether the query needs rows but no column; they are sent as one column of nulls.
+        parallelism: how many tasks can run at once.
         snapshot: what the first scan of the table has found.
         keeps_snapshot: whether later scans need that of this one.
     """
@@ -57,6 +60,7 @@ class Relayed:
     limit: int
     is_count: bool
     is_empty: bool
+    parallelism: int
     snapshot: Any
     keeps_snapshot: bool
 

@@ -41,6 +41,7 @@ class ChannelReader(DataSourceReader):
         is_projection: bool,
         pushdown: Pushdown | None = None,
         latest: Position | None = None,
+        parallelism: int = 0,
     ) -> None:
         """Plan.
 
@@ -48,6 +49,7 @@ class ChannelReader(DataSourceReader):
             is_projection: the user named the columns.
             pushdown: what the query needs of them.
             latest: the end of the log when the DataFrame was first read.
+            parallelism: how many tasks can run at once, if known.
 
         Raises what `ChannelLog` and `ChannelPlanner` raise.
         """
@@ -55,7 +57,7 @@ class ChannelReader(DataSourceReader):
         try:
             self.snapshot = channels.end if latest is None else latest
             planner = ChannelPlanner(channels, options, schema, is_projection=is_projection, pushdown=pushdown)
-            self._plan(channels, root, options, planner)
+            self._plan(channels, root, options, planner, parallelism)
         except BaseException:
             if channels.eager is not None and channels.eager.is_new:
                 channels.eager.leave()
@@ -63,7 +65,9 @@ class ChannelReader(DataSourceReader):
         if channels.eager is not None and channels.eager.is_new:
             log.warning("%s: sources run this code for %r from now on, so it has no events yet", root, options.channel)
 
-    def _plan(self, channels: ChannelLog, root: str, options: Options, planner: ChannelPlanner) -> None:
+    def _plan(
+        self, channels: ChannelLog, root: str, options: Options, planner: ChannelPlanner, parallelism: int
+    ) -> None:
         said = options.ending_offsets
         end = self.snapshot if isinstance(said, str) else Position(*said)
         self._root = root
@@ -72,7 +76,7 @@ class ChannelReader(DataSourceReader):
         if isinstance(options.starting_offsets, tuple) and not isinstance(said, str) and end < first.position:
             reason = f"endingOffsets {end} comes before startingOffsets {first.position}"
             raise PbioError("PBIO_BAD_OPTION", reason, hint="exchange the two")
-        self._partitions = planner.partitions(channels.pieces(first, end))
+        self._partitions = planner.partitions(channels.pieces(first, end), parallelism=parallelism)
         self.size = sum(reading.bytes for reading in self._partitions)
         self._plans = dict(enumerate(planner.plans))
 

@@ -1,0 +1,36 @@
+"""The number of tasks of a scan, and the work of each."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TypeVar
+
+from pbio_spark.columns import ReadPlan
+
+T = TypeVar("T")
+
+LEAST_BYTES = 16 << 20
+"""A task that reads fewer bytes costs more to start than it saves."""
+NARROW = 4
+"""A task that decodes at most one in so many columns reads so many times as many bytes."""
+
+
+def count_tasks(size: int, most: int, parallelism: int, plan: ReadPlan) -> int:
+    """The number of tasks for so many bytes: whole rounds of those that can run at once, of `most` bytes or fewer."""
+    is_narrow = NARROW * len(plan.selection.data_schema) <= len(plan.selection.reader_schema)
+    rounds = -(-size // (most * (NARROW if is_narrow else 1) * parallelism))
+    return max(1, min(rounds * parallelism, size // LEAST_BYTES))
+
+
+def shared_out(items: Sequence[T], sizes: Sequence[int], tasks: int) -> list[list[T]]:
+    """Items in their order, in at most so many groups of about equal size.
+
+    >>> shared_out("abcd", [5, 1, 2, 2], 2)
+    [['a'], ['b', 'c', 'd']]
+    """
+    total, start = max(sum(sizes), 1), 0
+    groups: dict[int, list[T]] = {}
+    for item, size in zip(items, sizes, strict=True):
+        groups.setdefault(min((start + size // 2) * tasks // total, tasks - 1), []).append(item)
+        start += size
+    return list(groups.values())

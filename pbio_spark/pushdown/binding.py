@@ -52,14 +52,19 @@ def bound(predicate: Predicate, schema: pa.Schema, zone: tzinfo = UTC) -> Predic
     return rewritten(predicate, bind)
 
 
-def find_column(fields: Iterable[pa.Field], path: Path) -> tuple[Path, pa.DataType]:
+def find_column(fields: Iterable[pa.Field], path: Path, *, in_lists: bool = False) -> tuple[Path, pa.DataType]:
     """The spelling and the type of a column in structures: by its exact name, else without regard to case.
+
+    Args:
+        in_lists: whether the structures may be elements of arrays.
 
     Raises PBIO_UNKNOWN_COLUMN, PBIO_AMBIGUOUS_NAME.
     """
     found: Path = ()
     type_ = pa.struct(list(fields))
     for name in path:
+        while in_lists and pa.types.is_list(type_):
+            type_ = type_.value_type
         names = [field.name for field in type_] if pa.types.is_struct(type_) else []
         near = [name] if name in names else [one for one in names if one.lower() == name.lower()]
         shown = ".".join((*found, name))

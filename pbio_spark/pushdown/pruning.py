@@ -63,7 +63,8 @@ def chosen(table: pa.Schema, names: Sequence[str]) -> pa.Schema:
     Raises what `find_column` raises.
     """
     folded = {name.lower() for name in table.names}
-    paths = [find_column(table, (name,) if name.lower() in folded else tuple(name.split(".")))[0] for name in names]
+    asked = ((name,) if name.lower() in folded else tuple(name.split(".")) for name in names)
+    paths = [find_column(table, path, in_lists=True)[0] for path in asked]
     some = pruned(table, paths)
     return pa.schema([some.field(name) for name in dict.fromkeys(path[0] for path in paths)])
 

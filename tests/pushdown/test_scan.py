@@ -56,14 +56,14 @@ def test_random_predicates_keep_the_rows_that_sql_keeps(table, mode):
     rng, rows = random.Random(mode), pb.read_arrow(table).to_pylist()
     for _ in range(2000 if LONG else 120):
         text, meaning = predicate(rng)
-        columns = rng.choice([["seq"], ["seq", "hops", "place.name", "day"], None])
+        columns = rng.choice([["seq"], ["seq", "hops.ms", "place.name", "day"], None])
         wanted = [row["seq"] for row in rows if meaning(row)]
         assert seqs(table, predicate=text, columns=columns, mode=mode) == wanted, text
 
 
 def test_only_needed_columns_of_needed_records_are_decoded(table, decoded):
-    found = pb.read_arrow(table, columns=["place.x", "hops", "host"], predicate="seq = 7", skipBlocks=False)
-    assert found.select(["place", "hops"]).to_pylist() == [{"place": {"x": -7}, "hops": [{"to": "x", "ms": 7}]}]
+    found = pb.read_arrow(table, columns=["place.x", "hops.ms", "host"], predicate="seq = 7", skipBlocks=False)
+    assert found.select(["place", "hops"]).to_pylist() == [{"place": {"x": -7}, "hops": [{"ms": 7}]}]
     assert decoded == {"seq": 6 * ROWS + 1, "place.x": 1, "hops": 1, "host": 1}
 
 

@@ -53,6 +53,10 @@ def scan_to_plan(
     try:
         return _plan(scan, planner)
     except PbioError as error:
+        needed = schema if planner.pushdown is None else planner.pushdown.needed(schema)
+        if error.code in ("PBIO_INCOMPATIBLE_TYPE", "PBIO_REJECTED") and not is_projection and needed != schema:
+            # The whole table has no answer, for example because of the units of a column that the query leaves out.
+            return scan_to_plan(scan, needed, is_projection=False, pushdown=pushdown)
         if error.code != "PBIO_UNFILLED" or scan.is_whole:
             raise
         scan = scan.walked()  # expensive, but it may find a format that fills the column

@@ -95,11 +95,11 @@ def test_a_waiting_subscriber_is_given_what_comes(counts: Channel) -> None:
 
 def test_a_subscriber_waits_for_seconds_or_a_timedelta(counts: Channel) -> None:
     subscription = counts.subscribe(start="earliest")
-    for timeout in (timedelta(0), timedelta(microseconds=1), 0, 0.001):
+    for timeout in (timedelta(0), timedelta(microseconds=1), 0, 0.001, "1ms"):
         subscription.seek("earliest")
         assert len(list(subscription.events(timeout))) == 10
-    for wrong in ("1", "0:01:00", True, math.nan):
-        with pytest.raises(PbioError, match="give seconds, a timedelta, or None"):
+    for wrong in ("soon", "0:01:00", True, math.nan):
+        with pytest.raises(PbioError, match="PBIO_BAD_OPTION"):
             list(subscription.events(wrong))  # type: ignore[arg-type]
 
 

@@ -76,7 +76,6 @@ if TYPE_CHECKING:
     from pbio_spark.columns.programs.converter import with_samples as with_samples
     from pbio_spark.columns.programs.converter import with_state as with_state
     from pbio_spark.columns.programs.excluded import Excluding as Excluding
-    from pbio_spark.columns.programs.gathered import GatherableFilter as GatherableFilter
     from pbio_spark.columns.programs.routes import PARAMETERS as PARAMETERS
     from pbio_spark.columns.programs.routes import STATE as STATE
     from pbio_spark.columns.programs.routes import RecordRoute as RecordRoute
@@ -87,7 +86,6 @@ if TYPE_CHECKING:
     from pbio_spark.columns.programs.routes import records_to_targets as records_to_targets
     from pbio_spark.columns.programs.routes import rejection_to_error as rejection_to_error
     from pbio_spark.columns.programs.together import decode_apart as decode_apart
-    from pbio_spark.columns.programs.together import gather as gather
     from pbio_spark.columns.programs.together import runs_apart as runs_apart
     from pbio_spark.columns.programs.together import select_apart as select_apart
     from pbio_spark.columns.programs.together import select_together as select_together

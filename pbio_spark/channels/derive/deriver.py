@@ -25,7 +25,7 @@ from pbio_spark.channels.derive.source import Source
 from pbio_spark.channels.derive.step import Came, Lying, NativeStep, Stage, StageStep, Statics, Tally, compiled, select
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.types import channel_format
-from pbio_spark.columns import Encoded, gather
+from pbio_spark.columns import Encoded
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
@@ -150,12 +150,10 @@ class Deriver:
         self._loops = loop_kernels()
         waiting = [(state.channels[channel], form)]
         for parent, met in waiting:  # grows while it is walked
-            steps = []
             for child in self.children(parent.id, state):
                 with suppress(PbioError):
-                    steps.append(self.step(stage := self.enqueue(parent, child), met))
+                    self.step(stage := self.enqueue(parent, child), met)
                     waiting.append((child, stage.output or met))
-            gather([one.gatherable for one in steps if isinstance(one, NativeStep) and one.selects])
 
     def check(self, parent: Format, own: Format, derivation: Derivation) -> Checked:
         """A checked derivation. Raises PBIO_BAD_PROGRAM, or whatever else prevents deriving a channel's events from the

@@ -29,7 +29,6 @@ from pbio_spark.columns import (
     Encoder,
     FilterConverter,
     FilterDecoder,
-    GatherableFilter,
     ProgramConverter,
     RecordRoute,
     Request,
@@ -37,7 +36,6 @@ from pbio_spark.columns import (
     decode_apart,
     find_route,
     format_to_encoder,
-    gather,
     plan_read,
     rejection_to_error,
     runs_apart,
@@ -233,7 +231,7 @@ def compiled(stage: Stage, form: Format, formats: FormatStore) -> StageStep:
     converter = plan.converters[form.id]
     if isinstance(converter, Rejection):
         raise rejection_to_error(converter)
-    return NativeStep(form, converter, encoder, stage.functions, GatherableFilter(form, route.keep))
+    return NativeStep(form, converter, encoder, stage.functions)
 
 
 def _check_cost(route: RecordRoute, most: int) -> None:
@@ -247,13 +245,12 @@ def _check_cost(route: RecordRoute, most: int) -> None:
 
 @dataclass(frozen=True, slots=True)
 class NativeStep:
-    """A step as machine code, and its filter for many filters together. Pickles with it."""
+    """A step as machine code. Pickles with it."""
 
     format: Format
     converter: AnyConverter
     encoder: Encoder | None
     functions: tuple[ecode.Function, ...]
-    gatherable: GatherableFilter
 
     @property
     def statics(self) -> Statics:
@@ -373,10 +370,9 @@ def select(steps: Sequence[tuple[NativeStep, Mapping[str, Any]]], events: Lying)
     starts, ends = events.places(steps[0][0].head)
     kept: list[list[Int64s]] = [[] for _ in steps]
     tallies = [Tally() for _ in steps]
-    gathered = gather([step.gatherable for step, _ in steps])
     for at in range(0, len(starts), MOST_SELECTED):
         end = at + MOST_SELECTED
-        selected = select_together(filters, starts[at:end], ends[at:end], gathered)
+        selected = select_together(filters, starts[at:end], ends[at:end])
         for number, (passed, traps) in enumerate(selected):
             ordinals = events.ordinals[at:end]
             kept[number].append(ordinals if len(passed) == len(ordinals) else ordinals[passed])

@@ -14,7 +14,6 @@ from ecode.columns import runs_apart as programs_run_apart
 from ecode.outcome import Statics
 from pbio_spark.columns.decode.converter import Decoded
 from pbio_spark.columns.programs.converter import FilterConverter, ProgramConverter, Programs
-from pbio_spark.columns.programs.gathered import GatherableFilter, GatheredFilter, Gathering
 from pbio_spark.errors import PbioError
 
 Int64s: TypeAlias = "npt.NDArray[np.int64]"
@@ -24,37 +23,16 @@ Selected: TypeAlias = "tuple[npt.NDArray[np.int64], Mapping[int, PbioError | Non
 TILE = 2048
 """How many records all filters see before the next ones: as many as stay in a processor's cache."""
 
-FEW = 3
-"""For so many filters, it does not pay to gather the numbers that they read."""
 
-
-def gather(filters: Sequence[GatherableFilter]) -> list[GatheredFilter | None]:
-    """Filters that see the same records, as `select_together` takes them: compiled if there are enough of them."""
-    return [one.gathered() for one in filters] if len(filters) > FEW else [None] * len(filters)
-
-
-def select_together(
-    filters: Sequence[FilterConverter],
-    starts: Int64s,
-    ends: Int64s,
-    gathered: Sequence[GatheredFilter | None] = (),
-) -> list[Selected]:
+def select_together(filters: Sequence[FilterConverter], starts: Int64s, ends: Int64s) -> list[Selected]:
     """What each of some filters that keep no state selects of records.
 
     Args:
         starts, ends: int64, addresses: of the first byte of each record, and of the byte after it.
-        gathered: the same filters, or None, for numbers that are gathered from all records at first.
     """
     if not filters:
         return []
-    if sum(one is not None for one in gathered) <= FEW:
-        gathered = [None] * len(filters)
-    numbers, count = Gathering(starts), len(starts)
-    runs = [
-        one.programs.begin(starts, ends) if other is None else other.begin(one.programs.blocks, numbers, count)
-        for one, other in zip(filters, gathered, strict=True)
-    ]
-    results = run_together(runs, TILE)
+    results = run_together([one.programs.begin(starts, ends) for one in filters], TILE)
     every = np.arange(len(starts))
     selected: list[Selected] = []
     for one, result in zip(filters, results, strict=True):

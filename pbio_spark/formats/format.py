@@ -90,7 +90,7 @@ class Format:
         Raises PBIO_BAD_BODY, PBIO_BAD_LAYOUT, PBIO_BAD_TYPE_STRING, PBIO_BAD_OPT_INFO and PBIO_BAD_ID.
         """
         is_kept = type(body) is bytes and len(body) <= _KEPT_BODY and (id is None or type(id) is bytes)
-        return cast(Self, _recent(cls, body, id)) if is_kept else cls._parsed(body, id)
+        return cast(Self, _recent(body, id)) if is_kept and cls is Format else cls._parsed(body, id)
 
     @classmethod
     def _parsed(cls, body: bytes, id: bytes | None) -> Self:  # noqa: A002
@@ -348,9 +348,9 @@ def _row(tag: str, *cells: object) -> str:
 
 
 @lru_cache(maxsize=128)
-def _recent(kind: type[Format], body: bytes, format_id: bytes | None) -> Format:
+def _recent(body: bytes, format_id: bytes | None) -> Format:
     """Thousands of files describe the same formats."""
-    return kind._parsed(body, format_id)
+    return Format._parsed(body, format_id)
 
 
 def check_format(given: object) -> None:

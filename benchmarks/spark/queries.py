@@ -112,6 +112,7 @@ def versions(frame: DataFrame, folder: Path) -> Load:
             writer = writer.option("transforms", json.dumps([{"to": formats[-1].id.hex(), "ecode": code}]))
         writer.save(path)
         formats += [form for form in pbio.read_formats(path) if form not in formats]
+        store.put(formats[-1])
     return lambda: frame.sparkSession.read.format("pbio").option("readerFormat", formats[0].id.hex()).load(path)
 
 

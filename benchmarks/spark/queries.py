@@ -79,7 +79,7 @@ def rows() -> Iterator[Row]:
             yield from measured(spark, ", a channel", {"adapter": channel(frame, folder)}, {"Parquet": parquet})
         if "files" in TABLES:
             many = {name: written(frame, name, folder / f"{name}s", ROWS // FILES) for name in ("pbio", "parquet")}
-            yield from measured(spark, f", {FILES:,} files", {"adapter": many["pbio"]}, {"Parquet": many["parquet"]})
+            yield from measured(spark, f", {FILES:,} files", {"adapter": many["pbio"]}, {"Parquet": many["parquet"]}, 1)
         yield Row("the largest worker", "", peak_memory(), None, unit="memory")
     finally:
         spark.stop()
@@ -123,7 +123,9 @@ def channel(frame: DataFrame, folder: Path) -> Load:
     return lambda: frame.sparkSession.read.format("pbio").option("channel", "rows").load(space.root)
 
 
-def measured(spark: SparkSession, table: str, ours: dict[str, Load], peers: dict[str, Load]) -> Iterator[Row]:
+def measured(
+    spark: SparkSession, table: str, ours: dict[str, Load], peers: dict[str, Load], repeats: int = REPEATS
+) -> Iterator[Row]:
     def run(name: str, load: Load, text: Callable[[int], str], answers: list[Any]) -> None:
         spark.conf.set("spark.pbio.adapter.enabled", name != "no adapter")
         load().createOrReplaceTempView("t")
@@ -132,7 +134,7 @@ def measured(spark: SparkSession, table: str, ours: dict[str, Load], peers: dict
     for query, (goal, text) in QUERIES.items():
         answers: dict[str, list[Any]] = {name: [] for name in ours | peers}
         runs = {name: partial(run, name, load, text, answers[name]) for name, load in (ours | peers).items()}
-        times = in_turns(runs, REPEATS)
+        times = in_turns(runs, repeats)
         if any(found != answers["Parquet"] for found in answers.values()):
             raise ValueError(f"the answers to {query!r} differ")
         yield Row(query + table, "Parquet", times["adapter"], times["Parquet"], goal=None if table else goal)

@@ -8,6 +8,7 @@ import java.lang.reflect.Field;
 import java.net.URL;
 import java.util.Arrays;
 import java.util.Collections;
+import org.apache.arrow.vector.*;
 import org.apache.spark.SparkContext;
 import org.apache.spark.TaskContext;
 import org.apache.spark.api.python.ChainedPythonFunctions;
@@ -20,8 +21,10 @@ import org.apache.spark.sql.execution.datasources.v2.python.*;
 import org.apache.spark.sql.execution.python.ArrowPythonRunner;
 import org.apache.spark.sql.internal.SQLConf;
 import org.apache.spark.sql.types.StructType;
+import org.apache.spark.sql.vectorized.ArrowColumnVector;
 import org.apache.spark.sql.vectorized.ColumnVector;
 import org.apache.spark.sql.vectorized.ColumnarBatch;
+import org.apache.spark.unsafe.Platform;
 import scala.Option;
 import scala.Tuple2;
 import scala.collection.Iterator;
@@ -106,7 +109,7 @@ public class Columnar implements PartitionReaderFactory {
             if (!batches.hasNext()) return false;
             ColumnarBatch whole = (ColumnarBatch) batches.next();
             ColumnVector[] columns = new ColumnVector[width];
-            for (int i = 0; i < width; i++) columns[i] = whole.column(0).getChild(i);
+            for (int i = 0; i < width; i++) columns[i] = Numbers.of((ArrowColumnVector) whole.column(0).getChild(i), whole.numRows());
             batch = new Borrowed(columns, whole.numRows());
             return true;
         }
@@ -121,6 +124,28 @@ public class Columnar implements PartitionReaderFactory {
                 // The rows that were wanted have been read.
             }
         }
+    }
+
+    /** Numbers without nulls. Arrow checks bounds and validity for each value; here the buffer is checked once. */
+    static class Numbers extends ArrowColumnVector {
+        private final long address;
+
+        private Numbers(ValueVector vector) {
+            super(vector);
+            address = vector.getDataBuffer().memoryAddress();
+        }
+
+        static ColumnVector of(ArrowColumnVector column, int rows) {
+            ValueVector vector = column.getValueVector();
+            int size = vector instanceof IntVector ? 4 : vector instanceof BigIntVector || vector instanceof Float8Vector ? 8 : 0;
+            boolean isPlain = size > 0 && vector.getNullCount() == 0 && vector.getDataBuffer().capacity() >= (long) size * rows;
+            return isPlain ? (ColumnVector) new Numbers(vector) : column;
+        }
+
+        public boolean isNullAt(int row) { return false; }
+        public int getInt(int row) { return Platform.getInt(null, address + 4L * row); }
+        public long getLong(int row) { return Platform.getLong(null, address + 8L * row); }
+        public double getDouble(int row) { return Platform.getDouble(null, address + 8L * row); }
     }
 
     /** The runner loads the next batch into the same vectors, and closes them at the end of the task. */

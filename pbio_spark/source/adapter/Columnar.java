@@ -25,6 +25,7 @@ import org.apache.spark.sql.vectorized.ArrowColumnVector;
 import org.apache.spark.sql.vectorized.ColumnVector;
 import org.apache.spark.sql.vectorized.ColumnarBatch;
 import org.apache.spark.unsafe.Platform;
+import org.apache.spark.unsafe.types.UTF8String;
 import scala.Option;
 import scala.Tuple2;
 import scala.collection.Iterator;
@@ -109,7 +110,7 @@ public class Columnar implements PartitionReaderFactory {
             if (!batches.hasNext()) return false;
             ColumnarBatch whole = (ColumnarBatch) batches.next();
             ColumnVector[] columns = new ColumnVector[width];
-            for (int i = 0; i < width; i++) columns[i] = Numbers.of((ArrowColumnVector) whole.column(0).getChild(i), whole.numRows());
+            for (int i = 0; i < width; i++) columns[i] = Plain.of((ArrowColumnVector) whole.column(0).getChild(i), whole.numRows());
             batch = new Borrowed(columns, whole.numRows());
             return true;
         }
@@ -126,26 +127,35 @@ public class Columnar implements PartitionReaderFactory {
         }
     }
 
-    /** Numbers without nulls. Arrow checks bounds and validity for each value; here the buffer is checked once. */
-    static class Numbers extends ArrowColumnVector {
-        private final long address;
+    /** Numbers or strings without nulls. Arrow checks bounds and validity for each value; here that is done once. */
+    static class Plain extends ArrowColumnVector {
+        private final long data, offsets;
 
-        private Numbers(ValueVector vector) {
+        private Plain(ValueVector vector, long offsets) {
             super(vector);
-            address = vector.getDataBuffer().memoryAddress();
+            this.data = vector.getDataBuffer().memoryAddress();
+            this.offsets = offsets;
         }
 
         static ColumnVector of(ArrowColumnVector column, int rows) {
             ValueVector vector = column.getValueVector();
-            int size = vector instanceof IntVector ? 4 : vector instanceof BigIntVector || vector instanceof Float8Vector ? 8 : 0;
-            boolean isPlain = size > 0 && vector.getNullCount() == 0 && vector.getDataBuffer().capacity() >= (long) size * rows;
-            return isPlain ? (ColumnVector) new Numbers(vector) : column;
+            if (vector.getNullCount() > 0) return column;
+            if (vector instanceof VarCharVector && vector.getOffsetBuffer().capacity() >= 4L * (rows + 1)) {
+                return new Plain(vector, vector.getOffsetBuffer().memoryAddress());
+            }
+            long size = vector instanceof IntVector ? 4 : vector instanceof BigIntVector || vector instanceof Float8Vector ? 8 : 0;
+            return size > 0 && vector.getDataBuffer().capacity() >= size * rows ? (ColumnVector) new Plain(vector, 0) : column;
         }
 
         public boolean isNullAt(int row) { return false; }
-        public int getInt(int row) { return Platform.getInt(null, address + 4L * row); }
-        public long getLong(int row) { return Platform.getLong(null, address + 8L * row); }
-        public double getDouble(int row) { return Platform.getDouble(null, address + 8L * row); }
+        public int getInt(int row) { return Platform.getInt(null, data + 4L * row); }
+        public long getLong(int row) { return Platform.getLong(null, data + 8L * row); }
+        public double getDouble(int row) { return Platform.getDouble(null, data + 8L * row); }
+
+        public UTF8String getUTF8String(int row) {
+            int start = Platform.getInt(null, offsets + 4L * row), end = Platform.getInt(null, offsets + 4L * row + 4);
+            return UTF8String.fromAddress(null, data + start, end - start);
+        }
     }
 
     /** The runner loads the next batch into the same vectors, and closes them at the end of the task. */

@@ -202,7 +202,8 @@ class Options:
         values.size,
         None,
         *READS,
-        doc="Approximately how many bytes one task reads; by default 128 MB, or 32 MB of channels without a filter.",
+        doc="Approximately how many bytes one task reads; by default 128 MB, or 32 MB of channels without a filter. "
+        "With the JVM adapter, the default follows the number of cores.",
     )
     scan_limit: int = option(
         values.size,

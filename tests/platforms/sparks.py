@@ -22,6 +22,7 @@ MAIN = (
     "tests/source/channels/test_kills.py",
     "tests/pushdown/test_adapter.py",
     "tests/platforms/test_cluster.py",
+    "tests/platforms/test_readme.py",
 )
 
 

@@ -29,7 +29,7 @@ def doctor(
 
     \b
     Example:
-      pbio doctor /mnt/data
+      pbio doctor
     """
     checks: dict[str, Callable[[], str]] = {
         "Java": check_java,

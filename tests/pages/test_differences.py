@@ -93,10 +93,12 @@ def test_sql(spark: SparkSession, readings: str) -> None:
         spark.sql("DROP TABLE readings_table")
 
 
-def test_nulls_in_numbers_are_refused(spark: SparkSession, tmp_path: Path) -> None:
+def test_nulls_in_numbers_are_kept_refused_or_replaced(spark: SparkSession, tmp_path: Path) -> None:
     frame = spark.createDataFrame([(1,), (None,)], "n INT").coalesce(1)
-    with pytest.raises(PySparkException, match=r"nullValue"):
-        frame.write.format("pbio").mode("append").save(str(tmp_path / "refused"))
+    frame.write.format("pbio").mode("append").save(str(tmp_path / "masked"))
+    assert [row["n"] for row in spark.read.format("pbio").load(str(tmp_path / "masked")).collect()] == [1, None]
+    with pytest.raises(PySparkException, match=r"PBIO_CANNOT_BE_NULL"):
+        frame.write.format("pbio").mode("append").option("nulls", "refuse").save(str(tmp_path / "refused"))
     frame.write.format("pbio").mode("append").option("nullValue", -1).save(str(tmp_path / "kept"))
     assert [row["n"] for row in spark.read.format("pbio").load(str(tmp_path / "kept")).collect()] == [1, -1]
 

@@ -17,6 +17,7 @@ from ecode.errors import valid_text
 CODES: dict[str, str] = {
     # formats
     "PBIO_BAD_BODY": "A format body breaks a rule of the format; it is damaged or hostile.",
+    "PBIO_BAD_HEADER": "A C header does not compile, or lacks the struct or the member that is named.",
     "PBIO_BAD_ID": "A format ID has no known version, has the wrong length, or does not belong to its body.",
     "PBIO_BAD_LAYOUT": "A structure description cannot be a format: sizes, offsets or names contradict each other.",
     "PBIO_BAD_NAME": "The name of a column contains a NUL character.",

@@ -14,10 +14,11 @@ True
 from __future__ import annotations
 
 import html
+import os
 from collections.abc import Callable, Container, Iterable
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Self, cast
+from typing import TYPE_CHECKING, Any, Literal, Self, cast
 
 from ecode.errors import valid_text
 from ecode.types import Field, Record
@@ -44,7 +45,7 @@ _KEPT_BODY = 32 << 10
 
 @dataclass(frozen=True, slots=True)
 class Format:
-    """A record type and its layout. Create one with `of`, `from_body` or `from_structs`, not with the constructor.
+    """A record type and its layout. Create one with `of`, `from_c`, `from_body` or `from_structs`.
 
     Two formats are equal if they have the same ID and the same body; all else follows from the body.
 
@@ -137,6 +138,45 @@ class Format:
         from pbio_spark.formats.layout import record_to_format  # which makes formats
 
         return record_to_format(record, machine)
+
+    @staticmethod
+    def from_c(
+        text: str | os.PathLike[str],
+        struct: str | None = None,
+        *,
+        machine: str | Machine = "native",
+        include_path: Iterable[str | os.PathLike[str]] = (),
+        union_members: Iterable[str] = (),
+        skip_fields: Iterable[str] = (),
+        enums_as: Literal["name", "number"] = "name",
+    ) -> Format:
+        """The format of a struct in a C header, as the compiler of a machine lays it out. Needs the extra `c`.
+
+        A format has neither bit fields nor overlapping fields. In a struct with these, each gets the bytes of its type,
+        and later fields move.
+
+        Args:
+            text: of the header, or its path.
+            struct: its typedef or tag; by default the only struct that no other contains.
+            include_path: the only folders that `#include` reads. The types of the C library are built in.
+            union_members: the members of unions to read, by their paths from the record: `payload.gps`.
+            skip_fields: the members to leave out, such as pointers, by their paths.
+            enums_as: whether an enum has the names of its values, or is an integer.
+
+        Raises PBIO_BAD_HEADER; PBIO_UNSUPPORTED_TYPE for a pointer, or a union without a choice; PBIO_UNKNOWN_MACHINE,
+        PBIO_PATH_NOT_FOUND, PBIO_MISSING_EXTRA.
+
+        >>> print(Format.from_c("struct frame { char tag[3]; double t; };", machine="i386"))
+        frame (le32, ID 0200001b2f88cde88b6a292a)
+        frame: 12 bytes
+          +0  tag  char[3]  1
+          +4  t    float    8
+        """
+        from pbio_spark.formats.c.header import make_header  # which makes formats
+        from pbio_spark.formats.c.structs import header_to_format
+
+        lists = {"include_path": include_path, "union_members": union_members, "skip_fields": skip_fields}
+        return header_to_format(make_header(text, struct, machine, enums_as, lists))
 
     def is_called(self, names: Container[str]) -> bool:
         """Whether the format's name is one of these; a name that is not UTF-8 also matches as messages show it."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import struct
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Literal
 
 from ecode.suggest import did_you_mean
@@ -15,11 +15,15 @@ ByteOrder = Literal["little", "big"]
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """The properties that determine a C compiler's memory layout; sizes in bytes."""
+    """The properties that determine a C compiler's memory layout; sizes in bytes.
+
+    `flags` make clang lay out the structs of a header as the machine's usual compiler does.
+    """
 
     byte_order: ByteOrder
     pointer_size: int
     max_alignment: int = 16
+    flags: tuple[str, ...] = field(default=(), compare=False, repr=False)
 
     @property
     def float_format(self) -> int:
@@ -33,15 +37,19 @@ MACHINES: dict[str, Machine] = {
     "be64": Machine("big", 8),
     "le32": Machine("little", 4, max_alignment=4),
     "be32": Machine("big", 4),
-    "x86-64": Machine("little", 8),
-    "aarch64": Machine("little", 8),
-    "i386": Machine("little", 4, max_alignment=4),
-    "arm": Machine("little", 4),
-    "ppc64": Machine("big", 8),
-    "s390x": Machine("big", 8),
-    "sparc": Machine("big", 4),
+    "x86-64": Machine("little", 8, flags=("--target=x86_64-linux-gnu",)),
+    "aarch64": Machine("little", 8, flags=("--target=aarch64-linux-gnu",)),
+    "i386": Machine("little", 4, max_alignment=4, flags=("--target=i386-linux-gnu",)),
+    "arm": Machine("little", 4, flags=("--target=armv7-linux-gnueabihf",)),
+    "ppc64": Machine("big", 8, flags=("--target=powerpc64-linux-gnu",)),
+    "s390x": Machine("big", 8, flags=("--target=s390x-linux-gnu",)),
+    "sparc": Machine("big", 4, flags=("--target=sparc-linux-gnu",)),
+    "cortex-m": Machine("little", 4, flags=("--target=thumbv7em-none-eabi", "-fshort-enums")),
+    "riscv32": Machine("little", 4, flags=("--target=riscv32-none-elf",)),
+    "win64": Machine("little", 8, flags=("--target=x86_64-windows-msvc",)),
 }
-"""Machines by name. `le32` is 32-bit x86, which aligns nothing beyond 4 bytes, unlike 32-bit ARM and SPARC."""
+"""Machines by name. `le32` is 32-bit x86, which aligns nothing beyond 4 bytes, unlike 32-bit ARM and SPARC.
+`cortex-m` has the small enums of arm-none-eabi-gcc; with `-fno-short-enums`, it is `arm`."""
 
 
 def machine_named(name: str | Machine) -> Machine:
@@ -52,3 +60,19 @@ def machine_named(name: str | Machine) -> Machine:
         hint = did_you_mean(str(name), MACHINES) or f"one of {', '.join(MACHINES)}"
         raise PbioError("PBIO_UNKNOWN_MACHINE", f"unknown machine {name!r}", hint=hint)
     return MACHINES[name]
+
+
+def compiler_flags(machine: Machine) -> tuple[str, ...]:
+    """The flags of clang for a machine: its own, none for this one, or those of the first one like it.
+
+    Raises PBIO_UNKNOWN_MACHINE.
+
+    >>> compiler_flags(MACHINES["be32"])
+    ('--target=sparc-linux-gnu',)
+    """
+    if machine.flags or machine is MACHINES["native"]:
+        return machine.flags
+    for known in MACHINES.values():
+        if known.flags and known == machine:
+            return known.flags
+    raise PbioError("PBIO_UNKNOWN_MACHINE", f"no compiler is known for {machine}", hint=f"one of {', '.join(MACHINES)}")

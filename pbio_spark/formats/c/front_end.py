@@ -1,0 +1,222 @@
+"""A header -> the declaration of one struct, as clang lays it out for a machine.
+
+Clang sees a virtual file system with the header, `standard`, and the folders that the user names. No other file exists
+for it, whatever an `#include` says.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import tempfile
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from ecode.suggest import did_you_mean
+from pbio_spark.errors import PbioError
+from pbio_spark.extras import require
+from pbio_spark.formats.c.header import CHeader
+from pbio_spark.formats.c.standard import IMPLIED, STANDARD_HEADERS
+from pbio_spark.formats.machine import compiler_flags
+
+if TYPE_CHECKING:
+    from clang.cindex import Cursor, Diagnostic, TranslationUnit
+
+CType: TypeAlias = Any
+"""A `clang.cindex.Type`."""
+
+_MAIN, _STANDARD = "/<pbio>/main/<header>", "/<pbio>/include"
+_FLAGS = (
+    *("-xc", "-std=gnu17", "-nostdinc", "-isystem", _STANDARD, "-fparse-all-comments", "-ferror-limit=0"),
+    *("-Wunknown-pragmas", "-Werror=ignored-pragmas", "-Wno-error=implicit-int"),
+    *("-Xclang", "-disable-pragma-debug-crash"),
+)
+_OWN_BYTE_ORDER = re.compile(rb"#\s*pragma\s+scalar_storage_order")
+_UNIT = re.compile(r"(?:\bunits?\s*[:=]|[@\\]units?\s)\s*([^\s,;]+?)(?=\*/|[,;]|\.?(?:\s|$))", re.IGNORECASE)
+_ERROR, _FATAL = 3, 4
+_SHOWN = 12
+
+
+def find_struct(header: CHeader, flags: Sequence[str] = ()) -> tuple[str, CType]:
+    """The name and the type of the struct that a header is read for.
+
+    Args:
+        flags: more flags of the compiler.
+
+    Raises PBIO_BAD_HEADER, PBIO_MISSING_EXTRA, PBIO_PATH_NOT_FOUND.
+    """
+    unit = _parse(header, flags)
+    if next(_errors(unit), None) is not None:
+        implied = _parse(header, (*flags, *(f"-include{_STANDARD}/{name}" for name in IMPLIED)))
+        unit = min(unit, implied, key=lambda one: len(list(_errors(one))))
+    for error in _errors(unit):
+        raise _refused(error, header)
+    _check_byte_order(unit, header)
+    _check_attributes(unit, header)
+    return _chosen(unit, header)
+
+
+def kind_of(node: CType | Cursor) -> str:
+    """The name of the kind of a type or a cursor; empty if the bindings lack it."""
+    try:
+        return str(node.kind.name)
+    except ValueError:
+        return ""
+
+
+def place_of(node: Cursor | Diagnostic, header: CHeader) -> str:
+    """The file and the line of a declaration or a message."""
+    file = node.location.file
+    if file is None:
+        return header.name
+    return f"{header.name if file.name == _MAIN else file.name.removeprefix(_STANDARD + '/')}:{node.location.line}"
+
+
+def unit_of(field: Cursor, header: CHeader) -> str | None:
+    """The unit in the comment above or after a member, `// unit: kPa`; after a line, of its last declaration only."""
+    try:
+        comment = field.raw_comment or ""
+    except UnicodeDecodeError as error:  # in an included file
+        comment = error.object.decode("latin-1")
+    if (found := _UNIT.search(comment)) is None:
+        return None
+    end = field.extent.end
+    rest = _text_of(end.file.name, header)[end.offset :].partition(b"\n")[0]
+    code, *after = re.split(rb"/[/*]", rest, maxsplit=1)
+    return None if after and code.count(b";") > 1 else found[1]
+
+
+def _parse(header: CHeader, flags: Sequence[str]) -> TranslationUnit:
+    cindex = require("clang.cindex", "c")
+    folders = [os.path.abspath(folder) for folder in header.include_path]
+    for folder in folders:
+        if not os.path.isdir(folder):
+            hint = "name folders on the local disk of the driver"
+            raise PbioError("PBIO_PATH_NOT_FOUND", "the folder of headers does not exist", file=folder, hint=hint)
+    roots = [{"type": "directory-remap", "name": folder, "external-contents": folder} for folder in folders]
+    files = [(f"{_STANDARD}/{name}", text) for name, text in STANDARD_HEADERS.items()]
+    files.append((_MAIN, header.text.encode("utf-8", "replace").decode()))
+    with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".json") as overlay:
+        json.dump({"version": 0, "fallthrough": False, "roots": roots}, overlay, ensure_ascii=False)
+        overlay.flush()
+        arguments = [*_FLAGS, *compiler_flags(header.machine), *flags, "-ivfsoverlay", overlay.name]
+        arguments += [f"-I{folder}" for folder in folders]
+        try:
+            skip_bodies = cindex.TranslationUnit.PARSE_SKIP_FUNCTION_BODIES
+            return cindex.Index.create().parse(_MAIN, arguments, files, skip_bodies)
+        except cindex.TranslationUnitLoadError:
+            hint = "leave out what the struct does not need"
+            raise PbioError("PBIO_BAD_HEADER", "libclang fails on the header", file=header.name, hint=hint) from None
+
+
+def _errors(unit: TranslationUnit) -> Iterator[Diagnostic]:
+    """The errors that may change a layout: those outside prototypes, which often name types from elsewhere."""
+    errors = [one for one in unit.diagnostics if one.severity >= _ERROR]
+    functions = [one.extent for one in unit.cursor.get_children() if kind_of(one) == "FUNCTION_DECL"] if errors else []
+    for error in errors:
+        at = error.location
+        is_inside = (
+            str(one.start.file) == str(at.file) and one.start.offset <= at.offset <= one.end.offset for one in functions
+        )
+        if error.severity == _FATAL or error.category_name != "Semantic Issue" or not any(is_inside):
+            yield error
+
+
+def _refused(error: Diagnostic, header: CHeader) -> PbioError:
+    hint = "the header must compile as C by itself: begin it with the #define and #include lines that it needs"
+    if error.spelling.endswith("file not found"):
+        hint = "#include reads only the folders in cIncludePath (include_path, --c-include)"
+    elif "static assertion" in error.spelling:
+        hint = "if it asserts a size, name the machine that the header is for"
+    return PbioError("PBIO_BAD_HEADER", error.spelling, file=place_of(error, header), hint=hint)
+
+
+def _check_byte_order(unit: TranslationUnit, header: CHeader) -> None:
+    """Refuse gcc's `scalar_storage_order`, which clang would ignore."""
+    for warning in unit.diagnostics:
+        is_meant = "scalar_storage_order" in warning.spelling
+        if warning.option == "-Wunknown-pragmas" and (file := warning.location.file) is not None:
+            is_meant = _OWN_BYTE_ORDER.search(_text_of(file.name, header)) is not None
+        if is_meant:
+            reason, hint = "scalar_storage_order is not supported", "remove it, and name a machine of that byte order"
+            raise PbioError("PBIO_BAD_HEADER", reason, file=place_of(warning, header), hint=hint)
+
+
+def _text_of(name: str, header: CHeader) -> bytes:
+    if name == _MAIN:
+        return header.text.encode("utf-8", "replace")
+    with open(name, "rb") as file:
+        return file.read()
+
+
+def _check_attributes(unit: TranslationUnit, header: CHeader) -> None:
+    """Refuse `struct s {...} PACKED;` without the macro: that is valid C, and declares a variable."""
+    for one in unit.cursor.get_children():
+        is_like = kind_of(one) == "VAR_DECL" and re.fullmatch(r"__\w*pack\w*|\w*PACK\w*", one.spelling)
+        if is_like and any(kind_of(part) == "STRUCT_DECL" for part in one.get_children()):
+            hint = f"begin the header with: #define {one.spelling} __attribute__((packed))"
+            reason = f"the macro {one.spelling} is not defined"
+            raise PbioError("PBIO_BAD_HEADER", reason, file=place_of(one, header), hint=hint)
+
+
+def _chosen(unit: TranslationUnit, header: CHeader) -> tuple[str, CType]:
+    """The struct with the wanted name or, without one, the only struct that no other contains."""
+    declared = _declared(unit)
+    own = {name: one for name, one in declared.items() if not one.location.file.name.startswith(_STANDARD)}
+    if header.struct is not None:
+        found = declared.get(" ".join(header.struct.split())) or declared.get(f"struct {header.struct.strip()}")
+        found = found or declared.get(f"union {header.struct.strip()}")
+        if found is not None:
+            return found.spelling, found.type.get_canonical()
+        names = list(dict.fromkeys(one.spelling for one in own.values()))
+        hint = did_you_mean(header.struct, names) or (f"it defines {', '.join(names[:_SHOWN])}" if names else None)
+        reason = f"the header defines no struct {header.struct[:80]!r}"
+        raise PbioError("PBIO_BAD_HEADER", reason, file=header.name, hint=hint)
+    direct = [one for one in own.values() if one.location.file.name == _MAIN] or list(own.values())
+    types = {_identity(one.type): one for one in reversed(direct)}  # a typedef is preferred to a tag
+    parts = {_identity(field.type) for one in direct for field in _members(one.type)}
+    outer = [one for key, one in reversed(types.items()) if key not in parts]
+    if len(outer) == 1:
+        return outer[0].spelling, outer[0].type.get_canonical()
+    if not outer:
+        hint = "give the text of a header with the definition of the struct, or its path"
+        raise PbioError("PBIO_BAD_HEADER", "the header defines no struct", file=header.name, hint=hint)
+    reason = f"the header defines several structs: {', '.join(one.spelling for one in outer[:_SHOWN])}"
+    raise PbioError("PBIO_BAD_HEADER", reason, file=header.name, hint="name one with cStruct (struct, --c-struct)")
+
+
+def _declared(unit: TranslationUnit) -> dict[str, Cursor]:
+    """The complete structs and unions by their names in C, typedefs first."""
+    typedefs: dict[str, Cursor] = {}
+    tags: dict[str, Cursor] = {}
+    waiting = list(unit.cursor.get_children())
+    for one in waiting:  # grows: a tag inside a struct is visible outside
+        kind = kind_of(one)
+        if kind == "TYPEDEF_DECL" and kind_of(meant := one.type.get_canonical()) == "RECORD":
+            if meant.get_size() >= 0:
+                typedefs[one.spelling] = one
+        elif kind in ("STRUCT_DECL", "UNION_DECL") and one.is_definition():
+            waiting += one.get_children()
+            if not one.is_anonymous():
+                tags[f"{kind.removesuffix('_DECL').lower()} {one.spelling}"] = one
+    return typedefs | tags
+
+
+def _identity(type_: CType) -> int:
+    """The same number for all names of a struct, and for arrays of it."""
+    type_ = type_.get_canonical()
+    while kind_of(type_) in ("CONSTANTARRAY", "INCOMPLETEARRAY"):
+        type_ = type_.element_type.get_canonical()
+    return int(type_.get_declaration().hash)
+
+
+def _members(type_: CType) -> Iterator[Cursor]:
+    """The members of a struct, and those of the structs without a name in it."""
+    for field in type_.get_canonical().get_fields():
+        yield field
+        inner = field.type.get_canonical()
+        while kind_of(inner) == "CONSTANTARRAY":
+            inner = inner.element_type.get_canonical()
+        if kind_of(inner) == "RECORD" and inner.get_declaration().is_anonymous():
+            yield from _members(inner)

@@ -1,0 +1,96 @@
+"""A C header with the choices of its reader, and the struct that results. Neither needs libclang to be unpickled."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+from typing import Any, Literal
+
+from pbio_spark.errors import PbioError
+from pbio_spark.formats.c.unpacking import Unpacking
+from pbio_spark.formats.format import Format
+from pbio_spark.formats.machine import MACHINES, Machine, machine_named
+from pbio_spark.storage.files import opened
+
+LARGEST_HEADER = 16 << 20
+
+
+@dataclass(frozen=True, slots=True)
+class CHeader:
+    """A header, and what to take from it. `Format.from_c` explains the attributes.
+
+    Attributes:
+        name: of the header, for errors.
+    """
+
+    text: str
+    name: str = "header"
+    struct: str | None = None
+    machine: Machine = MACHINES["native"]
+    include_path: tuple[str, ...] = ()
+    union_members: tuple[str, ...] = ()
+    skip_fields: tuple[str, ...] = ()
+    enums_as: Literal["name", "number"] = "name"
+
+
+@dataclass(frozen=True, slots=True)
+class CStruct:
+    """A struct as a machine has it in memory.
+
+    Attributes:
+        size: its `sizeof`.
+        unpacking: how its bytes become a record of the format; None if they are one.
+        chosen: those of `union_members` and `skip_fields` that it has.
+        paths: of the members that were met, for suggestions.
+        name: in the header.
+    """
+
+    format: Format
+    size: int
+    unpacking: Unpacking | None
+    chosen: frozenset[str]
+    paths: tuple[str, ...]
+    name: str
+
+
+def make_header(
+    said: str | os.PathLike[str], struct: str | None, machine: str | Machine, enums_as: str, lists: Mapping[str, Any]
+) -> CHeader:
+    """The header of the arguments of `Format.from_c`; one text counts as a list of one.
+
+    Raises PBIO_BAD_OPTION, PBIO_UNKNOWN_MACHINE, and what `said_header` raises.
+    """
+    if not isinstance(struct, str | None):
+        raise PbioError("PBIO_BAD_OPTION", f"struct cannot be {struct!r:.80}", hint="give the name of a struct")
+    if enums_as not in ("name", "number"):
+        raise PbioError("PBIO_BAD_OPTION", f"enums_as cannot be {enums_as!r:.80}", hint="give name or number")
+    chosen: dict[str, Any] = {"struct": struct, "machine": machine_named(machine), "enums_as": enums_as}
+    for name, given in lists.items():
+        listed = list(given) if isinstance(given, Iterable) and not isinstance(given, str) else [given]
+        if isinstance(given, Mapping) or not all(isinstance(one, str | os.PathLike) for one in listed):
+            raise PbioError("PBIO_BAD_OPTION", f"{name} cannot be {given!r:.80}", hint="give a list of strings")
+        chosen[name] = tuple(map(os.fspath, listed))
+    return replace(said_header(said), **chosen)
+
+
+def said_header(said: str | os.PathLike[str]) -> CHeader:
+    """A header by its text or its path; one line without a declaration or a directive is a path.
+
+    Raises PBIO_PATH_NOT_FOUND, PBIO_BAD_HEADER, and what `opened` raises.
+    """
+    if not isinstance(said, str | os.PathLike):
+        reason = f"a header cannot be of type {type(said).__name__}"
+        raise PbioError("PBIO_BAD_HEADER", reason, hint="give its text, or its path")
+    if isinstance(said, str) and (not said.strip() or any(sign in said for sign in "\n;{#")):
+        return CHeader(said)
+    path = os.fspath(said)
+    try:
+        with opened(path) as source:
+            data = source.read(LARGEST_HEADER + 1)
+    except FileNotFoundError:
+        hint = "give the path of a header, or its text"
+        raise PbioError("PBIO_PATH_NOT_FOUND", "the header does not exist", file=path, hint=hint) from None
+    if len(data) > LARGEST_HEADER or b"\0" in data:
+        raise PbioError("PBIO_BAD_HEADER", "the file is not a C header", file=path, hint="name a text file in UTF-8")
+    return CHeader(data.decode("utf-8", "replace"), str(path))  # other encodings occur in comments

@@ -1,0 +1,291 @@
+"""A declared struct -> its format. Every size and offset is the compiler's.
+
+Members of anonymous structs and unions belong to the struct around them, as in C. A member's path is how C reaches it
+from the record, without indices: `payload.gps.lat`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from itertools import pairwise
+from math import prod
+from typing import TYPE_CHECKING, NoReturn
+
+from ecode.suggest import did_you_mean
+from ecode.types import CHAR, Array, Basic, Field, Kind, Notes, Ref, Type
+from pbio_spark.errors import PbioError
+from pbio_spark.formats.body.opt_info import notes_to_opt_info
+from pbio_spark.formats.body.struct_layout import FieldLayout, StructLayout
+from pbio_spark.formats.body.type_string import BASE_TYPES, type_to_type_string
+from pbio_spark.formats.c.front_end import CType, find_struct, kind_of, place_of, unit_of
+from pbio_spark.formats.c.header import CHeader, CStruct
+from pbio_spark.formats.c.unpacking import BitField, Copy, Nested, Step, Unpacking
+from pbio_spark.formats.format import Format
+from pbio_spark.formats.layout import LARGEST_STRUCT, unused_name
+from pbio_spark.formats.machine import MACHINES
+
+if TYPE_CHECKING:
+    from clang.cindex import Cursor
+
+_KINDS = {
+    **dict.fromkeys(("CHAR_S", "SCHAR", "SHORT", "INT", "LONG", "LONGLONG"), Kind.INTEGER),
+    **dict.fromkeys(("CHAR_U", "UCHAR", "USHORT", "UINT", "ULONG", "ULONGLONG"), Kind.UNSIGNED),
+    **dict.fromkeys(("FLOAT", "DOUBLE", "LONGDOUBLE"), Kind.FLOAT),
+    "BOOL": Kind.BOOLEAN,
+}
+_DEEPEST = 30
+_SKIP = "cSkipFields (skip_fields, --c-skip)"
+
+
+def header_to_format(header: CHeader) -> Format:
+    """The format of a header's struct. Raises what `header_to_struct` and `check_chosen` raise."""
+    struct = header_to_struct(header)
+    check_chosen((*header.union_members, *header.skip_fields), [struct])
+    return struct.format
+
+
+def header_to_struct(header: CHeader, name: str | None = None) -> CStruct:
+    """The struct of a header.
+
+    Args:
+        name: of the format, instead of the struct's.
+
+    Raises PBIO_BAD_HEADER, PBIO_UNSUPPORTED_TYPE, PBIO_RECORD_TOO_LARGE, PBIO_MISSING_EXTRA.
+    """
+    own, declared = find_struct(header)
+    if declared.get_size() > LARGEST_STRUCT:
+        reason = f"{own} takes {declared.get_size():,} bytes, and {LARGEST_STRUCT:,} are allowed"
+        raise PbioError("PBIO_RECORD_TOO_LARGE", reason, file=header.name, hint="name the struct of one record")
+    walk = _Walk(header, name or own)
+    top = walk.struct(declared, "")
+    if top is None:
+        raise PbioError("PBIO_BAD_HEADER", f"{own} has no member to read", file=header.name, hint="name another struct")
+    layouts = (replace(top.layout, name=name or own), *walk.layouts.values())
+    form = Format.from_structs(layouts, header.machine)
+    return CStruct(form, declared.get_size(), top.unpacking, frozenset(walk.chosen), tuple(walk.paths), own)
+
+
+def check_chosen(paths: Iterable[str], structs: Sequence[CStruct]) -> None:
+    """Raise PBIO_BAD_HEADER for a path of `union_members` or `skip_fields` that none of the structs has."""
+    for path in paths:
+        if not any(path in struct.chosen for struct in structs):
+            known = [one for struct in structs for one in struct.paths]
+            near = did_you_mean(path, [one for one in known if one != path])
+            reason = f"{structs[0].name} has no such member to choose or skip: {path[:80]!r}"
+            hint = near or "write the path from the record, such as payload.gps; only members of unions can be chosen"
+            raise PbioError("PBIO_BAD_HEADER", reason, hint=hint)
+
+
+def other_sizes(header: CHeader) -> Iterator[tuple[str, int]]:
+    """The size of the struct if it were packed, and on each machine, with words that say which."""
+    tried: list[tuple[str, CHeader, Sequence[str]]] = [("packed", header, ["-fpack-struct=1"])]
+    tried += [(f"machine={name}", replace(header, machine=one), []) for name, one in MACHINES.items() if one.flags]
+    for words, other, flags in tried:
+        try:
+            yield words, find_struct(other, flags)[1].get_size()
+        except PbioError:  # the header asserts its layout
+            continue
+
+
+@dataclass(frozen=True, slots=True)
+class _Laid:
+    """The layout of a struct in the format, and the steps to it."""
+
+    layout: StructLayout
+    unpacking: Unpacking | None
+
+
+@dataclass(frozen=True, slots=True)
+class _Member:
+    """A member that is read.
+
+    Attributes:
+        bit: its offset in the struct, in bits.
+        size: of one element in the format, in bytes.
+        count: of its elements.
+        width: of a bit field; 0 for other members.
+        unpacking: of an element that is a struct.
+    """
+
+    field: Field
+    bit: int
+    size: int
+    count: int
+    width: int
+    unpacking: Unpacking | None
+
+
+class _Walk:
+    """One walk over a struct and those in it."""
+
+    def __init__(self, header: CHeader, name: str) -> None:
+        self.layouts: dict[str, StructLayout] = {}
+        """The inner structs, by their names in the format."""
+        self.chosen: set[str] = set()
+        self.paths: list[str] = []
+        self._header = header
+        self._name = name
+        self._laid: dict[tuple[int, str], _Laid | None] = {}
+
+    def struct(self, declared: CType, prefix: str) -> _Laid | None:
+        """The layout, without a name, of a struct whose members' paths have a prefix; None if none of them is read."""
+        is_special = any(path.startswith(prefix) for path in (*self._header.union_members, *self._header.skip_fields))
+        key = declared.get_declaration().hash, prefix if is_special else ""
+        if key not in self._laid:
+            members = list(self._members(declared, prefix, 0, is_named=bool(prefix)))
+            self._laid[key] = _lay_out(members, declared.get_size()) if members else None
+        return self._laid[key]
+
+    def _members(self, declared: CType, prefix: str, base: int, *, is_named: bool = False) -> Iterator[_Member]:
+        fields = list(declared.get_fields())
+        if kind_of(declared.get_declaration()) == "UNION_DECL":
+            fields = self._of_union(declared, prefix, is_named)
+        for field in fields:
+            bit, path = base + field.get_field_offsetof(), prefix + field.spelling
+            if _is_anonymous(field):
+                yield from self._members(field.type.get_canonical(), prefix, bit)
+            elif path in self._header.skip_fields:
+                self.chosen.add(path)
+            elif field.spelling:  # else it is a bit field that only pads
+                self.paths.append(path)
+                if (member := self._member(field, path, bit)) is not None:
+                    yield member
+
+    def _of_union(self, declared: CType, prefix: str, is_named: bool) -> list[Cursor]:
+        """The chosen members of a union. A union that has one member left needs no choice."""
+        header, fields = self._header, list(declared.get_fields())
+        paths = [[prefix + name for name in _names(field)] for field in fields]
+        every = [path for of_field in paths for path in of_field]
+        self.paths += every
+        self.chosen.update(set(every).intersection(header.skip_fields))
+        left = [(field, own) for field, own in zip(fields, paths, strict=True) if set(own) - set(header.skip_fields)]
+        named = {
+            said: path for said in header.union_members for path in every if said == path or said.startswith(path + ".")
+        }
+        self.chosen.update(said for said, path in named.items() if said == path)
+        if named or len(left) <= 1:
+            return [field for field, own in left if not named or set(own).intersection(named.values())]
+        what = f"{prefix[:-1]} is a union" if is_named else "there is a union"
+        raise PbioError(
+            "PBIO_UNSUPPORTED_TYPE",
+            f"{what} of {', '.join(every[:12])}, and a record does not say which it holds",
+            file=place_of(declared.get_declaration(), header),
+            format=self._name,
+            field=f"$.{prefix[:-1]}" if prefix else None,
+            hint=f"choose with cUnionMembers (union_members, --c-member), such as {left[0][1][0]}; or leave it out "
+            f"with {_SKIP}: {prefix[:-1] if is_named else ','.join(every)}",
+        )
+
+    def _member(self, field: Cursor, path: str, bit: int) -> _Member | None:
+        declared, dims = field.type.get_canonical(), list[int]()
+        while kind_of(declared) == "CONSTANTARRAY" and declared.element_count:
+            dims.append(declared.element_count)
+            declared = declared.element_type.get_canonical()
+        element: Type
+        size, unpacking, notes = declared.get_size(), None, Notes(units=unit_of(field, self._header))
+        if kind_of(declared) == "RECORD":
+            if path.count(".") >= _DEEPEST:
+                self._refuse(field, path, f"nested more than {_DEEPEST} deep")
+            if (inner := self.struct(declared, path + ".")) is None:
+                return None
+            element, notes = Ref(self._named(inner.layout, declared, field)), Notes()
+            size, unpacking = inner.layout.record_length, inner.unpacking
+        elif kind_of(declared) == "ENUM":
+            element, symbols = self._enumeration(declared.get_declaration(), field, path)
+            notes = replace(notes, symbols=symbols)
+        elif dims and kind_of(declared) in ("CHAR_S", "CHAR_U"):
+            element = CHAR
+        else:
+            element = self._number(declared, field, path)
+        made = Field(field.spelling, Array(element, tuple(dims)) if dims else element, notes)
+        return _Member(made, bit, size, prod(dims), field.get_bitfield_width() if field.is_bitfield() else 0, unpacking)
+
+    def _number(self, declared: CType, field: Cursor, path: str) -> Basic:
+        kind = kind_of(declared)
+        if kind == "POINTER":
+            self._refuse(field, path, "a pointer, whose target is not in the record")
+        if kind in ("CONSTANTARRAY", "INCOMPLETEARRAY"):
+            self._refuse(field, path, "an array of no fixed length, whose elements are not in the struct")
+        if kind not in _KINDS or declared.get_size() > 8:
+            self._refuse(field, path, f"of type {declared.spelling}, which no column can hold")
+        return Basic(_KINDS[kind], declared.get_size())
+
+    def _enumeration(self, enum: Cursor, field: Cursor, path: str) -> tuple[Basic, tuple[tuple[str, int], ...]]:
+        """The type and the symbols of an enum. Formats have no negative symbols: such an enum is an integer."""
+        number = self._number(enum.enum_type.get_canonical(), field, path)
+        constants = [one for one in enum.get_children() if kind_of(one) == "ENUM_CONSTANT_DECL"]
+        names = {one.enum_value: one.spelling for one in reversed(constants)}  # the first name of a value counts
+        if self._header.enums_as == "number" or min(names, default=-1) < 0:
+            return number, ()
+        return Basic(Kind.ENUMERATION, number.size), tuple((names[value], value) for value in sorted(names))
+
+    def _named(self, layout: StructLayout, declared: CType, field: Cursor) -> str:
+        """The name of an inner struct in the format; other choices of members make another struct."""
+        wanted = field.spelling if declared.get_declaration().is_anonymous() else declared.get_declaration().spelling
+        wanted += "_t" if wanted.lower() in BASE_TYPES else ""
+        taken = {name for name, known in self.layouts.items() if known != replace(layout, name=name)}
+        name = unused_name(wanted, taken | {self._name})
+        self.layouts[name] = replace(layout, name=name)
+        return name
+
+    def _refuse(self, field: Cursor, path: str, what: str) -> NoReturn:
+        raise PbioError(
+            "PBIO_UNSUPPORTED_TYPE",
+            f"{path} is {what}",
+            file=place_of(field, self._header),
+            format=self._name,
+            field=f"$.{path}",
+            hint=f"leave it out with {_SKIP}: {path}",
+        )
+
+
+def _is_anonymous(field: Cursor) -> bool:
+    """Whether a member is a struct or a union without a name; libclang describes it in place of one."""
+    is_record = kind_of(field.type.get_canonical()) == "RECORD"
+    return is_record and (not field.spelling or "(" in field.spelling)
+
+
+def _names(field: Cursor) -> Iterator[str]:
+    """The names by which C reaches a member."""
+    if _is_anonymous(field):
+        for inner in field.type.get_canonical().get_fields():
+            yield from _names(inner)
+    elif field.spelling:
+        yield field.spelling
+
+
+def _lay_out(members: Sequence[_Member], size: int) -> _Laid:
+    """Members where they are if a format can say that, and otherwise one after the other."""
+    overlap = (a.bit + 8 * a.size * a.count > b.bit for a, b in pairwise(members))
+    offsets, length, unpacking = [member.bit // 8 for member in members], size, None
+    if any(member.width or member.unpacking for member in members) or any(overlap):
+        offsets, length = [], 0
+        for member in members:
+            alignment = min(member.size & -member.size, 8)
+            offsets.append(-(-length // alignment) * alignment)
+            length = offsets[-1] + member.size * member.count
+        length = -(-length // 8) * 8
+        unpacking = Unpacking(size, length, _steps(members, offsets))
+    fields = tuple(
+        FieldLayout(member.field.name, type_to_type_string(member.field.type), member.size, offset)
+        for member, offset in zip(members, offsets, strict=True)
+    )
+    notes = notes_to_opt_info([member.field for member in members])
+    return _Laid(StructLayout("", fields, length, opt_info=notes), unpacking)
+
+
+def _steps(members: Sequence[_Member], offsets: Sequence[int]) -> tuple[Step, ...]:
+    steps: list[Step] = []
+    for member, target in zip(members, offsets, strict=True):
+        source, size, type_ = member.bit // 8, member.size * member.count, member.field.type
+        if member.width:
+            is_signed = isinstance(type_, Basic) and type_.kind is Kind.INTEGER
+            steps.append(BitField(member.bit, member.width, target, size, is_signed))
+        elif member.unpacking is not None:
+            steps.append(Nested(source, target, member.count, member.unpacking))
+        elif steps and isinstance(last := steps[-1], Copy) and source - last.source == target - last.target:
+            steps[-1] = replace(last, size=target + size - last.target)
+        else:
+            steps.append(Copy(source, target, size))
+    return tuple(steps)

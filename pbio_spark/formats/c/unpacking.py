@@ -1,0 +1,55 @@
+"""The steps from the bytes of a C struct to a record of its format, where the two differ.
+
+In a format every field has whole bytes of its own. So a struct with bit fields, or with several members of one union,
+has a format in which these lie one after the other. Offsets count from the start of the struct and of the record.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TypeAlias
+
+
+@dataclass(frozen=True, slots=True)
+class Copy:
+    """Bytes that stay as they are."""
+
+    source: int
+    target: int
+    size: int
+
+
+@dataclass(frozen=True, slots=True)
+class BitField:
+    """Bits that become an integer of `size` bytes.
+
+    `bit` counts from the lowest bit of the first byte on a little-endian machine, and otherwise from the highest.
+    """
+
+    bit: int
+    width: int
+    target: int
+    size: int
+    is_signed: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Nested:
+    """`count` structs in a row that need unpacking themselves."""
+
+    source: int
+    target: int
+    count: int
+    unpacking: Unpacking
+
+
+Step: TypeAlias = Copy | BitField | Nested
+
+
+@dataclass(frozen=True, slots=True)
+class Unpacking:
+    """The steps that turn a struct of `size` bytes into a record of `length` bytes."""
+
+    size: int
+    length: int
+    steps: tuple[Step, ...]

@@ -1,0 +1,174 @@
+"""`Format.from_c`: what real headers contain, and what is refused."""
+
+from __future__ import annotations
+
+import sys
+
+import pytest
+
+from pbio_spark import Format, PbioError
+
+FIRMWARE = """
+#ifndef FRAME_H
+#define FRAME_H
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#ifdef __cplusplus
+extern "C" {
+#endif
+#define AXES 3
+#define NAME_LENGTH (2 * AXES + 1)
+typedef uint16_t millivolt_t;
+typedef enum { IDLE, RUN = 4, RUNNING = RUN, FAULT } state_t;
+typedef struct vector { float x, y; /* unit: m/s */ } vector_t;
+#pragma pack(push, 2)
+typedef struct {
+    char name[NAME_LENGTH];
+    int64_t at; millivolt_t supply; ///< of the board, unit: mV.
+    state_t state;
+    // @unit rad
+    double angle;
+    struct { bool armed; int8_t grid[2][AXES]; };
+    vector_t speed[AXES];
+} frame_t;
+#pragma pack(pop)
+_Static_assert(sizeof(vector_t) == 8, "two floats");
+HAL_StatusTypeDef frame_send(UART_HandleTypeDef *port, const frame_t *frame, FILE *log);
+static inline int frame_is_armed(const frame_t *frame) { return HAL_READ(frame->armed); }
+#ifdef __cplusplus
+}
+#endif
+#endif
+"""
+
+TAGGED = "struct a { int kind; union { float t; struct { short lat, lon; } gps; } load; union { int i; float f; }; };"
+
+
+def fields(form: Format) -> list[str]:
+    return [f"{field} {field.notes.units or ''}".strip() for field in form.record.fields]
+
+
+def refusal(*given, **more) -> PbioError:
+    with pytest.raises(PbioError) as caught:
+        Format.from_c(*given, **more)
+    return caught.value
+
+
+def test_a_header_of_firmware() -> None:
+    form = Format.from_c(FIRMWARE, machine="sparc")
+    assert (form.name, form.machine, form.base_length) == ("frame_t", "be32", 62)
+    assert fields(form) == [
+        *("name: char[7]", "at: int64", "supply: uint16 mV", "state: enumeration32", "angle: float64 rad"),
+        *("armed: boolean8", "grid: int8[2][3]", "speed: vector[3]"),
+    ]
+    assert list(form.offsets()["frame_t"].values()) == [0, 8, 16, 18, 22, 30, 31, 38]
+    assert form.record.fields[3].notes.symbols == (("IDLE", 0), ("RUN", 4), ("FAULT", 5))
+    assert [field.notes.units for field in form.record.struct("vector").fields] == ["m/s", "m/s"]
+
+
+@pytest.mark.parametrize("name", ["vector_t", "vector", "struct vector"])
+def test_a_struct_is_named_by_its_typedef_or_its_tag(name) -> None:
+    assert fields(Format.from_c(FIRMWARE, name)) == ["x: float32 m/s", "y: float32 m/s"]
+
+
+@pytest.mark.parametrize(
+    ("machine", "types"),
+    [
+        ("x86-64", "int8 int64 enumeration32"),
+        ("win64", "int8 int32 enumeration32"),
+        ("arm", "uint8 int32 enumeration32"),
+        ("cortex-m", "uint8 int32 enumeration8"),
+        ("be64", "uint8 int64 enumeration32"),
+    ],
+)
+def test_the_machine_decides_the_types(machine, types) -> None:
+    form = Format.from_c("struct a { char c; long l; enum { A } e; };", machine=machine)
+    assert " ".join(str(field.type) for field in form.record.fields) == types
+
+
+def test_enums_are_integers_on_request_and_with_negative_values() -> None:
+    header = "struct a { enum { A, B } plain; enum { BAD = -1, GOOD } status; };"
+    assert fields(Format.from_c(header)) == ["plain: enumeration32", "status: int32"]
+    assert fields(Format.from_c(header, enums_as="number")) == ["plain: uint32", "status: int32"]
+
+
+def test_the_types_of_stdint_need_no_include_and_may_be_the_header_s_own() -> None:
+    assert fields(Format.from_c("struct a { uint16_t n; bool b; };")) == ["n: uint16", "b: boolean8"]
+    assert fields(Format.from_c("typedef short bool; struct a { bool b; };")) == ["b: int16"]
+
+
+def test_members_of_unions_are_chosen_or_skipped() -> None:
+    chosen = Format.from_c(TAGGED, union_members=["load.gps", "f"])
+    assert (chosen.offsets()["a"], chosen.offsets()["load"]) == ({"kind": 0, "load": 4, "f": 8}, {"gps": 0})
+    skipped = Format.from_c(TAGGED, skip_fields=["load", "f"])
+    assert (skipped.offsets(), skipped.base_length) == ({"a": {"kind": 0, "i": 8}}, 12)
+
+
+def test_one_struct_may_have_other_members_in_each_place() -> None:
+    header = "typedef union { int i; float f; } any; struct a { any x, y, z; };"
+    record = Format.from_c(header, union_members=["x.i", "y.f", "z.i"]).record
+    assert [record.struct(field.type.name).fields[0].name for field in record.fields] == ["i", "f", "i"]
+
+
+@pytest.mark.parametrize(
+    ("header", "reason", "hint"),
+    [
+        (TAGGED, "load is a union of load.t, load.gps", "such as load.t; or leave it out with cSkipFields"),
+        ("struct a { union { int i; float f; }; };", "a union of i, f", ": i,f"),
+        ("struct a { struct { char *names[2]; } in; };", "in.names is a pointer", ": in.names"),
+        ("struct a { int n; void (*call)(void); };", "call is a pointer", ": call"),
+        ("struct a { int n; char rest[]; };", "rest is an array of no fixed length", ": rest"),
+        ("struct a { long double x; };", "x is of type long double", ": x"),
+    ],
+)
+def test_what_a_record_cannot_hold_is_refused_by_name(header, reason, hint) -> None:
+    error = refusal(header, machine="x86-64")
+    assert (error.code, error.file) == ("PBIO_UNSUPPORTED_TYPE", "header:1")
+    assert reason in error.reason
+    assert hint in error.hint
+
+
+@pytest.mark.parametrize(
+    ("header", "more", "said"),
+    [
+        ("\nstruct a { real x; };", {}, "unknown type name 'real'\n  at: header:2"),
+        ("struct a { int x; }; struct b { int y; };", {}, "several structs: a, b"),
+        (FIRMWARE, {"struct": "frame"}, "did you mean 'frame_t'?"),
+        (FIRMWARE, {"skip_fields": ["speed.z"]}, "no such member to choose or skip: 'speed.z'"),
+        (FIRMWARE, {"union_members": ["at"]}, "no such member to choose or skip: 'at'"),
+        ("struct a; int f(void);", {}, "defines no struct"),
+        ("struct a { };", {}, "no member to read"),
+        ("struct a { char c; int x; } __packed;", {}, "the macro __packed is not defined"),
+        ("#pragma pack(3)\nstruct a { char c; int x; };", {}, "#pragma pack"),
+        ("#pragma scalar_storage_order big-endian\nstruct a { int x; };", {}, "scalar_storage_order"),
+        ('struct __attribute__((scalar_storage_order("big-endian"))) a { int x; };', {}, "scalar_storage_order"),
+        ('struct a { long x; }; _Static_assert(sizeof(struct a) == 4, "");', {"machine": "ppc64"}, "name the machine"),
+        (b"struct a { int x; };", {}, "cannot be of type bytes"),
+    ],
+)
+def test_a_bad_header_says_why(header, more, said) -> None:
+    error = refusal(header, **more)
+    assert error.code == "PBIO_BAD_HEADER"
+    assert said in str(error)
+
+
+def test_include_reads_only_the_folders_that_are_named(tmp_path) -> None:
+    named, other = tmp_path / "named é", tmp_path / "other"
+    for folder in (named / "sub", other):
+        folder.mkdir(parents=True)
+        (folder / "types.h").write_bytes(b"typedef struct { short t; /* unit: \xb0C */ } part;")
+    header = named / "a.h"
+    header.write_text('#include "sub/types.h"\nstruct a { part p; };')
+    form = Format.from_c(header, include_path=[named])
+    assert (form.name, form.record.struct("part").fields[0].notes.units) == ("a", "°C")
+    assert "cIncludePath" in refusal(header).hint
+    for path in ("../other/types.h", other / "types.h", named / ".." / "other" / "types.h"):
+        assert "file not found" in refusal(f'#include "{path}"\nstruct a {{ part p; }};', include_path=[named]).reason
+    assert refusal(header, include_path=[tmp_path / "none"]).code == "PBIO_PATH_NOT_FOUND"
+    assert refusal(str(tmp_path / "none.h")).code == "PBIO_PATH_NOT_FOUND"
+
+
+def test_without_libclang_the_error_names_the_extra(monkeypatch) -> None:
+    monkeypatch.setitem(sys.modules, "clang.cindex", None)
+    assert "pbio-spark[c]" in refusal(FIRMWARE).hint

@@ -34,6 +34,12 @@ test: $(READY)  ## Lint and run all tests, JOBS=2 files at a time; LONG=1 runs t
 		apt-get:maven dnf:maven apk:maven brew:maven || true
 	@command -v npm >/dev/null || scripts/install.sh "npm, for the tests' emulator of Azure," \
 		apt-get:npm dnf:npm apk:npm brew:node || true
+	@command -v g++ >/dev/null || scripts/install.sh "gcc, for the tests' C programs," \
+		apt-get:g++ dnf:gcc-c++ apk:g++ brew:gcc || true
+	@command -v clang >/dev/null || scripts/install.sh "clang, the tests' cross compiler," \
+		apt-get:clang dnf:clang apk:clang brew:llvm || true
+	@[ "$$(uname -sm)" != "Linux x86_64" ] || echo 'int main(){}' | gcc -m32 -xc - -o /dev/null 2>/dev/null || \
+		scripts/install.sh "gcc -m32, for the tests' 32-bit programs," apt-get:gcc-multilib dnf:glibc-devel.i686 || true
 	@status=0; $(MAKE) lint || status=1; $(SPARK) $(PYTEST) || status=1; exit $$status
 
 ifeq ($(VENV),.venv)

@@ -9,6 +9,7 @@ convert    `pbio convert`: records as Parquet, CSV, JSON lines or Arrow, and JSO
 tables     the files of columns that `convert` writes
 from_json  JSON lines as records
 matching   `pbio diff`, `pbio match`, `pbio lineage`: which format reaches which
+generate   `pbio generate c`: a header with which a C program writes records
 hexdump    `pbio hexdump`: one place, byte by byte
 bp5        `pbio bp5`: ADIOS2's BP5 folders
 space      `pbio space`: channel spaces and the events in them; `derive`: derived channels
@@ -35,6 +36,7 @@ from pbio_spark.cli import (
     doctor,
     formats,
     gateway,
+    generate,
     hexdump,
     index,
     jar,
@@ -72,6 +74,7 @@ for verb in (
 app.add_typer(space.app, name="space")
 app.add_typer(gateway.app, name="gateway")
 app.add_typer(bp5.app, name="bp5")
+app.add_typer(generate.app, name="generate")
 
 
 def _version(wanted: bool) -> None:

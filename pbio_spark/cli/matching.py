@@ -178,6 +178,11 @@ def one_format(spec: str) -> Format:
     return chosen[0]
 
 
+def formats_beside(spec: str) -> tuple[Format, ...]:
+    """All formats of the file in a name."""
+    return _formats(_split(spec)[0])
+
+
 def _chosen(spec: str) -> list[Format]:
     """The first formats of the record types that the name fits, at least one. Raises PBIO_UNKNOWN_FORMAT."""
     path, which = _split(spec)

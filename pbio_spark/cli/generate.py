@@ -1,0 +1,83 @@
+"""`pbio generate c`: a header with which a C program writes records."""
+
+from __future__ import annotations
+
+import os
+from typing import Annotated
+
+import typer
+
+from pbio_spark.cli.console import printable, said_text, said_type
+from pbio_spark.cli.matching import formats_beside, one_format
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.chosen import split_choice
+from pbio_spark.formats.layout import record_to_format
+
+app = typer.Typer(help="Generate code for other languages.", no_args_is_help=True, rich_markup_mode=None)
+
+
+@app.command("c")
+def c_sender(
+    type_: Annotated[str, typer.Argument(metavar="TYPE", help="The record type.")],
+    output: Annotated[
+        str | None, typer.Option("--output", "-o", metavar="PATH", help="The header; by default standard output.")
+    ] = None,
+    machine: Annotated[str, typer.Option("--machine", help="The machine that the program is compiled for.")] = "native",
+    name: Annotated[
+        str | None, typer.Option("--name", help="The name of the struct in C; by default that of the type.")
+    ] = None,
+    older: Annotated[
+        list[str] | None, typer.Option("--older", metavar="TYPE", help="An older type; one for each --transform.")
+    ] = None,
+    transform: Annotated[
+        list[str] | None,
+        typer.Option("--transform", metavar="ECODE", help="Fills `old`, of the older type, from `new`; or @FILE."),
+    ] = None,
+) -> None:
+    """Write one C99 header with the struct of a record type, and functions that write its records to a file, a gateway
+    or a callback. It needs no library and allocates nothing.
+
+    TYPE is JSON, a file of JSON, a C header (FILE.h or FILE.h#STRUCT), or a file of records (FILE, FILE#NAME or
+    FILE#ID), whose format keeps its transforms.
+
+    \b
+    Examples:
+      pbio generate c '{"Load": {"host": "string", "values": "float64[]"}}' -o load.h
+      pbio generate c readings.ffs --machine cortex-m
+      pbio generate c '{"T": {"ms": "long"}}' --older '{"T": {"s": "long"}}' --transform '{ old.s = new.ms / 1000; }'
+    """
+    from pbio_spark.c_sender import format_to_header
+    from pbio_spark.formats.evolve import evolve
+
+    if len(older or ()) != len(transform or ()):
+        raise typer.BadParameter("give one --transform for each --older")
+    form, *described = _formats(type_, machine)
+    for said, code in zip(older or (), transform or (), strict=True):
+        old, *before = _formats(said, machine)
+        form, described = evolve(old, form, said_text(code)), [*described, old, *before]
+    text = format_to_header(form, machine, described, name)
+    if output is None:
+        print(text, end="")
+        return
+    sources = (split_choice(said.removeprefix("@"), os.path.exists)[0] for said in (type_, *(older or ())))
+    if os.path.exists(output) and any(os.path.exists(path) and os.path.samefile(path, output) for path in sources):
+        raise PbioError("PBIO_BAD_PATH", "the output would replace an input", file=output, hint="name another file")
+    with open(output, "w", encoding="utf-8") as file:
+        file.write(text)
+    print(f"{printable(output)}: a sender of {printable(form.name)} for the machine {machine}")
+
+
+def _formats(said: str, machine: str) -> list[Format]:
+    """The format of a TYPE, and those that its transforms lead to, as far as its file describes them."""
+    path, struct = split_choice(said, os.path.exists)
+    if said.lstrip().startswith(("{", "@")) or said.endswith(".json"):
+        is_file = not said.lstrip().startswith(("{", "@"))
+        return [record_to_format(said_type("@" + said if is_file else said), machine)]
+    if path.endswith(".h"):
+        return [Format.from_c(path, struct or None, machine=machine)]
+    found, known = [one_format(said)], {form.id: form for form in formats_beside(said)}
+    for form in found:  # grows during the loop
+        priors = [known[one.prior] for one in form.transforms if one.prior in known]
+        found += [prior for prior in priors if prior not in found]
+    return found

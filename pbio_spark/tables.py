@@ -47,6 +47,7 @@ from pbio_spark.storage.files import open_to_write
 from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.storage.settings import with_options
 from pbio_spark.wire import FileWriter
+from pbio_spark.wire.writer import codec_to_write
 
 log = logging.getLogger("pbio_spark")
 
@@ -62,7 +63,7 @@ _FIXED = frozenset({bool, int, float, str, bytes, type(None)})
 _SUBSCRIBE = "pbio_spark.ChannelSpace.open(path).channel(name).subscribe(...) reads the events of a channel"
 
 _DECIDED_BY_A_FORMAT = ("machine", "byte_order", "pointer_size", "nulls", "format_name", "transforms", "write_format")
-_OF_ONE_FILE = (*_DECIDED_BY_A_FORMAT, "null_value", "format_store", "kafka", "storage")
+_OF_ONE_FILE = (*_DECIDED_BY_A_FORMAT, "null_value", "compression", "format_store", "kafka", "storage")
 
 
 def read(paths: Path | Sequence[Path], **options: Any) -> Iterator[dict[str, Any]]:
@@ -167,8 +168,9 @@ def open_writer(
         append: continue an existing file; only on the local disk.
         indexed: interleave FFS's index blocks.
         beside: more formats for the file to describe, such as the targets of a format's transforms.
-        options: writing options of the data source that apply to a single file: `machine`, `nullValue`, `formatStore`;
-            for an Arrow schema also `nulls`, `formatName`, `transforms`, `writeFormat`.
+        options: writing options of the data source that apply to a single file: `machine`, `nullValue`, `formatStore`,
+            `compression` (by default that of the suffix: .zst, .lz4, .gz, .bz2); for an Arrow schema also
+            `nulls`, `formatName`, `transforms`, `writeFormat`.
 
     Raises:
         PbioError: PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNSUPPORTED_TYPE, PBIO_BAD_TYPE, PBIO_BAD_NAME,
@@ -196,7 +198,7 @@ def open_writer(
     formats = list(beside) if isinstance(beside, Iterable) else [beside]
     for one in formats:
         check_format(one)
-    file = _open(path, append=append, indexed=indexed)
+    file = _open(path, parsed.compression, append=append, indexed=indexed)
     for one in (form, *priors, *formats):
         file.describe(one)
     file.flush()
@@ -365,7 +367,7 @@ def _format_of(type_: RecordType, options: Options, given: Mapping[str, str]) ->
     return record_to_format(type_, machine_of(options))
 
 
-def _open(path: Path, *, append: bool, indexed: bool) -> FileWriter:
+def _open(path: Path, compression: str | None, *, append: bool, indexed: bool) -> FileWriter:
     fs, target = locate(path)
     if append and not is_local(fs):
         hint = "write another file beside it: readers take a folder"
@@ -373,8 +375,11 @@ def _open(path: Path, *, append: bool, indexed: bool) -> FileWriter:
     try:
         with translated(target, fs):
             if is_local(fs):
-                return FileWriter(target, indexed=indexed, append=append and os.path.exists(target))
-            return FileWriter(open_to_write(fs, target), indexed=indexed, owned=True)
+                append = append and os.path.exists(target)
+                return FileWriter(target, indexed=indexed, append=append, compression=compression)
+            codec = codec_to_write(compression, target, indexed=indexed)
+            name = None if codec is None else codec.name
+            return FileWriter(open_to_write(fs, target), indexed=indexed, owned=True, compression=name)
     except FileNotFoundError:
         reason, hint = "the folder of the file does not exist", "make it first"
         raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=os.fspath(path), hint=hint) from None

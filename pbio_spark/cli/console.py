@@ -19,6 +19,7 @@ import typer
 from ecode.errors import valid_text
 from pbio_spark.errors import PbioError, after_record
 from pbio_spark.quantities import parse_duration, parse_size
+from pbio_spark.storage.compressed import decompressed
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import opened as open_path
 from pbio_spark.storage.files import saved_text
@@ -144,7 +145,7 @@ def opened(path: str) -> Iterator[BinaryIO]:
     if path == "-":
         source, start = _standard_input()
         source.seek(start)
-        yield source
+        yield source if start else decompressed(source, "standard input")
     else:
         with open_path(path) as file:
             yield file
@@ -157,6 +158,7 @@ def _standard_input() -> tuple[BinaryIO, int]:
         return sys.stdin.buffer, sys.stdin.buffer.tell()
     file = tempfile.TemporaryFile()  # noqa: SIM115 - it lives as long as the process
     copyfileobj(sys.stdin.buffer, file)
+    file.flush()
     return file, 0
 
 

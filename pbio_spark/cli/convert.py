@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated
 
@@ -16,6 +16,8 @@ from pbio_spark.cli.matching import one_format
 from pbio_spark.cli.query import ColumnsFlag, PredicateFlag, queried
 from pbio_spark.cli.tables import FileKind, table_writer, target_of
 from pbio_spark.errors import PbioError
+from pbio_spark.storage.codecs import Codec, codec_of_name, without_codec_suffix
+from pbio_spark.storage.compressed import Compressing
 from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.wire import MAGIC
 from pbio_spark.wire.writer import format_to_item
@@ -80,8 +82,8 @@ def convert(
     """Write the records of all files, of any version and machine, into one file of columns; whole or not at all.
 
     The suffix of PATH selects the kind: .parquet, .csv, .jsonl (or .json, .ndjson), .arrow. Files of JSON lines, by
-    their names, become records: PATH then ends in .ffs or .pbio, and the type comes from --type, from --like, or from
-    the lines.
+    their names, become records: PATH then ends in .ffs or .pbio, with .zst, .lz4, .gz or .bz2 after that to
+    compress it, and the type comes from --type, from --like, or from the lines.
 
     With --type, the type itself says what may be null: pointers, such as "*date", "*double" and "*(string[])", and
     strings. --nulls is for a type that comes from the lines.
@@ -108,7 +110,10 @@ def convert(
         if kind is FileKind.PBIO:
             form = _record_type(paths, target, type_, like, nulls)
             is_inferred = type_ is None and like is None
-            rows, what = _to_records(paths, partial, form, null_value, is_inferred=is_inferred), form.name
+            rows, what = (
+                _to_records(paths, partial, form, null_value, codec_of_name(target), is_inferred=is_inferred),
+                form.name,
+            )
         elif is_query:
             table = queried(files, columns, predicate, formatName=name and [name], recursiveFieldMaxDepth=depth)
             rows, what = _write(table, partial, kind, guard_formulas), "the query"
@@ -208,14 +213,16 @@ def _to_columns(
             with opened(path) as file:
                 size = file.seek(0, os.SEEK_END)
                 bar.reset(task, total=size, description=printable(os.path.basename(path)))
-                watched = bar.wrap_file(file, total=size, task_id=task)
-                for batch in read_batches(plan, FilePart(path), watched):
+                for batch in read_batches(plan, FilePart(path), file):
                     writer.write_batch(batch)
+                    bar.update(task, completed=file.tell())
                     rows += batch.num_rows
     return rows, plan.selection.names[0]
 
 
-def _to_records(paths: Sequence[str], partial: str, form: Format, null_value: str | None, *, is_inferred: bool) -> int:
+def _to_records(
+    paths: Sequence[str], partial: str, form: Format, null_value: str | None, codec: Codec | None, *, is_inferred: bool
+) -> int:
     """Write JSON lines as records. Returns their number."""
     from pbio_spark.cli.from_json import lines_of, lines_to_records
     from pbio_spark.columns import null_replacement
@@ -226,7 +233,7 @@ def _to_records(paths: Sequence[str], partial: str, form: Format, null_value: st
         raise typer.BadParameter(f"--null-value is {null_replacement.__doc__}") from None
     rows = 0
     try:
-        with open(partial, "wb") as file:
+        with open(partial, "wb") as stored, closing(Compressing(stored, codec) if codec else stored) as file:
             file.write(MAGIC + format_to_item(form))
             for batch, items in lines_to_records(lines_of(paths), form, value):
                 file.write(items.buffer)
@@ -256,7 +263,7 @@ def _record_type(
         )
     if type_ is None and like is None:
         schema = infer_columns(lines_of(paths))
-        stem = os.path.splitext(os.path.basename(target))[0]
+        stem = os.path.splitext(os.path.basename(without_codec_suffix(target)))[0]
         way: Nulls = "none" if nulls is None else "mask" if nulls is NullsWay.MASK else "pointer"
         try:
             return record_to_format(columns_to_record(schema, stem, way))

@@ -13,6 +13,7 @@ from pbio_spark.cli.console import opened, printable, progress_bar
 from pbio_spark.columns import Encoded, NullValue, RowWriter
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.values.json_lines import JsonLine, read_json_lines
 from pbio_spark.values.rows import rows_to_batch
 
@@ -24,7 +25,7 @@ _ROW = re.compile(r"row (\d+)")
 
 def is_lines(path: str) -> bool:
     """Whether the name of a file says that it has JSON lines."""
-    return Path(path).suffix.lower() in LINES
+    return Path(without_codec_suffix(path)).suffix.lower() in LINES
 
 
 def lines_of(paths: Sequence[str]) -> Iterator[JsonLine]:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import PurePath
 from typing import Annotated
 
 import typer
 
 from pbio_spark.cli.console import Files, printable, progress_bar, report
+from pbio_spark.errors import PbioError
 
 
 def index(
@@ -26,26 +28,31 @@ def index(
       pbio index readings.ffs
     """
     from pbio_spark.options.options import Options
-    from pbio_spark.scan.listing import list_files
+    from pbio_spark.scan.listing import ListedFile, list_files
     from pbio_spark.scan.outlines import file_to_outline
-    from pbio_spark.storage.files import opened
+    from pbio_spark.storage.compressed import decompressed, frames_of
+    from pbio_spark.storage.files import opened_as_stored
     from pbio_spark.storage.locations import locate
-    from pbio_spark.wire.hints.sidecar import write_sidecar
+    from pbio_spark.wire.hints.sidecar import Outline, write_sidecar
+
+    def outline_of(file: ListedFile) -> Outline:
+        with opened_as_stored(file.path) as stored:
+            name = printable(PurePath(file.path).name)
+            source = decompressed(bar.wrap_file(stored, total=file.size, description=name), file.path)
+            outline, error = file_to_outline(replace(file, frames=frames_of(source)), source, ranged=True)
+            if error is not None:
+                raise error
+            return outline.with_sums(source) if checksums else outline
 
     failed = False
     with progress_bar() as bar:
         for file in list_files(files, Options(recursive_file_lookup=True)):
-            with opened(file.path) as source:
-                name = printable(PurePath(file.path).name)
-                wrapped = bar.wrap_file(source, total=file.size, description=name)
-                outline, error = file_to_outline(file, wrapped, ranged=True)
-            if error is not None:
+            try:
+                outline = outline_of(file)
+            except PbioError as error:
                 report(error)
                 failed = True
                 continue
-            if checksums:
-                with opened(file.path) as source:
-                    outline = outline.with_sums(source)
             write_sidecar(*locate(file.path), outline)
             records, places = sum(outline.counts), len(outline.points)
             print(f"{printable(file.path)}: formats: {len(outline.formats)}, records: {records}, places: {places}")

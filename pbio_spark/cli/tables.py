@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO, Protocol
 
 from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError
+from pbio_spark.storage.codecs import without_codec_suffix
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -54,7 +55,8 @@ class TableWriter(Protocol):
 def target_of(path: str, said: FileKind | None) -> FileKind:
     """The kind of file at a path: Parquet, with a note, if neither `--to` nor its suffix says it."""
     suffix = PurePath(path).suffix.lower()
-    found = said or SUFFIXES.get(suffix)
+    is_records = SUFFIXES.get(PurePath(without_codec_suffix(path)).suffix.lower()) is FileKind.PBIO
+    found = said or (FileKind.PBIO if is_records else SUFFIXES.get(suffix))
     if found is None:
         hint = did_you_mean(suffix, SUFFIXES) or "--to chooses another kind"
         print(f"the output has no known suffix, so it is Parquet; {hint}", file=sys.stderr)

@@ -491,6 +491,13 @@ class Options:
         doc="How readers find the places to split a large file: through a small file next to it, through FFS's "
         "index blocks, or not at all.",
     )
+    compression: Literal["none", "uncompressed", "zstd", "lz4", "gzip", "bzip2"] | None = option(
+        values.one_of("none", "uncompressed", "zstd", "lz4", "gzip", "bzip2"),
+        None,
+        Scope.WRITE,
+        doc="The codec of written files; see [compression](../spark/compression.md). By default Spark does not "
+        "compress, and `open_writer` goes by the suffix of its file. Readers need no option.",
+    )
     checksums: bool = option(
         values.boolean,
         False,

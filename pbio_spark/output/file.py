@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 from typing import TYPE_CHECKING
 from zlib import crc32
 
@@ -12,6 +13,8 @@ import numpy as np
 from ecode.native import Kernel
 from pbio_spark.columns import ITEM_HEAD, Encoded, RangeMaker
 from pbio_spark.formats import Format
+from pbio_spark.storage.codecs import codec_of_name
+from pbio_spark.storage.compressed import Compressing, Frames
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import make_folder, open_to_write
 from pbio_spark.wire import MAGIC, FileWriter
@@ -32,6 +35,7 @@ class WrittenFile:
         format: of its records.
         points, sums: places to split it, and checksums of the bytes between them (`wire.hints.sidecar`).
         ranges: the ranges of values there; None without an outline.
+        frames: of a compressed file, in which each point starts one.
     """
 
     path: str
@@ -41,13 +45,14 @@ class WrittenFile:
     points: tuple[Point, ...]
     sums: tuple[int, ...] = ()
     ranges: Ranges | None = None
+    frames: Frames | None = None
 
 
 class OutputFile:
     """A file of records of the first of some formats; it also describes the others.
 
     With `indexed` it takes bare records and interleaves FFS's index; otherwise it takes whole data items, with
-    checksums (`summed`) and ranges of values (`ranged`) if requested.
+    checksums (`summed`) and ranges of values (`ranged`) if requested. The suffix of `path` says how it is compressed.
     """
 
     def __init__(
@@ -65,6 +70,7 @@ class OutputFile:
         with translated(full, fs):
             make_folder(fs, full.rpartition("/")[0])
         self._file = open_to_write(fs, full)
+        self._compressing = None if (codec := codec_of_name(path)) is None else Compressing(self._file, codec)
         self.path = path
         self.records = 0
         self._format = formats[0]
@@ -115,7 +121,11 @@ class OutputFile:
     def _write(self, data: object, ends: Sequence[int] = ()) -> None:
         """Write bytes; blocks end at these offsets."""
         view = memoryview(data)  # type: ignore[arg-type]
-        self._file.write(view)
+        if self._compressing is None:
+            self._file.write(view)
+        else:
+            for start, end in pairwise((0, *ends, len(view))):
+                self._compressing.write(view[start:end])
         if self._summed:
             start = 0
             for end in ends:
@@ -129,10 +139,11 @@ class OutputFile:
         if self._indexed is not None:
             self._indexed.close()
             self._size = self._file.tell()
-        self._file.close()
+        (self._compressing or self._file).close()
+        frames = None if self._compressing is None else self._compressing.frames
         sums = (*self._sums, self._sum) if self._summed else ()
         ranges = self._ranges.made(len(self._points) + 1) if self._ranges is not None else None
-        return WrittenFile(self.path, self._format, self._size, self.records, tuple(self._points), sums, ranges)
+        return WrittenFile(self.path, self._format, self._size, self.records, tuple(self._points), sums, ranges, frames)
 
     def discard(self) -> None:
         """Abandon the file; it is removed with its folder."""

@@ -33,11 +33,12 @@ from pbio_spark.output.write_format import (
     several_there,
 )
 from pbio_spark.storage.errors import into_what_is_there, translated
-from pbio_spark.storage.files import make_folder, move_file, remove_folder
+from pbio_spark.storage.files import make_folder, move_file, opened, remove_folder
 from pbio_spark.storage.listing import find_entry, space_above
 from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.wire.hints.ranges import Ranges
 from pbio_spark.wire.hints.sidecar import Outline, write_sidecar
+from pbio_spark.wire.writer import codec_to_write
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -98,6 +99,8 @@ class WriteJob:
         if options.checksums and options.index != "sidecar":
             reason = f"checksums are in the small file beside each file, which index={options.index} does not write"
             raise PbioError("PBIO_BAD_OPTION", reason, hint="leave out index, or checksums")
+        codec = codec_to_write(options.compression, indexed=options.index == "ffs")
+        self.suffix = ".ffs" if codec is None else f".ffs{codec.suffixes[0]}"
         self.path = path
         self.options = options
         self.overwrite = overwrite
@@ -206,8 +209,9 @@ class WriteJob:
                     True,
                     sums=file.sums,
                     ranges=self._ranges(file),
+                    frames=file.frames,
                 )
-                with fs.open(target, "rb") as source:
+                with opened(full_path(fs, target), file.frames) as source:
                     write_sidecar(fs, target, outline.with_samples(source))
         kept = {f"{root}/{file.path}" for file in written}
         for path in replaced:
@@ -252,7 +256,7 @@ class WriteJob:
 
         It is in the folder of rows with null partition columns, since all files must be partitioned alike.
         """
-        path = f"{self.folders.of_nulls()}part-00000-{self.id[:8]}.ffs"
+        path = f"{self.folders.of_nulls()}part-00000-{self.id[:8]}{self.suffix}"
         return self.output(fs, f"{root}/{self.staging}", path, self.format).close()
 
     def _ranges(self, file: WrittenFile) -> tuple[Ranges, ...]:
@@ -327,7 +331,7 @@ class _Task:
         if file is None:
             if len(self._open) == OPEN_FILES:
                 self._done.append(self._open.pop(next(iter(self._open))).close())
-            path = f"{folder}{self._name}-{self._made:04}.ffs"
+            path = f"{folder}{self._name}-{self._made:04}{self._job.suffix}"
             file = self._job.output(self._fs, self._staging, path, self._encoder.plan.format)
             self._made += 1
         self._open[folder] = file

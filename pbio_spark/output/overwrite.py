@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from pbio_spark.errors import PbioError
 from pbio_spark.scan.listing import refuse_folder_of_spaces, unescape_name
+from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import opened
 from pbio_spark.storage.globs import is_hidden
@@ -62,7 +63,7 @@ def replaced_files(fs: AbstractFileSystem, root: str, folders: Collection[str] |
         raise _refusal(fs, root, "an overwrite does not follow links, and records would stay in", linked)
     with ThreadPoolExecutor(THREADS) as pool:
         is_data = dict(zip(read, pool.map(lambda path: _is_data(fs, path), read), strict=True))
-    data = [path for path in read if is_data[path] and path.endswith(SUFFIXES)]
+    data = [path for path in read if is_data[path] and without_codec_suffix(path).endswith(SUFFIXES)]
     others = [path for path in shown if path not in set(data)]
     misnamed = [path for path in others if is_data.get(path)]
     if misnamed:
@@ -156,7 +157,7 @@ def _is_data(fs: AbstractFileSystem, path: str) -> bool:
     except FileNotFoundError:  # a broken link
         return False
     except PbioError as error:
-        if error.code not in ("PBIO_NOT_FFS", "PBIO_PATH_NOT_FOUND"):
+        if error.code not in ("PBIO_NOT_FFS", "PBIO_PATH_NOT_FOUND", "PBIO_BAD_COMPRESSION"):
             raise
         return False  # a pipe, or a link to a folder or to itself
 

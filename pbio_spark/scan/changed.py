@@ -7,6 +7,7 @@ from typing import BinaryIO
 
 from pbio_spark.errors import PbioError
 from pbio_spark.scan.planning import Split
+from pbio_spark.storage.compressed import frames_of
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import Scanner
 from pbio_spark.wire.hints.index import last_block
@@ -18,12 +19,17 @@ HINT = "start the query again; have writers create new files and rename them whe
 def check_planned(split: Split, source: BinaryIO, found: FileVersion) -> None:
     """Raise PBIO_FILE_CHANGED if splits would take the rows of one file from two, or from two states of it.
 
-    A file that only grew is as planned. A split that reads a file of the planned size whole takes what it finds.
+    A file that only grew is as planned. A split that reads a file of the planned size whole takes what it finds,
+    unless it relies on the places of frames.
     Where neither time nor identity decides, the split's samples do.
     """
     file = split.file
-    is_size, is_time = found.size == file.size, bool(found.modified) and found.modified == file.modified
-    if found.size < file.size or (is_size and (split.start, split.end) == (0, file.size)):
+    is_size, is_time = found.size == file.version.size, bool(found.modified) and found.modified == file.modified
+    if found.size < file.version.size:
+        if file.frames is not None:
+            check_size(split, source, found)  # before it seems corrupt
+        return
+    if is_size and (split.start, split.end) == (0, file.size) and file.frames is None:
         return
     is_another = file.version.is_another(found)
     if is_another and not is_time:  # with the same time, the file system may only have numbered its files anew
@@ -36,14 +42,16 @@ def check_planned(split: Split, source: BinaryIO, found: FileVersion) -> None:
 
 def check_unchanged(split: Split, source: BinaryIO, before: FileVersion, after: FileVersion) -> None:
     """Raise PBIO_FILE_CHANGED if a file was rewritten in place while its split was read."""
-    if after != before and after.size >= split.file.size:
+    if after != before and after.size >= split.file.version.size:
         _check_bytes(split, source, "while it was read", is_rewritten=after.size == before.size)
 
 
-def check_size(split: Split, found: FileVersion) -> None:
+def check_size(split: Split, source: BinaryIO, found: FileVersion) -> None:
     """Refuse a file that ends before its split: truncation at an item boundary leaves no other trace."""
-    if found.size < split.end:
-        reason = f"the file had {split.file.size} bytes when it was listed and has {found.size} now"
+    frames = frames_of(source)
+    if found.size < (split.end if frames is None else frames.stored):
+        size = split.file.size if frames is None else frames.stored
+        reason = f"the file had {size} bytes when it was listed and has {found.size} now"
         reason += ": it was truncated or overwritten meanwhile"
         raise PbioError("PBIO_ROWS_GONE", reason, file=split.file.path, hint=HINT)
 
@@ -53,7 +61,7 @@ def check_sums(split: Split, source: BinaryIO, found: FileVersion) -> None:
 
     A block that holds some of what appending overwrites is not compared if the file grew.
     """
-    changed = _overwritten(split, source) if split.blocks and found.size > split.file.size else range(0)
+    changed = _overwritten(split, source) if split.blocks and found.size > split.file.version.size else range(0)
     for block in split.blocks:
         if not _meet(range(block.start, block.end), changed):
             block.check(source, split.file.path)
@@ -74,6 +82,8 @@ def _check_bytes(split: Split, source: BinaryIO, when: str, *, is_rewritten: boo
 
 def _overwritten(split: Split, source: BinaryIO) -> range:
     """The bytes that a writer overwrites when it ends or appends: those of the last index block, if there is one."""
+    if split.file.frames is not None:
+        return range(0)
     with suppress(PbioError):  # not an FFS file any more
         return last_block(Scanner(source, split.file.path), split.file.size)
     return range(0)

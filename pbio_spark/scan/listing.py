@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError
+from pbio_spark.storage.compressed import Frames
 from pbio_spark.storage.globs import compile_glob, expand, is_glob, is_hidden, is_literal, unescape
 from pbio_spark.storage.listing import SPACE, PathEntry, find_entry, folder_entries, space_above
 from pbio_spark.storage.locations import check_key, from_where, full_path, locate
@@ -40,16 +41,19 @@ class ListedFile:
         version: at the time of listing.
         partition: name and value of each `k=v` folder between the root and the file; None is a null.
         has_sidecar: whether it has a sidecar, which may be outdated.
+        frames: if it is compressed and they have been found.
     """
 
     path: str
     version: FileVersion
     partition: tuple[tuple[str, str | None], ...] = ()
     has_sidecar: bool = False
+    frames: Frames | None = None
 
     @property
     def size(self) -> int:
-        return self.version.size
+        """The number of plain bytes, as far as it is known."""
+        return self.version.size if self.frames is None else self.frames.size
 
     @property
     def modified(self) -> float:

@@ -12,10 +12,14 @@ import hashlib
 import logging
 import os
 import tempfile
+from bisect import bisect_left
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from io import BytesIO
 from pathlib import Path
 from typing import BinaryIO
 
@@ -29,8 +33,10 @@ from pbio_spark.formats.store import FormatStore
 from pbio_spark.options.options import Options
 from pbio_spark.scan.listing import ListedFile, list_files
 from pbio_spark.scan.query.store import store_of
-from pbio_spark.storage.files import opened
+from pbio_spark.storage.compressed import decompressed, frames_of
+from pbio_spark.storage.files import opened_as_stored
 from pbio_spark.storage.locations import locate
+from pbio_spark.storage.version import FileVersion
 from pbio_spark.versions import LaterVersionError
 from pbio_spark.wire import IndexCheck, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.hints.sidecar import STEP, Outline, Point, outline_from_json, outline_to_json, read_sidecar
@@ -49,6 +55,8 @@ THREADS = 8
 CHUNKS = BatchLimits(1 << 16, 8 << 20)
 """What a walk reads at once, in bytes."""
 
+_Found = tuple[Outline, PbioError | None]
+
 log = logging.getLogger("pbio_spark.source")
 
 
@@ -66,6 +74,7 @@ def outline_files(
     tolerates them; PBIO_PATH_NOT_FOUND unless `ignoreMissingFiles` does.
     """
     store = store_of(options)
+    files = [replace(file, frames=None) if file.frames else file for file in files]
     walked: set[str] = set()
     budget = options.scan_limit
     for file in sorted(files, key=lambda file: file.size):
@@ -101,7 +110,20 @@ def outline_files(
         return found
 
     with ThreadPoolExecutor(min(THREADS, os.cpu_count() or 1)) as pool:
-        return list(pool.map(outline, files))
+        outlines = list(pool.map(outline, files))
+    _refuse_truncated(files, outlines, options)
+    return outlines
+
+
+def _refuse_truncated(files: Sequence[ListedFile], outlines: Sequence[Outline], options: Options) -> None:
+    """Raise PBIO_TRUNCATED if that is why no format was found: a codec yields nothing of a truncated block."""
+    is_strict = options.truncated_tail in (None, "error") and options.mode == "FAILFAST"
+    if is_strict and not options.ignore_corrupt_files and not any(outline.formats for outline in outlines):
+        for file, outline in zip(files, outlines, strict=True):
+            if outline.frames is not None and outline.frames.is_truncated:
+                reason = "the compressed file is truncated: it ends inside a frame, before its first format"
+                hint = "copy it again, or wait until it is complete"
+                raise TruncatedError("PBIO_TRUNCATED", reason, file=file.path, hint=hint)
 
 
 def outlines_to_formats(outlines: Iterable[Outline]) -> tuple[Format, ...]:
@@ -129,19 +151,38 @@ def _outline(
         known = None
     if known is not None and not is_read:
         return known, None
-    with opened(file.path) as source:
-        if known is not None and known.fits(source, cuts(known.points, file.size, options)):
-            return known, None
+    with opened_as_stored(file.path) as stored:
+        if known is not None:
+            source = stored if known.frames is None else decompressed(stored, file.path, known.frames)
+            if known.fits(source, cuts(known.points, known.size, options)):
+                return known, None
         if known is not None and known.sums and not options.ignore_corrupt_files:
             reason = "the file has the size and the time that its outline names, but other bytes"
             hint = "restore the file, or rewrite its outline with `pbio index --checksums`"
             return known, PbioError("PBIO_CHECKSUM", reason, file=file.path, hint=hint)
-        found, error = _by_heads(file, source) or file_to_outline(
-            file, source, None if walk else HEAD, store, resync=options.resync
-        )
+        stored.seek(0)
+        source = decompressed(stored, file.path)
+        walker = partial(file_to_outline, stop=None if walk else HEAD, store=store, resync=options.resync)
+        if source is stored:
+            found, error = _by_heads(file, source) or walker(file, source)
+        else:
+            found, error = _of_compressed(file, source, walker, is_head=not walk)
     if file.size >= REMEMBERED and error is None and store is None:
         _remember(file, found)
     return found, error
+
+
+def _of_compressed(
+    file: ListedFile, source: BinaryIO, walker: Callable[[ListedFile, BinaryIO], _Found], *, is_head: bool
+) -> _Found:
+    """Finding the frames costs a pass over the file. If only its head matters, that is left to the task."""
+    try:
+        if is_head and len(head := source.read(2 * HEAD)) == 2 * HEAD:
+            found, error = walker(replace(file, version=FileVersion(len(head), file.modified)), BytesIO(head))
+            return replace(found, size=file.size), error
+        return walker(replace(file, frames=frames_of(source)), source)
+    except PbioError as corrupt:
+        return Outline(file.size, file.modified, (), (), (), False), corrupt
 
 
 def cuts(points: Sequence[Point], size: int, options: Options) -> Iterator[Point]:
@@ -180,10 +221,10 @@ def file_to_outline(
     try:
         for chunk in chunker.chunks(0, file.size if stop is None else min(stop, file.size), 0):
             error = chunk.error or error
-            numbers, found = np.unique(chunk.formats, return_counts=True)
-            counts.update(dict(zip(numbers.tolist(), found.tolist(), strict=True)))
+            numbers, records = np.unique(chunk.formats, return_counts=True)
+            counts.update(dict(zip(numbers.tolist(), records.tolist(), strict=True)))
             while points_of is None:
-                row = int(np.searchsorted(chunk.positions, (points[-1].offset if points else 0) + STEP - chunk.offset))
+                row = int(np.searchsorted(chunk.positions, _next_point(points, file) - chunk.offset))
                 if row == len(chunk.positions):
                     break
                 ordinal = chunk.ordinal + row if chunk.is_counted else None
@@ -197,7 +238,17 @@ def file_to_outline(
     found_of = tuple(counts[number] for number in range(len(formats)))
     ranges = finder.made(formats, len(points) + 1) if ranged and is_whole else ()
     outline = Outline(file.size, file.modified, formats, found_of, tuple(points), is_whole, ranges=ranges)
-    return _made(outline, source), error
+    return _made(replace(outline, frames=file.frames), source), error
+
+
+def _next_point(points: Sequence[Point], file: ListedFile) -> int:
+    """The least offset of the next point: reading a compressed file can start only where a frame does."""
+    least = (points[-1].offset if points else 0) + STEP
+    if file.frames is None:
+        return least
+    starts = file.frames.starts
+    number = bisect_left(starts, (least, 0))
+    return starts[number][0] if number < len(starts) else file.size
 
 
 def _made(outline: Outline, source: BinaryIO) -> Outline:

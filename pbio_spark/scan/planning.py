@@ -90,6 +90,7 @@ def plan_partitions(
         plan: the plan of reading them, whose filter and predicate exclude files and blocks.
         parallelism: how many tasks can run at once, if known. Without `maxPartitionBytes`, it decides their sizes.
     """
+    files = _with_frames(files, outlines)
     if plan is not None and plan.pushdown is not None:
         are_read = may_have_rows(files, plan.pushdown.predicate, plan.selection.schema)
         files, outlines = list(compress(files, are_read)), list(compress(outlines, are_read))
@@ -99,6 +100,11 @@ def plan_partitions(
     splits = list(_kept_splits(files, outlines, replace(options, max_partition_bytes=each), plan))
     costs = [split.cost for split in splits]
     return list(map(tuple, shared_out(splits, costs, count_tasks(sum(costs), PARTITION_BYTES, parallelism, plan))))
+
+
+def _with_frames(files: Sequence[ListedFile], outlines: Sequence[Outline]) -> tuple[ListedFile, ...]:
+    pairs = zip(files, outlines, strict=True)
+    return tuple(file if file.frames is one.frames else replace(file, frames=one.frames) for file, one in pairs)
 
 
 def _kept_splits(
@@ -144,7 +150,7 @@ def _splits(
             continue
         start, sample_at = Point(0, 0), outline.sample_at
         for cut in (*cuts(outline.points, file.size, options), Point(file.size, None)):
-            if start.offset < cut.offset:
+            if start.offset < cut.offset or (file.frames is not None and not file.size):  # it may be truncated
                 places = (start.offset, file.size) if sample_at else ()
                 samples = tuple((place, sample_at[place]) for place in places)
                 yield _split(file, outline, start, cut.offset, samples)
@@ -213,7 +219,8 @@ def scan_files(
     are_read = may_have_rows(files, known.predicate, table)
     unread = frozenset(file.path for file, is_read in zip(files, are_read, strict=True) if not is_read)
     outlines = outline_files(files, options, all_formats=schema is None or is_request(options), unread=unread)
-    return FileScan(options, tuple(files), tuple(outlines), tuple(wanted_formats(outlines, options)), unread)
+    formats = tuple(wanted_formats(outlines, options))
+    return FileScan(options, _with_frames(files, outlines), tuple(outlines), formats, unread)
 
 
 def files_to_read(paths: Sequence[str], options: Options) -> list[ListedFile]:

@@ -163,7 +163,7 @@ def _with_next(split: Split, after: Split) -> Split:
 def is_as_listed(file: ListedFile) -> bool:
     """Whether a file has the size and the time that it had."""
     entry = find_entry(*locate(file.path))
-    return entry is not None and (entry.version.size, entry.version.modified) == (file.size, file.modified)
+    return entry is not None and (entry.version.size, entry.version.modified) == (file.version.size, file.modified)
 
 
 def is_as_planned(split: Split, source: BinaryIO) -> bool:

@@ -21,7 +21,8 @@ from pbio_spark.scan.partitions import partition_values, with_tested_folders
 from pbio_spark.scan.planning import FileScan, Split
 from pbio_spark.scan.query.plan import Coming, QueryPlanner
 from pbio_spark.scan.skipping import is_as_listed, is_as_planned, kept_parts
-from pbio_spark.storage.files import opened
+from pbio_spark.storage.compressed import frames_of
+from pbio_spark.storage.files import opened, opened_as_stored
 from pbio_spark.storage.version import FileVersion
 
 log = logging.getLogger("pbio_spark.source")
@@ -31,9 +32,9 @@ HASHED = 12
 
 FILE_ERRORS = frozenset(
     {"PBIO_NOT_FFS", "PBIO_BAD_BODY", "PBIO_BAD_LAYOUT", "PBIO_BAD_TYPE_STRING", "PBIO_BAD_OPT_INFO", "PBIO_BAD_ID"}
-    | {"PBIO_FORMAT_CONFLICT", "PBIO_CHECKSUM"}
+    | {"PBIO_FORMAT_CONFLICT", "PBIO_CHECKSUM", "PBIO_BAD_COMPRESSION"}
 )
-"""The errors that `ignoreCorruptFiles` tolerates: not an FFS file, broken formats, wrong checksums."""
+"""The errors that `ignoreCorruptFiles` tolerates: not an FFS file, broken formats, wrong checksums, corrupt frames."""
 
 
 def scan_to_plan(
@@ -74,7 +75,9 @@ def _plan(scan: FileScan, planner: QueryPlanner) -> ReadPlan:
 
 def open_split(split: Split) -> AbstractContextManager[BinaryIO]:
     """The file of a split. Raises what `opened` raises."""
-    return opened(split.file.path)
+    file = split.file
+    is_plain = file.frames is None and bool(split.start or split.skips)  # and a store need not send its start
+    return opened_as_stored(file.path) if is_plain else opened(file.path, file.frames)
 
 
 def read_splits(
@@ -129,8 +132,9 @@ def _read_split(
             before = FileVersion.of_open(source)
             if not is_stream:
                 check_planned(split, source, before)
+                split = _with_frames(split, source)
             if split.blocks:
-                check_size(split, before)  # or a truncated file would be a corrupt one, which may be tolerated
+                check_size(split, source, before)  # or a truncated file would be a corrupt one, which may be tolerated
             check_sums(split, source, before)
             parts: Iterable[tuple[int, int, int | None]] = kept_parts(split)
             if split.skips and not is_as_planned(split, source):
@@ -145,7 +149,7 @@ def _read_split(
                 finder = None if earlier is None else earlier.before(start)
                 yield from read_batches(replace(plan, formats=formats, errors=errors), part, source, finder)
             after = FileVersion.of_open(source)
-            check_size(split, after)
+            check_size(split, source, after)
             if not is_stream:
                 check_unchanged(split, source, before, after)
     except FileNotFoundError:
@@ -163,6 +167,13 @@ def _read_split(
         if not (is_tolerated or (options.ignore_missing_files and error.code == "PBIO_ROWS_GONE")):
             raise
         log.warning("%s", error)
+
+
+def _with_frames(split: Split, source: BinaryIO) -> Split:
+    """The split of a whole compressed file whose plain size planning has not found."""
+    if split.file.frames is not None or (frames := frames_of(source)) is None:
+        return split
+    return Split(replace(split.file, frames=frames), 0, frames.size, 0)
 
 
 def gather(batches: Iterable[pa.RecordBatch], limits: BatchLimits) -> Iterator[pa.RecordBatch]:

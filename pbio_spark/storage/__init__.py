@@ -8,6 +8,8 @@ errors     what a disk or a store raises, as PbioErrors
 version    which file a name leads to, and in which state
 listing    what is at a path, in a folder, and above it
 globs      globs as in Hadoop
+codecs     zstd, LZ4, gzip and bzip2: one frame
+compressed compressed files as the plain files that they hold
 files      opening, moving and removing
 atomic     files that appear whole: exclusive creation, and replacement
 backoff    waiting between attempts

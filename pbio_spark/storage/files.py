@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO, cast
 from ecode.text import TextError, read_text
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.backoff import Backoff
+from pbio_spark.storage.compressed import Frames, decompressed
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.locations import AZURE, BUCKETS, full_path, is_local, locate, protocols
 
@@ -24,8 +25,18 @@ _COPYING = 600.0
 
 
 @contextmanager
-def opened(path: str) -> Iterator[BinaryIO]:
-    """A file to read. Failures while it is open also become PbioErrors.
+def opened(path: str, frames: Frames | None = None) -> Iterator[BinaryIO]:
+    """A file to read; of a compressed one, the plain bytes, which `frames` locate if they are known.
+
+    Raises what `opened_as_stored` raises; PBIO_BAD_COMPRESSION while it is read.
+    """
+    with opened_as_stored(path) as stored:
+        yield decompressed(stored, path, frames)
+
+
+@contextmanager
+def opened_as_stored(path: str) -> Iterator[BinaryIO]:
+    """A file to read, compressed or not. Failures while it is open also become PbioErrors.
 
     It opens only regular files, since a pipe would wait for a writer.
 

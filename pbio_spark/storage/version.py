@@ -11,6 +11,8 @@ from datetime import datetime
 from functools import cache
 from typing import Any, BinaryIO, Self
 
+from pbio_spark.storage.compressed import Decompressed
+
 _STATX = struct.Struct("<I28xQQ32x" + "qI4x" * 3 + "8xII")
 """Of `struct statx`: what it holds, inode, size, the times of birth, change and modification, and the device."""
 _AT_FDCWD, _AT_EMPTY_PATH, _BASIC, _BTIME = -100, 0x1000, 0x7FF, 0x800
@@ -21,7 +23,7 @@ class FileVersion:
     """A file at one moment. A file that is renamed keeps an equal version.
 
     Attributes:
-        size: in bytes.
+        size: in bytes, as stored.
         modified: in seconds since 1970; 0 if the file system does not say.
         identity: `device:inode`, which may be reused, or an object's ETag, which changes when it is replaced; empty if
             unknown.
@@ -49,7 +51,9 @@ class FileVersion:
     @classmethod
     def of_open(cls, source: BinaryIO) -> Self:
         """Of an open file; an object has no time, and the ETag that the store reported on opening."""
-        size = source.seek(0, os.SEEK_END)
+        source = source.stored if isinstance(source, Decompressed) else source
+        position, size = source.tell(), source.seek(0, os.SEEK_END)
+        source.seek(position)
         try:
             return cls.of_stat(os.fstat(source.fileno()))
         except (OSError, AttributeError):

@@ -26,6 +26,7 @@ from typing import NoReturn
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.lookup3 import id_length
+from pbio_spark.storage.compressed import is_truncated
 from pbio_spark.wire.header import length_word
 from pbio_spark.wire.window import CHUNK, Source, Window
 
@@ -57,6 +58,14 @@ class TruncatedError(PbioError):
 
     Everything before `offset`, an item boundary, is sound, and reading can continue there once the file has grown.
     """
+
+
+def truncated_frame(source: Source, name: str, offset: int) -> TruncatedError | None:
+    """The error of a compressed file that ends inside a frame, even if that is between two items; None for others."""
+    if not is_truncated(source):
+        return None
+    reason = f"the compressed file is truncated: it ends inside a frame, and has only {offset} bytes of whole items"
+    return TruncatedError("PBIO_TRUNCATED", reason, file=name, offset=offset, hint=_TAIL)
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,6 +140,8 @@ class Scanner:
                 self.ordinal += 1
             self.offset = item.end
             yield item
+        if self.offset >= size and (error := truncated_frame(self.window.source, self.window.name, size)):
+            raise error
 
     def read(self, item: Item) -> bytes:
         """The payload of an item."""
@@ -272,7 +283,7 @@ class Scanner:
         return len(word) == word_size and int.from_bytes(word, form.byte_order) == length
 
     def _end_early(self, offset: int, needed: int, present: int) -> NoReturn:
-        raise TruncatedError(
+        raise truncated_frame(self.window.source, self.window.name, offset) or TruncatedError(
             "PBIO_TRUNCATED",
             f"truncated at offset {offset}: the item has {needed} bytes, but {present} are present",
             file=self.window.name,
@@ -287,6 +298,7 @@ _FFS_HEAD = "an FFS file starts with 43 56 ff a9"
 _COMPRESSED = {
     b"\x1f\x8b": "gzip",
     b"\x28\xb5\x2f\xfd": "zstd",
+    b"\x04\x22\x4d\x18": "LZ4",
     b"BZh": "bzip2",
     b"\xfd7zXZ": "xz",
     b"PK\3\4": "ZIP",
@@ -323,7 +335,7 @@ def _what_it_is(head: bytes, name: str) -> tuple[str, str]:
         )
     for start, what in _COMPRESSED.items():
         if head.startswith(start):
-            return f"this is a {what} file", "decompress it first: FFS files are read as they are"
+            return f"this is a {what} file", "decompress it first; files named .zst, .lz4, .gz or .bz2 need not be"
     for start, (what, hint) in _OTHERS.items():
         if head.startswith(start):
             return f"this is {what} file", hint

@@ -9,6 +9,8 @@ from typing import BinaryIO, Self, cast
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.storage.codecs import CODECS, Codec, codec_of_frame, codec_of_name
+from pbio_spark.storage.compressed import Compressing, decompressed
 from pbio_spark.storage.files import open_to_write
 from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.wire.attributes import Attribute, attributes_to_bytes
@@ -37,6 +39,19 @@ def _opened(file: str | os.PathLike[str] | BinaryIO, *, append: bool) -> tuple[B
         raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=path, hint=hint) from None
 
 
+def codec_to_write(compression: str | None, path: str = "", *, indexed: bool) -> Codec | None:
+    """The codec that the option `compression` names, or else the suffix of a path. Raises PBIO_BAD_OPTION."""
+    if compression not in (None, "none", "uncompressed", *CODECS):
+        hint = f"the codecs are {', '.join(CODECS)} and none"
+        raise PbioError("PBIO_BAD_OPTION", f"unknown compression {compression!r}", hint=hint)
+    codec = codec_of_name(path) if compression is None else CODECS.get(compression)
+    if codec is not None and indexed:
+        reason = f"FFS's index blocks are filled in afterwards, which a file compressed with {codec.name} cannot be"
+        hint = "leave out the index: a sidecar index splits compressed files; or give compression=none"
+        raise PbioError("PBIO_BAD_OPTION", reason, file=path or None, hint=hint)
+    return codec
+
+
 class FileWriter:
     """An FFS file being written; a context manager.
 
@@ -46,10 +61,12 @@ class FileWriter:
         append: continue at the end of a file, which must be readable and whole; an indexed file continues in its last
             block.
         owned: close a file object that the caller passed; otherwise it stays open.
+        compression: zstd, lz4, gzip, bzip2 or none. By default that of the file to append to, or else that of the
+            suffix of a path. A compressed file has no index blocks.
 
     Raises:
-        PbioError: what the file system refuses; PBIO_CANNOT_APPEND if the file has an index and `indexed` is false, or
-            the reverse; and the errors of a `Scanner` in a file to append to.
+        PbioError: what the file system refuses; PBIO_BAD_OPTION; PBIO_CANNOT_APPEND if `indexed` or `compression` is
+            not that of the file; and the errors of a `Scanner` in a file to append to.
 
     >>> import io
     >>> from ecode.types import INT32, Field, record
@@ -71,15 +88,21 @@ class FileWriter:
         indexed: bool = False,
         append: bool = False,
         owned: bool = False,
+        compression: str | None = None,
     ) -> None:
+        name = os.fsdecode(file) if isinstance(file, str | os.PathLike) else ""
+        codec = None if append else codec_to_write(compression, name, indexed=indexed)  # before a file is replaced
         self._file, is_own = _opened(file, append=append)
         self._owned = owned or is_own
         self._formats: dict[bytes, Format] = {}
         self._index = IndexWriter(self._file) if indexed else None
         try:
-            if append and self._file.seek(0, os.SEEK_END):
-                self._go_on()
-            else:
+            is_begun = append and self._file.seek(0, os.SEEK_END) > 0
+            if append:
+                codec = self._go_on(compression) if is_begun else codec_to_write(compression, name, indexed=indexed)
+            if codec is not None:
+                self._file = cast("BinaryIO", Compressing(self._file, codec))
+            if not is_begun:
                 self._file.write(MAGIC)
         except BaseException:
             self._close_file()
@@ -155,7 +178,7 @@ class FileWriter:
         self._file.write(record_to_item(record))
 
     def flush(self) -> None:
-        """Passes the written data to the file system; an incomplete index block waits."""
+        """Passes the written data to the file system; an incomplete index block waits, a compressed frame ends."""
         self._file.flush()
 
     def close(self) -> None:
@@ -195,13 +218,21 @@ class FileWriter:
         self._file.write(format_to_item(format))
         self._formats[format.id] = format
 
-    def _go_on(self) -> None:
-        scanner = Scanner(self._file, str(getattr(self._file, "name", "")))
+    def _go_on(self, compression: str | None) -> Codec | None:
+        """Prepare to continue the file, and return its codec."""
+        name, indexed = str(getattr(self._file, "name", "")), self._index is not None
+        self._file.seek(0)
+        source = decompressed(self._file, name)
+        codec = None if source is self._file else codec_of_frame(self._file.read(4)) or CODECS["zstd"]
+        own = "none" if codec is None else codec.name
+        if codec_to_write(compression or own, name, indexed=indexed) != codec:
+            reason, hint = f"the compression of the file is {own}", "leave out compression, or write another file"
+            raise PbioError("PBIO_CANNOT_APPEND", reason, file=name, hint=hint)
+        scanner = Scanner(source, name)
         last: Item | None = None
         for item in scanner.items():
             if item.kind is ItemKind.INDEX:
                 last = item
-        indexed = self._index is not None
         if last is not None if not indexed else last is None and bool(scanner.formats):
             raise PbioError(
                 "PBIO_CANNOT_APPEND",
@@ -213,6 +244,7 @@ class FileWriter:
             self._index = IndexWriter.resume(self._file, read_block(scanner, last), scanner)
         self._formats = scanner.formats
         self._file.seek(0, os.SEEK_END)
+        return codec
 
     def _close_file(self) -> None:
         if self._owned:

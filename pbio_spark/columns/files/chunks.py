@@ -22,7 +22,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatFinder
 from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, TruncatedError
-from pbio_spark.wire.container import GO_ON, INDEX_BLOCK, legible_id
+from pbio_spark.wire.container import GO_ON, INDEX_BLOCK, legible_id, truncated_frame
 from pbio_spark.wire.hints.sidecar import Point
 from pbio_spark.wire.resync import resume
 
@@ -166,6 +166,7 @@ class Chunker:
                 if is_more:
                     continue
             if position >= len(self._data):
+                yield from self._truncated_frame(position, ordinal, end)
                 return
             item = self._single(position, end) if false is None else false
             if isinstance(item, PbioError):
@@ -180,6 +181,12 @@ class Chunker:
                 yield self._too_large(item, position, ordinal)
                 ordinal += 1
             position = self._go_to(item.end, end)
+
+    def _truncated_frame(self, position: int, ordinal: int, end: int) -> Iterator[Chunk]:
+        """The tail of a compressed file that is truncated after a whole item."""
+        offset = self._offset + position
+        if (error := truncated_frame(self.source, self.name, offset)) and offset == self.source.seek(0, os.SEEK_END):
+            yield self._damage(position, ordinal, error, end)
 
     def _joined(self, walked: Walked, end: int) -> Walked:
         """The walk continued over format items, until something else needs a closer look."""

@@ -4,6 +4,9 @@ A local file is identified by its inode and time of birth, which survive renamin
 object in a store by its ETag. Neither proves that the bytes are those that were read, since a file can be overwritten
 in place. The stamp does, as it also includes size and times. But clocks have a resolution: until a file has been left
 alone for `SETTLED` seconds it counts as fresh, and what was read of it is compared again.
+
+Sizes are those of plain bytes, so a compressed file is read once in each state. In a store, only a file with the suffix
+of a codec is opened for that.
 """
 
 from __future__ import annotations
@@ -16,12 +19,20 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import lru_cache
+from threading import Lock
 from typing import BinaryIO
 
+from cachetools import LRUCache, cached
+
+from pbio_spark.errors import PbioError
 from pbio_spark.scan.listing import ListedFile
+from pbio_spark.storage.codecs import codec_of_name
+from pbio_spark.storage.compressed import Decompressed, Frames, decompressed
 from pbio_spark.storage.errors import translated
-from pbio_spark.storage.files import opened
+from pbio_spark.storage.files import opened, opened_as_stored
+from pbio_spark.storage.locations import locate
 from pbio_spark.storage.version import FileVersion
+from pbio_spark.wire.hints.sidecar import read_sidecar
 
 SETTLED = 2.0
 """How long after its last change, in seconds, a file may have changed again without a new time: FAT's resolution."""
@@ -85,11 +96,40 @@ def look(file: ListedFile) -> Sight | None:
     local = _local_path(file.path)
     if local is not None:
         with translated(local), suppress(FileNotFoundError, NotADirectoryError):
-            return _from_disk(file, FileVersion.with_birth(local))
+            return _with_frames(_from_disk(file, FileVersion.with_birth(local)))
         return None
     tag = file.version.identity
-    stamp = _short(f"{tag or file.path}|{file.size}|{file.modified!r}", 16)
-    return Sight(file, short_id(tag), bool(tag), stamp, time.time() - file.modified < SETTLED)
+    stamp = _short(f"{tag or file.path}|{file.version.size}|{file.modified!r}", 16)
+    sight = Sight(file, short_id(tag), bool(tag), stamp, time.time() - file.modified < SETTLED)
+    with suppress(FileNotFoundError):
+        return sight if codec_of_name(file.path) is None else _with_frames(sight)
+    return None
+
+
+def _with_frames(sight: Sight) -> Sight:
+    """The sight with the frames, and so the plain size, of a compressed file. Raises FileNotFoundError."""
+    file = sight.file
+    if file.frames is not None:
+        return sight
+    try:
+        frames = (_find_frames if sight.is_fresh else _settled_frames)(file, sight.stamp)
+    except PbioError:  # which reading the file raises again
+        return sight
+    return sight if frames is None else replace(sight, file=replace(file, frames=frames))
+
+
+def _find_frames(file: ListedFile, stamp: str) -> Frames | None:
+    with opened(file.path) as source:
+        if not isinstance(source, Decompressed):
+            return None
+        outline = read_sidecar(*locate(file.path), file.version) if file.has_sidecar else None
+        if outline is not None and outline.frames is not None:
+            if outline.fits(decompressed(source.stored, file.path, outline.frames), ()):
+                return outline.frames
+        return source.frames
+
+
+_settled_frames = cached(LRUCache(1 << 17), key=lambda file, stamp: stamp, lock=Lock())(_find_frames)
 
 
 def look_at(files: Iterable[ListedFile]) -> list[Sight]:
@@ -100,13 +140,12 @@ def look_at(files: Iterable[ListedFile]) -> list[Sight]:
 @contextmanager
 def open_sight(sight: Sight) -> Iterator[BinaryIO]:
     """The checked file, open for reading. Raises FileNotFoundError if its name has passed to another one."""
-    with opened(sight.path) as source:
-        if (
-            _local_path(sight.path) is not None
-            and _from_disk(sight.file, FileVersion.with_birth(source.fileno())).id != sight.id
-        ):
+    file, is_local = sight.file, _local_path(sight.path) is not None
+    with opened_as_stored(sight.path) as stored:
+        if is_local and _from_disk(file, FileVersion.with_birth(stored.fileno())).id != sight.id:
             raise FileNotFoundError(sight.path)
-        yield source
+        is_plain = file.frames is None and codec_of_name(sight.path) is None
+        yield stored if is_plain else decompressed(stored, sight.path, file.frames)
 
 
 def _local_path(path: str) -> str | None:
@@ -121,4 +160,6 @@ def _from_disk(file: ListedFile, found: FileVersion) -> Sight:
     file_id = f"{found.inode:x}.{found.born_ns:x}"
     stamp = _short(f"{file_id}|{found.size}|{found.modified_ns}|{found.changed_ns}", 16)
     is_fresh = time.time() - found.changed_ns / 1e9 < SETTLED
-    return Sight(replace(file, version=found), short_id(file_id), bool(found.born_ns), stamp, is_fresh)
+    is_same = (file.version, file.version.changed_ns) == (found, found.changed_ns)
+    file = replace(file, version=found, frames=file.frames if is_same else None)
+    return Sight(file, short_id(file_id), bool(found.born_ns), stamp, is_fresh)

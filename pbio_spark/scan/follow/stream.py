@@ -143,6 +143,8 @@ class _Finder:
             sight = self._find(split)
             if sight is None:
                 break
+            if sight.file.frames is not None:  # a truncated frame after the split is the concern of later batches
+                sight = replace(sight, file=replace(sight.file, frames=replace(sight.file.frames, is_truncated=False)))
             with suppress(FileNotFoundError):  # renamed again
                 return stack.enter_context(open_sight(sight))
         refuse_loss(split.progress, self._options)

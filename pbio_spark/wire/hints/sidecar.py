@@ -19,7 +19,8 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.storage.files import move_file, opened
+from pbio_spark.storage.compressed import FRAME, Decompressed, Frames
+from pbio_spark.storage.files import move_file, opened_as_stored
 from pbio_spark.storage.locations import full_path, is_local
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.versions import SIDECAR, LaterVersionError
@@ -28,8 +29,8 @@ from pbio_spark.wire.hints.ranges import Ranges, ranges_from_json, ranges_to_jso
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
-STEP = 4 << 20
-"""The least distance between the points of an outline, in bytes."""
+STEP = FRAME
+"""The least distance between the points of an outline, in bytes; in a compressed file, each starts a frame."""
 LIMIT = 16 << 20
 """The largest sidecar that is read, in bytes."""
 PIECE = 1 << 20
@@ -79,7 +80,7 @@ class Outline:
     """What is known about a file.
 
     Attributes:
-        size, modified: of the outlined file; bytes, and seconds since 1970.
+        size, modified: of the outlined file; plain bytes, and seconds since 1970.
         formats: in the order of the file.
         counts: the number of records of each format.
         points: places to split, ascending and at least `STEP` apart; neither the start nor the end.
@@ -87,6 +88,7 @@ class Outline:
         samples: checksums of the file's bytes at its start, at each point, and at its end; see `with_samples`.
         sums: CRC-32 of all bytes before the first point, between points, and after the last; () without checksums.
         ranges: of each format, what its records hold in each of these blocks; () without.
+        frames: of a compressed file. If they were not looked for, `size` is that of the file as it is stored.
     """
 
     size: int
@@ -98,9 +100,11 @@ class Outline:
     samples: tuple[int, ...] = ()
     sums: tuple[int, ...] = ()
     ranges: tuple[Ranges, ...] = ()
+    frames: Frames | None = None
 
     def is_of(self, version: FileVersion) -> bool:
-        return (self.size, self.modified) == (version.size, version.modified)
+        stored = self.size if self.frames is None else self.frames.stored
+        return (stored, self.modified) == (version.size, version.modified)
 
     @property
     def blocks(self) -> tuple[ChecksumBlock, ...]:
@@ -148,7 +152,14 @@ def sampled(place: int, size: int) -> range:
 
 
 def sample_of(source: BinaryIO, place: int, size: int) -> int:
-    """The CRC-32 of a file's sample at a place. What follows the first `size` bytes does not count."""
+    """The CRC-32 of a file's sample at a place. What follows the first `size` bytes does not count.
+
+    The sample of a compressed file is of its stored bytes, at the frame that has the place.
+    """
+    if isinstance(source, Decompressed):
+        stored = source.frames.stored
+        there = sampled(stored if place == size else source.frame_at(place)[1], stored)
+        return zlib.crc32(source.stored_bytes(there.start, len(there)))
     there = sampled(place, size)
     source.seek(there.start)
     return zlib.crc32(source.read(len(there)))
@@ -238,7 +249,7 @@ def read_sidecar(fs: AbstractFileSystem, path: str, version: FileVersion) -> Out
     Raises LaterVersionError: without the sidecar, columns may be missing and checksums would not be compared.
     """
     try:
-        with opened(full_path(fs, sidecar_path(path))) as file:
+        with opened_as_stored(full_path(fs, sidecar_path(path))) as file:
             text = file.read(LIMIT)
     except (OSError, ValueError, PbioError):
         return None

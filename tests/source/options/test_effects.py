@@ -209,6 +209,17 @@ def test_outlines(spark, tmp_path):
     assert outcome(tmp_path) == "PBIO_CHECKSUM"
 
 
+@sees("compression")
+def test_compression(spark, tmp_path):
+    write(spark, tmp_path, 5, compression="gzip")
+    write(spark, tmp_path, 600_000, compression="ZSTD", checksums=True)
+    assert sorted(path.suffix for path in tmp_path.glob("part-*")) == [".gz", ".zst"]
+    assert sum(path.stat().st_size for path in tmp_path.glob("part-*")) < 600_000 * 4
+    frame = spark.read.format("pbio").load(str(tmp_path), maxPartitionBytes="2m")
+    assert frame.rdd.getNumPartitions() > 2
+    assert frame.selectExpr("sum(n)").first()[0] == sum(range(600_000)) + 10
+
+
 @sees("skipBlocks")
 def test_a_block_that_is_skipped_is_not_read(tmp_path, pbio):
     path = save(tmp_path / "a", *range(200_000))

@@ -1,0 +1,183 @@
+"""The codecs of compressed files: their names and suffixes, and one frame compressed or decompressed.
+
+A compressed file is a sequence of frames (gzip says members, bzip2 streams), each of which is decompressed on its own.
+Arrow's codecs do the work, but do not tell where a frame ends. So frames of zstd and LZ4 are handed to them block by
+block, and gzip and bzip2 are decompressed by Python's own modules, which do tell.
+"""
+
+from __future__ import annotations
+
+import bz2
+import io
+import os
+import re
+import zlib
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Any, BinaryIO
+
+PIECE = 1 << 16
+"""The most bytes that are decompressed at once."""
+
+
+class CorruptFrameError(Exception):
+    """The bytes of a frame are not valid. A frame that ends early raises EOFError, after all of its data."""
+
+
+@dataclass(frozen=True, slots=True)
+class Codec:
+    """
+    Attributes:
+        name: as the option `compression` has it.
+        suffixes: of its files; the first is for new ones.
+        magic: how a frame starts.
+        pieces: the data of the frame at the position of a file, which is left at the end of the frame.
+    """
+
+    name: str
+    suffixes: tuple[str, ...]
+    magic: bytes
+    level: int
+    pieces: Callable[[BinaryIO], Iterator[bytes]]
+
+    def compress(self, data: bytes | bytearray) -> bytes:
+        """One frame."""
+        if self.name == "bzip2":  # of which Arrow has only streams
+            return bz2.compress(data, self.level)
+        import pyarrow as pa
+
+        return bytes(pa.Codec(self.name, self.level).compress(data, asbytes=True))
+
+
+def _inflated(stored: BinaryIO, decompressor: Any) -> Iterator[bytes]:
+    """The pieces of a frame by a decompressor of zlib or bz2; the first returns unused input, the second keeps it."""
+    piece = b""
+    while not decompressor.eof:
+        data = getattr(decompressor, "unconsumed_tail", b"")
+        if not (data or piece or (data := stored.read(PIECE))):
+            raise EOFError
+        try:
+            piece = decompressor.decompress(data, PIECE)
+        except (zlib.error, OSError) as error:
+            raise CorruptFrameError(error) from None
+        yield piece
+    stored.seek(-len(decompressor.unused_data), os.SEEK_CUR)
+
+
+def _zstd_blocks(take: Callable[[int], bytes]) -> Iterator[bytes]:
+    """The bytes of a frame of zstd (RFC 8878, 3.1.1); `take` returns the next bytes, fewer at the end of the file."""
+    yield (head := take(5))
+    is_single = head[4] >> 5 & 1
+    yield take((not is_single) + (0, 1, 2, 4)[head[4] & 3] + (is_single, 2, 4, 8)[head[4] >> 6])
+    word = 0
+    while not word & 1:
+        yield (block := take(3))
+        word = int.from_bytes(block, "little")
+        yield take(1 if word >> 1 & 3 == 1 else word >> 3)
+    yield take(head[4] & 4)
+
+
+def _lz4_blocks(take: Callable[[int], bytes]) -> Iterator[bytes]:
+    """The same for LZ4's frame format."""
+    yield (head := take(5))
+    yield take(2 + (head[4] & 8) + 4 * (head[4] & 1))
+    while True:
+        yield (block := take(4))
+        if not (word := int.from_bytes(block, "little")):
+            break
+        if (size := word & 0x7FFFFFFF) > 4 << 20:
+            raise CorruptFrameError(f"a block claims {size} bytes")
+        yield take(size + (head[4] >> 2 & 4))
+    yield take(head[4] & 4)
+
+
+_Blocks = Callable[[Callable[[int], bytes]], Iterator[bytes]]
+
+
+class _Frame(io.RawIOBase):
+    """The stored bytes of one frame, as a file that ends with it."""
+
+    def __init__(self, stored: BinaryIO, blocks: _Blocks) -> None:
+        self._stored, self._blocks, self._rest = stored, blocks(self._take), memoryview(b"")
+        self._is_short = self.is_truncated = False
+        self.failure: Exception | None = None
+        """What reading the file has raised, which is not the codec's error."""
+
+    def _take(self, size: int) -> bytes:
+        data = self._stored.read(size)
+        self._is_short = len(data) < size
+        return data
+
+    def readable(self) -> bool:
+        return True
+
+    def read(self, size: int = -1) -> Any:
+        try:
+            while not self._rest and not self._is_short and (block := next(self._blocks, None)) is not None:
+                self._rest = memoryview(block)
+        except Exception as error:
+            self.failure = error
+            raise
+        data, self._rest = self._rest[:size], self._rest[size:]
+        self.is_truncated = self._is_short and not data
+        return data
+
+
+def _by_arrow(stored: BinaryIO, name: str, blocks: _Blocks) -> Iterator[bytes]:
+    """Arrow drops the data of the read that meets a truncated end, so that read is repeated byte by byte."""
+    import pyarrow as pa
+
+    start, done = stored.tell(), 0
+    for size in (PIECE, 1):
+        stored.seek(start)
+        frame = _Frame(stored, blocks)
+        try:
+            with pa.CompressedInputStream(pa.PythonFile(frame, "r"), name) as stream:
+                for _ in range(done):
+                    stream.read(PIECE)
+                while piece := stream.read(size):
+                    done += 1
+                    yield piece
+        except OSError as error:
+            if frame.failure is not None:
+                raise frame.failure from None
+            if not frame.is_truncated:
+                raise CorruptFrameError(error) from None
+        if not frame.is_truncated:
+            return
+    raise EOFError
+
+
+CODECS = {
+    codec.name: codec
+    for codec in (
+        Codec("zstd", (".zst", ".zstd"), b"\x28\xb5\x2f\xfd", 1, lambda file: _by_arrow(file, "zstd", _zstd_blocks)),
+        Codec("lz4", (".lz4",), b"\x04\x22\x4d\x18", 1, lambda file: _by_arrow(file, "lz4", _lz4_blocks)),
+        Codec("gzip", (".gz", ".gzip"), b"\x1f\x8b\x08", 6, lambda file: _inflated(file, zlib.decompressobj(31))),
+        Codec("bzip2", (".bz2",), b"BZh", 9, lambda file: _inflated(file, bz2.BZ2Decompressor())),
+    )
+}
+SKIPPABLE = re.compile(rb"[\x50-\x5f]\x2a\x4d\x18")
+"""The start of a frame without data, which zstd and LZ4 share; its length follows."""
+
+
+def codec_of_name(path: str) -> Codec | None:
+    """
+    >>> codec_of_name("logs/a.ffs.gz").name, codec_of_name("logs/a.ffs")
+    ('gzip', None)
+    """
+    name = path.lower()
+    return next((codec for codec in CODECS.values() if name.endswith(codec.suffixes)), None)
+
+
+def without_codec_suffix(path: str) -> str:
+    """
+    >>> without_codec_suffix("a.ffs.zst"), without_codec_suffix("a.ffs")
+    ('a.ffs', 'a.ffs')
+    """
+    return path if codec_of_name(path) is None else path.rpartition(".")[0]
+
+
+def codec_of_frame(head: bytes) -> Codec | None:
+    """The codec of a frame that starts with these bytes, or ends within them."""
+    return next((codec for codec in CODECS.values() if head and codec.magic.startswith(head[: len(codec.magic)])), None)

@@ -1,0 +1,263 @@
+"""Compressed files as the plain files that they hold. All offsets of readers and writers are those of the plain bytes.
+
+A reader can start at any frame. It keeps the bytes that it decompressed last, so that short steps back cost nothing.
+"""
+
+from __future__ import annotations
+
+import io
+import os
+from bisect import bisect_right
+from collections import deque
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any, BinaryIO, cast
+
+from pbio_spark.errors import PbioError
+from pbio_spark.storage.codecs import PIECE, SKIPPABLE, Codec, CorruptFrameError, codec_of_frame, codec_of_name
+
+FRAME = 4 << 20
+"""The plain bytes after which a writer ends a frame."""
+APART = 1 << 20
+"""The least distance of the frames whose places a reader remembers."""
+KEPT = 16 << 20
+"""How many plain bytes a reader keeps, besides as many as its longest read."""
+
+
+@dataclass(frozen=True, slots=True)
+class Frames:
+    """Where the plain bytes of a compressed file are.
+
+    Attributes:
+        size, stored: the number of plain bytes, and of those of the file.
+        starts: of frames, their plain and their stored offsets, ascending from (0, 0); frames may be left out.
+        is_truncated: whether the file ends inside a frame; `size` then counts what can be decompressed.
+    """
+
+    size: int
+    stored: int
+    starts: tuple[tuple[int, int], ...] = ((0, 0),)
+    is_truncated: bool = False
+
+
+class Decompressed(io.BufferedIOBase):
+    """The plain bytes of a compressed file, in bounded memory. Without `frames`, asking for the size reads the file.
+
+    Reading and seeking raise PBIO_BAD_COMPRESSION. A truncated file just ends: see `is_truncated`.
+    """
+
+    def __init__(self, stored: BinaryIO, name: str, frames: Frames | None = None) -> None:
+        self.stored, self.name, self._frames = stored, name, frames
+        self._starts = [(0, 0)] if frames is None else list(frames.starts)
+        self._position = self._longest = 0
+        self._restart((0, 0))
+
+    @property
+    def frames(self) -> Frames:
+        while self._frames is None:
+            self._advance()
+        return self._frames
+
+    def readable(self) -> bool:
+        return True
+
+    def seekable(self) -> bool:
+        return True
+
+    def tell(self) -> int:
+        return self._position
+
+    def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
+        base = self.frames.size if whence == os.SEEK_END else self._position if whence == os.SEEK_CUR else 0
+        self._position = base + offset
+        return self._position
+
+    def read(self, size: int | None = -1) -> bytes:
+        return b"".join(self._views(self.frames.size if size is None or size < 0 else size))
+
+    def readinto(self, buffer: Any) -> int:
+        room, filled = memoryview(buffer).cast("B"), 0
+        for view in self._views(len(room)):
+            room[filled : filled + len(view)] = view
+            filled += len(view)
+        return filled
+
+    def readline(self, size: int | None = -1) -> bytes:
+        start, line = self._position, bytearray()
+        most = self.frames.size if size is None or size < 0 else size
+        while len(line) < most and (data := self.read(min(most - len(line), max(len(line), 512)))):
+            before, end, _ = data.partition(b"\n")
+            line += before + end
+            if end:
+                break
+        self._position = start + len(line)
+        return bytes(line)
+
+    def stored_bytes(self, offset: int, length: int) -> bytes:
+        """Bytes of the file as it is stored."""
+        position = self.stored.tell()
+        self.stored.seek(offset)
+        data = self.stored.read(length)
+        self.stored.seek(position)
+        return data
+
+    def frame_at(self, offset: int) -> tuple[int, int]:
+        """The plain and the stored offset of the last known frame that starts at or before a plain offset."""
+        return self._starts[bisect_right(self._starts, offset, key=lambda start: start[0]) - 1]
+
+    def _views(self, size: int) -> Iterator[memoryview]:
+        """The next bytes."""
+        self._longest = max(self._longest, size)
+        end = self._position + size
+        while self._position < (end if self._frames is None else min(end, self._frames.size)):
+            position = self._position
+            if self._end <= position or position < self._start:
+                frame = self.frame_at(position)
+                if position < self._start or frame[0] > self._end:
+                    self._restart(frame)
+                self._advance()
+                continue
+            start, block = self._kept[bisect_right(self._kept, position, key=lambda kept: kept[0]) - 1]
+            view = memoryview(block)[position - start : end - start]
+            self._position += len(view)
+            yield view
+
+    def _restart(self, frame: tuple[int, int]) -> None:
+        self._kept: deque[tuple[int, bytes]] = deque()
+        self._start = self._end = frame[0]
+        self._blocks: Iterator[bytes] | None = None
+        self._from = frame
+
+    def _advance(self) -> None:
+        """Decompress one more block, or find the end."""
+        self._blocks = self._blocks or self._blocks_from(*self._from)
+        try:
+            block = next(self._blocks, None)
+        except BaseException:
+            self._restart(self.frame_at(self._end))
+            raise
+        if block is None:
+            assert self._frames is not None
+            if self._end < self._frames.size:
+                raise self._corrupt(f"it has {self._end} bytes of data instead of {self._frames.size}")
+            return
+        self._kept.append((self._end, block))
+        self._end += len(block)
+        while self._end - self._start - len(self._kept[0][1]) > KEPT + self._longest:
+            self._start += len(self._kept.popleft()[1])
+
+    def _blocks_from(self, plain: int, offset: int) -> Iterator[bytes]:
+        """The data from a frame on. The last block of a frame comes only after the codec has checked the frame."""
+        stored, known, is_truncated = self.stored, self._frames, False
+        end = stored.seek(0, os.SEEK_END) if known is None else known.stored
+        while offset < end and not is_truncated:
+            if known is None and plain >= self._starts[-1][0] + APART:
+                self._starts.append((plain, offset))
+            pieces: list[bytes] = []
+            before = plain
+            try:
+                for piece in self._frame(offset, end):
+                    if piece and plain - before >= PIECE:
+                        yield b"".join(pieces)
+                        pieces, before = [], plain
+                    pieces.append(piece)
+                    plain += len(piece)
+            except EOFError:
+                is_truncated = True
+            except CorruptFrameError as error:
+                raise self._corrupt(f"{error}, in the frame at byte {offset} of the file") from None
+            offset = stored.tell()
+            if plain > before:
+                yield b"".join(pieces)
+        self._frames = self._frames or Frames(plain, end, tuple(self._starts), is_truncated)
+
+    def _frame(self, offset: int, end: int) -> Iterator[bytes]:
+        self.stored.seek(offset)
+        head = self.stored.read(8)
+        if (codec := codec_of_frame(head)) is not None:
+            self.stored.seek(offset)
+            yield from codec.pieces(self.stored)
+        elif SKIPPABLE.match(head):
+            if len(head) < 8 or self.stored.seek(int.from_bytes(head[4:], "little"), os.SEEK_CUR) > end:
+                raise EOFError
+        else:
+            while head and not any(head):  # padding, as on tapes
+                head = self.stored.read(PIECE)
+            if head:
+                raise CorruptFrameError("unknown kind of frame")
+
+    def _corrupt(self, why: str) -> PbioError:
+        hint = "restore the file from a copy; ignoreCorruptFiles=true leaves out what cannot be read"
+        return PbioError("PBIO_BAD_COMPRESSION", f"cannot decompress the file: {why}", file=self.name, hint=hint)
+
+
+def decompressed(stored: BinaryIO, name: str, frames: Frames | None = None) -> BinaryIO:
+    """The plain bytes of a file that is at its start: the file itself, unless it is compressed.
+
+    The first bytes decide, not the suffix. But records may start with any bytes, so a file without the suffix of a
+    codec is compressed only if its start can be decompressed.
+    """
+    if frames is None:
+        head = stored.read(4)
+        stored.seek(0)
+        if not (codec_of_frame(head) or SKIPPABLE.match(head)):
+            return stored
+        if codec_of_name(name) is None and not _has_data(stored, name):
+            return stored
+    return cast(BinaryIO, Decompressed(stored, name, frames))
+
+
+def _has_data(stored: BinaryIO, name: str) -> bool:
+    try:
+        return bool(Decompressed(stored, name).read(1))
+    except PbioError:
+        return False
+    finally:
+        stored.seek(0)
+
+
+def frames_of(source: object) -> Frames | None:
+    """The frames of an open file; None unless it is compressed. Raises PBIO_BAD_COMPRESSION."""
+    return source.frames if isinstance(source, Decompressed) else None
+
+
+def is_truncated(source: object) -> bool:
+    """Whether an open file is a compressed one that ends inside a frame."""
+    return isinstance(source, Decompressed) and source.frames.is_truncated
+
+
+class Compressing:
+    """A file to write through a codec. A frame ends with `flush`, and with the `write` that brings it to `FRAME` bytes,
+    so a writer of whole records gets frames of whole records."""
+
+    def __init__(self, stored: BinaryIO, codec: Codec) -> None:
+        self._stored, self._codec, self._waiting = stored, codec, bytearray()
+        self._ends = [(0, 0)]
+
+    @property
+    def frames(self) -> Frames:
+        """Those that were written."""
+        return Frames(*self._ends[-1], tuple(self._ends[:-1]))
+
+    def write(self, data: Any) -> int:
+        self._waiting += memoryview(data)
+        if len(self._waiting) >= FRAME:
+            self._end_frame()
+        return len(data)
+
+    def flush(self) -> None:
+        self._end_frame()
+        self._stored.flush()
+
+    def close(self) -> None:
+        try:
+            self._end_frame()
+        finally:
+            self._stored.close()
+
+    def _end_frame(self) -> None:
+        if self._waiting:
+            data, self._waiting = self._waiting, bytearray()
+            frame = self._codec.compress(data)
+            self._stored.write(frame)
+            self._ends.append((self._ends[-1][0] + len(data), self._ends[-1][1] + len(frame)))

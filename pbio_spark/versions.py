@@ -71,8 +71,9 @@ def reading_offset(said: object, stored: StoredFormat, problem: str, hint: str) 
 
 FIELD_NOTES = StoredFormat("block of notes", 1, "PBIO_BAD_OPT_INFO")
 """Version 1 is written without its key, which would change the ID of every format with notes."""
-SIDECAR = StoredFormat("sidecar index", 2, "PBIO_BAD_INDEX")
-"""Version 1 has no digest of itself and no samples of its file."""
+SIDECAR = StoredFormat("sidecar index", 3, "PBIO_BAD_INDEX")
+"""Version 1 has no digest of itself and no samples of its file. Version 3 adds frames, and is only for compressed
+files."""
 SPACE = StoredFormat("channel space", 1, "PBIO_BAD_LOG")
 COMMIT = StoredFormat("commit", 3, "PBIO_BAD_LOG")
 """Version 1 lacks the digest of the previous commit; before version 3, derivations have no state."""

@@ -4,6 +4,7 @@ A sidecar is the outline of a file on disk, a small JSON file beside it that `pb
 make: `.reading.ffs.outline` belongs to `reading.ffs`. It is a hint: it counts only while it is intact (it has a digest
 of itself), the file has the size and the time of modification that it names, and the bytes at the start, at the end and
 at the places to split are those of the outlined file. It may say what values the records hold between these places.
+That of a compressed file also locates its frames.
 """
 
 from __future__ import annotations
@@ -31,6 +32,8 @@ if TYPE_CHECKING:
 
 STEP = FRAME
 """The least distance between the points of an outline, in bytes; in a compressed file, each starts a frame."""
+PLAIN_VERSION = 2
+"""The version of the sidecars of uncompressed files, which earlier releases read too."""
 LIMIT = 16 << 20
 """The largest sidecar that is read, in bytes."""
 PIECE = 1 << 20
@@ -176,7 +179,7 @@ def outline_to_json(outline: Outline) -> str:
         for format, count in zip(outline.formats, outline.counts, strict=True)  # noqa: A001
     ]
     said = {
-        SIDECAR.key: SIDECAR.version,
+        SIDECAR.key: PLAIN_VERSION if outline.frames is None else SIDECAR.version,
         "size": outline.size,
         "modified": outline.modified,
         "whole": outline.is_whole,
@@ -187,6 +190,8 @@ def outline_to_json(outline: Outline) -> str:
     }
     if outline.ranges:
         said["ranges"] = [ranges_to_json(one) for one in outline.ranges]
+    if outline.frames is not None:
+        said["frames"] = {"stored": outline.frames.stored, "starts": list(map(list, outline.frames.starts))}
     return json.dumps({**said, "digest": _digest(said)})
 
 
@@ -211,6 +216,7 @@ def outline_from_json(text: str | bytes) -> Outline | None:
             samples=tuple(int(sample) for sample in said.get("samples", ())),
             sums=tuple(int(found) for found in said.get("sums", ())),
             ranges=_ranges(said.get("ranges"), len(said["formats"]), len(said["points"]) + 1),
+            frames=_frames(said["frames"], int(said["size"])) if "frames" in said else None,
         )
         for format in outline.formats:  # noqa: A001
             format.verify_id()
@@ -223,6 +229,15 @@ def outline_from_json(text: str | bytes) -> Outline | None:
     places = [(0, 0), *((point.offset, point.ordinal or 0) for point in outline.points)]
     ascending = all(a[0] < b[0] and a[1] <= b[1] for a, b in pairwise(places))
     return outline if ascending and places[-1][0] <= outline.size else None
+
+
+def _frames(said: Any, size: int) -> Frames:
+    """Raises ValueError unless they ascend within the file."""
+    frames = Frames(size, int(said["stored"]), tuple((int(plain), int(at)) for plain, at in said["starts"]))
+    places = (*frames.starts, (size + 1, frames.stored))
+    if places[0] != (0, 0) or any(a[0] >= b[0] or a[1] >= b[1] for a, b in pairwise(places)):
+        raise ValueError(said)
+    return frames
 
 
 def _ranges(said: Any, formats: int, blocks: int) -> tuple[Ranges, ...]:

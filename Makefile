@@ -40,6 +40,8 @@ test: $(READY)  ## Lint and run all tests, JOBS=2 files at a time; LONG=1 runs t
 		apt-get:clang dnf:clang apk:clang brew:llvm || true
 	@[ "$$(uname -sm)" != "Linux x86_64" ] || echo 'int main(){}' | gcc -m32 -xc - -o /dev/null 2>/dev/null || \
 		scripts/install.sh "gcc -m32, for the tests' 32-bit programs," apt-get:gcc-multilib dnf:glibc-devel.i686 || true
+	@command -v zstd >/dev/null || scripts/install.sh "zstd, for the tests of compressed files," \
+		apt-get:zstd dnf:zstd apk:zstd brew:zstd || true
 	@status=0; $(MAKE) lint || status=1; $(SPARK) $(PYTEST) || status=1; exit $$status
 
 ifeq ($(VENV),.venv)

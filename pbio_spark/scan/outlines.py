@@ -248,7 +248,7 @@ def _next_point(points: Sequence[Point], file: ListedFile) -> int:
         return least
     starts = file.frames.starts
     number = bisect_left(starts, (least, 0))
-    return starts[number][0] if number < len(starts) else file.size
+    return starts[number][0] if number < len(starts) else max(least, file.size + 1)
 
 
 def _made(outline: Outline, source: BinaryIO) -> Outline:

@@ -75,23 +75,14 @@ class Decompressed(io.BufferedIOBase):
     def read(self, size: int | None = -1) -> bytes:
         return b"".join(self._views(self.frames.size if size is None or size < 0 else size))
 
+    read1 = read
+
     def readinto(self, buffer: Any) -> int:
         room, filled = memoryview(buffer).cast("B"), 0
         for view in self._views(len(room)):
             room[filled : filled + len(view)] = view
             filled += len(view)
         return filled
-
-    def readline(self, size: int | None = -1) -> bytes:
-        start, line = self._position, bytearray()
-        most = self.frames.size if size is None or size < 0 else size
-        while len(line) < most and (data := self.read(min(most - len(line), max(len(line), 512)))):
-            before, end, _ = data.partition(b"\n")
-            line += before + end
-            if end:
-                break
-        self._position = start + len(line)
-        return bytes(line)
 
     def stored_bytes(self, offset: int, length: int) -> bytes:
         """Bytes of the file as it is stored."""

@@ -123,10 +123,10 @@ def _find_frames(file: ListedFile, stamp: str) -> Frames | None:
         if not isinstance(source, Decompressed):
             return None
         outline = read_sidecar(*locate(file.path), file.version) if file.has_sidecar else None
-        if outline is not None and outline.frames is not None:
-            if outline.fits(decompressed(source.stored, file.path, outline.frames), ()):
-                return outline.frames
-        return source.frames
+        if outline is None or outline.frames is None:
+            return source.frames
+        is_right = outline.fits(decompressed(source.stored, file.path, outline.frames), ())
+        return outline.frames if is_right else source.frames
 
 
 _settled_frames = cached(LRUCache(1 << 17), key=lambda file, stamp: stamp, lock=Lock())(_find_frames)

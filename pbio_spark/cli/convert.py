@@ -16,7 +16,7 @@ from pbio_spark.cli.matching import one_format
 from pbio_spark.cli.query import ColumnsFlag, PredicateFlag, queried
 from pbio_spark.cli.tables import FileKind, table_writer, target_of
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.codecs import Codec, codec_of_name, without_codec_suffix
+from pbio_spark.storage.codecs import codec_of_name, without_codec_suffix
 from pbio_spark.storage.compressed import Compressing
 from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.wire import MAGIC
@@ -109,11 +109,8 @@ def convert(
     with _whole(target) as partial:
         if kind is FileKind.PBIO:
             form = _record_type(paths, target, type_, like, nulls)
-            is_inferred = type_ is None and like is None
-            rows, what = (
-                _to_records(paths, partial, form, null_value, codec_of_name(target), is_inferred=is_inferred),
-                form.name,
-            )
+            rows = _to_records(paths, partial, form, null_value, is_inferred=type_ is None and like is None)
+            what = form.name
         elif is_query:
             table = queried(files, columns, predicate, formatName=name and [name], recursiveFieldMaxDepth=depth)
             rows, what = _write(table, partial, kind, guard_formulas), "the query"
@@ -220,9 +217,7 @@ def _to_columns(
     return rows, plan.selection.names[0]
 
 
-def _to_records(
-    paths: Sequence[str], partial: str, form: Format, null_value: str | None, codec: Codec | None, *, is_inferred: bool
-) -> int:
+def _to_records(paths: Sequence[str], partial: str, form: Format, null_value: str | None, *, is_inferred: bool) -> int:
     """Write JSON lines as records. Returns their number."""
     from pbio_spark.cli.from_json import lines_of, lines_to_records
     from pbio_spark.columns import null_replacement
@@ -231,7 +226,7 @@ def _to_records(
         value = None if null_value is None else null_replacement(null_value)
     except ValueError:
         raise typer.BadParameter(f"--null-value is {null_replacement.__doc__}") from None
-    rows = 0
+    rows, codec = 0, codec_of_name(partial.removesuffix(".partial"))
     try:
         with open(partial, "wb") as stored, closing(Compressing(stored, codec) if codec else stored) as file:
             file.write(MAGIC + format_to_item(form))

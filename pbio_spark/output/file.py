@@ -14,7 +14,7 @@ from ecode.native import Kernel
 from pbio_spark.columns import ITEM_HEAD, Encoded, RangeMaker
 from pbio_spark.formats import Format
 from pbio_spark.storage.codecs import codec_of_name
-from pbio_spark.storage.compressed import Compressing, Frames
+from pbio_spark.storage.compressed import Compressing, FrameIndex
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import make_folder, open_to_write
 from pbio_spark.wire import MAGIC, FileWriter
@@ -45,7 +45,7 @@ class WrittenFile:
     points: tuple[Point, ...]
     sums: tuple[int, ...] = ()
     ranges: Ranges | None = None
-    frames: Frames | None = None
+    frames: FrameIndex | None = None
 
 
 class OutputFile:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.compressed import Frames
+from pbio_spark.storage.compressed import FrameIndex
 from pbio_spark.storage.globs import compile_glob, expand, is_glob, is_hidden, is_literal, unescape
 from pbio_spark.storage.listing import SPACE, PathEntry, find_entry, folder_entries, space_above
 from pbio_spark.storage.locations import check_key, from_where, full_path, locate
@@ -48,7 +48,7 @@ class ListedFile:
     version: FileVersion
     partition: tuple[tuple[str, str | None], ...] = ()
     has_sidecar: bool = False
-    frames: Frames | None = None
+    frames: FrameIndex | None = None
 
     @property
     def size(self) -> int:

@@ -25,7 +25,7 @@ KEPT = 16 << 20
 
 
 @dataclass(frozen=True, slots=True)
-class Frames:
+class FrameIndex:
     """Where the plain bytes of a compressed file are.
 
     Attributes:
@@ -46,14 +46,14 @@ class Decompressed(io.BufferedIOBase):
     Reading and seeking raise PBIO_BAD_COMPRESSION. A truncated file just ends: see `is_truncated`.
     """
 
-    def __init__(self, stored: BinaryIO, name: str, frames: Frames | None = None) -> None:
+    def __init__(self, stored: BinaryIO, name: str, frames: FrameIndex | None = None) -> None:
         self.stored, self.name, self._frames = stored, name, frames
         self._starts = [(0, 0)] if frames is None else list(frames.starts)
         self._position = self._longest = 0
         self._restart((0, 0))
 
     @property
-    def frames(self) -> Frames:
+    def frames(self) -> FrameIndex:
         while self._frames is None:
             self._advance()
         return self._frames
@@ -160,7 +160,7 @@ class Decompressed(io.BufferedIOBase):
             offset = stored.tell()
             if plain > before:
                 yield b"".join(pieces)
-        self._frames = self._frames or Frames(plain, end, tuple(self._starts), is_truncated)
+        self._frames = self._frames or FrameIndex(plain, end, tuple(self._starts), is_truncated)
 
     def _frame(self, offset: int, end: int) -> Iterator[bytes]:
         self.stored.seek(offset)
@@ -182,7 +182,7 @@ class Decompressed(io.BufferedIOBase):
         return PbioError("PBIO_BAD_COMPRESSION", f"cannot decompress the file: {why}", file=self.name, hint=hint)
 
 
-def decompressed(stored: BinaryIO, name: str, frames: Frames | None = None) -> BinaryIO:
+def decompressed(stored: BinaryIO, name: str, frames: FrameIndex | None = None) -> BinaryIO:
     """The plain bytes of a file that is at its start: the file itself, unless it is compressed.
 
     The first bytes decide, not the suffix. But records may start with any bytes, so a file without the suffix of a
@@ -207,7 +207,7 @@ def _has_data(stored: BinaryIO, name: str) -> bool:
         stored.seek(0)
 
 
-def frames_of(source: object) -> Frames | None:
+def frames_of(source: object) -> FrameIndex | None:
     """The frames of an open file; None unless it is compressed. Raises PBIO_BAD_COMPRESSION."""
     return source.frames if isinstance(source, Decompressed) else None
 
@@ -226,9 +226,9 @@ class Compressing:
         self._ends = [(0, 0)]
 
     @property
-    def frames(self) -> Frames:
+    def frames(self) -> FrameIndex:
         """Those that were written."""
-        return Frames(*self._ends[-1], tuple(self._ends[:-1]))
+        return FrameIndex(*self._ends[-1], tuple(self._ends[:-1]))
 
     def write(self, data: Any) -> int:
         self._waiting += memoryview(data)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO, cast
 from ecode.text import TextError, read_text
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.backoff import Backoff
-from pbio_spark.storage.compressed import Frames, decompressed
+from pbio_spark.storage.compressed import FrameIndex, decompressed
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.locations import AZURE, BUCKETS, full_path, is_local, locate, protocols
 
@@ -25,7 +25,7 @@ _COPYING = 600.0
 
 
 @contextmanager
-def opened(path: str, frames: Frames | None = None) -> Iterator[BinaryIO]:
+def opened(path: str, frames: FrameIndex | None = None) -> Iterator[BinaryIO]:
     """A file to read; of a compressed one, the plain bytes, which `frames` locate if they are known.
 
     Raises what `opened_as_stored` raises; PBIO_BAD_COMPRESSION while it is read.

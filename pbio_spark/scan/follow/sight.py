@@ -27,7 +27,7 @@ from cachetools import LRUCache, cached
 from pbio_spark.errors import PbioError
 from pbio_spark.scan.listing import ListedFile
 from pbio_spark.storage.codecs import codec_of_name
-from pbio_spark.storage.compressed import Decompressed, Frames, decompressed
+from pbio_spark.storage.compressed import Decompressed, FrameIndex, decompressed
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import opened, opened_as_stored
 from pbio_spark.storage.locations import locate
@@ -118,7 +118,7 @@ def _with_frames(sight: Sight) -> Sight:
     return sight if frames is None else replace(sight, file=replace(file, frames=frames))
 
 
-def _find_frames(file: ListedFile, stamp: str) -> Frames | None:
+def _find_frames(file: ListedFile, stamp: str) -> FrameIndex | None:
     with opened(file.path) as source:
         if not isinstance(source, Decompressed):
             return None

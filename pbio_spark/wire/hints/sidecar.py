@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.storage.compressed import FRAME, Decompressed, Frames
+from pbio_spark.storage.compressed import FRAME, Decompressed, FrameIndex
 from pbio_spark.storage.files import move_file, opened_as_stored
 from pbio_spark.storage.locations import full_path, is_local
 from pbio_spark.storage.version import FileVersion
@@ -103,7 +103,7 @@ class Outline:
     samples: tuple[int, ...] = ()
     sums: tuple[int, ...] = ()
     ranges: tuple[Ranges, ...] = ()
-    frames: Frames | None = None
+    frames: FrameIndex | None = None
 
     def is_of(self, version: FileVersion) -> bool:
         stored = self.size if self.frames is None else self.frames.stored
@@ -231,9 +231,9 @@ def outline_from_json(text: str | bytes) -> Outline | None:
     return outline if ascending and places[-1][0] <= outline.size else None
 
 
-def _frames(said: Any, size: int) -> Frames:
+def _frames(said: Any, size: int) -> FrameIndex:
     """Raises ValueError unless they ascend within the file."""
-    frames = Frames(size, int(said["stored"]), tuple((int(plain), int(at)) for plain, at in said["starts"]))
+    frames = FrameIndex(size, int(said["stored"]), tuple((int(plain), int(at)) for plain, at in said["starts"]))
     places = (*frames.starts, (size + 1, frames.stored))
     if places[0] != (0, 0) or any(a[0] >= b[0] or a[1] >= b[1] for a, b in pairwise(places)):
         raise ValueError(said)

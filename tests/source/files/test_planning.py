@@ -135,7 +135,7 @@ def read(large: Path, monkeypatch: pytest.MonkeyPatch) -> list[int]:
         with opened(path) as file:
             yield Counting(file, found)
 
-    monkeypatch.setattr(outlines, "opened", open_)
+    monkeypatch.setattr(outlines, "opened_as_stored", open_)
     return found
 
 

@@ -3,6 +3,7 @@
 import json
 import math
 import random
+from pathlib import Path
 
 import pyarrow as pa
 import pyarrow.parquet as pq
@@ -11,7 +12,8 @@ import pytest
 import pbio_spark as pb
 from ecode.native import compile as compiling
 from pbio_spark.columns.decode.converter import Decoder
-from pbio_spark.scan import outlines, splits
+from pbio_spark.scan import splits
+from pbio_spark.storage import files
 from pbio_spark.wire.hints import sidecar
 from tests.pushdown.table import ROWS, index, predicate
 from tests.selection import LONG
@@ -117,10 +119,9 @@ def test_files_in_other_folders_are_not_opened_but_their_columns_remain(tmp_path
     (tmp_path / "day=3").mkdir()
     (tmp_path / "day=3/a.ffs").write_bytes(b"no records")
     opened = []
-    for module in (outlines, splits):
-        monkeypatch.setattr(module, "opened", lambda path, open_=module.opened: opened.append(path) or open_(path))
+    monkeypatch.setattr(files, "_open_file", lambda path, open_=files._open_file: opened.append(path) or open_(path))
     assert pb.read_arrow(tmp_path, predicate="day = 1").to_pylist() == [{"seq": 1, "more": None, "day": 1}]
-    assert not [path for path in opened if "day=2" in path]
+    assert {Path(path).parent.name for path in opened if path.endswith(".ffs")} == {"day=1", "day=3"}
     assert seqs(tmp_path, schema=pa.schema({"seq": pa.int64()}), predicate="DAY < 3 AND seq > 1") == [2]
 
 

@@ -30,6 +30,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.format import check_format
 from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.python_types import is_python_type, python_to_format
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.keywords import check_storage_options
 from pbio_spark.options.from_python import options_of, options_to_strings
@@ -46,13 +47,15 @@ from pbio_spark.storage.errors import into_what_is_there, translated
 from pbio_spark.storage.files import open_to_write
 from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.storage.settings import with_options
+from pbio_spark.values.frames import as_batches
+from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.writer import codec_to_write
 
 log = logging.getLogger("pbio_spark")
 
 Path: TypeAlias = "str | os.PathLike[str]"
-RecordType: TypeAlias = "Format | Record | pa.Schema | Mapping[str, Any] | str"
+RecordType: TypeAlias = "Format | Record | pa.Schema | Mapping[str, Any] | str | type | np.dtype[Any]"
 """How the records of a file may be described; a string or a mapping is the JSON of a record type."""
 
 _PENDING = 1000
@@ -164,7 +167,7 @@ def open_writer(
 
     Args:
         path: of the file, which is created or, without `append`, replaced.
-        type: of the records: a record type or its JSON, an Arrow schema, or a format.
+        type: of the records: a record type or its JSON, an Arrow schema, a format, or what `Format.of` takes.
         append: continue an existing file; only on the local disk.
         indexed: interleave FFS's index blocks.
         beside: more formats for the file to describe, such as the targets of a format's transforms.
@@ -228,8 +231,11 @@ class RecordWriter:
         self._pending = _Pending([])
         self._fields = frozenset(field.name for field in format.record.fields)
 
-    def write(self, rows: Mapping[str, Any] | Iterable[Mapping[str, Any]] | pa.Table | pa.RecordBatch) -> None:
+    def write(self, rows: Any) -> None:
         """Write a row, several rows, or the rows of a table. A field that a row leaves out is null.
+
+        A row is a mapping, or an instance of a dataclass, a ctypes structure or a structured dtype. A table is Arrow's,
+        a pandas frame, a structured array, or anything with `__arrow_c_stream__`, which is read batch by batch.
 
         Raises PBIO_UNKNOWN_COLUMN, PBIO_BAD_VALUE, PBIO_CANNOT_BE_NULL, with the number of the row since the writer was
         opened. They may come from `flush` or `close`, since some hundreds of rows are collected and encoded together.
@@ -242,10 +248,15 @@ class RecordWriter:
                 raise with_row(error, rows) from None
             self._pending.before += rows.num_rows
             return
+        rows = of_ctypes(as_mapping(rows))
         if not isinstance(rows, Mapping):
+            if (batches := as_batches(rows, lambda: self.format)) is not None:
+                for batch in batches:
+                    self.write(batch)
+                return
             check_rows(rows)
         given: Iterable[Any] = (rows,) if isinstance(rows, Mapping) else rows
-        for row in given:
+        for row in map(as_mapping, given):
             self._pending.rows.append(_copied(row))
             is_odd = not isinstance(row, Mapping) or not self._fields.issuperset(row)  # reported at once
             if is_odd or len(self._pending.rows) >= _PENDING:
@@ -308,13 +319,17 @@ class RecordWriter:
 
 
 def _copied(value: Any) -> Any:
-    """A row that may wait while its caller reuses the dict and its arrays."""
-    if isinstance(value, dict):
+    """A row that may wait while its caller reuses the object and its arrays."""
+    if type(value) in _FIXED:
+        return value
+    if isinstance(value := of_ctypes(as_mapping(value)), dict):
         return (
             dict(value) if _FIXED.issuperset(map(type, value.values())) else {k: _copied(v) for k, v in value.items()}
         )
     if isinstance(value, list):
         return list(value) if _FIXED.issuperset(map(type, value)) else list(map(_copied, value))
+    if type(value) is tuple:
+        return tuple(map(_copied, value))
     return value.copy() if isinstance(value, np.ndarray | bytearray) else value
 
 
@@ -346,6 +361,8 @@ def _names(columns: Iterable[str]) -> list[str]:
 def _format_of(type_: RecordType, options: Options, given: Mapping[str, str]) -> Format:
     decided = _DECIDED_BY_A_FORMAT if isinstance(type_, Format) else _DECIDED_BY_A_FORMAT[3:]
     for name in decided:
+        if name == "format_name" and isinstance(type_, np.dtype):  # which has no name
+            continue
         if option_name(name).lower() in (one.lower() for one in given):
             reason = f"option {option_name(name)!r} has no effect with a {type(type_).__name__}, which decides that"
             hint = "leave it out, or give an Arrow schema"
@@ -355,10 +372,14 @@ def _format_of(type_: RecordType, options: Options, given: Mapping[str, str]) ->
             raise PbioError("PBIO_BAD_OPTION", reason, hint=hint)
     if isinstance(type_, Format):
         return type_
+    if is_python_type(type_):
+        is_native = not {"machine", "byteorder", "pointersize"} & {name.lower() for name in given}
+        machine = "native" if is_native else machine_of(options)
+        return python_to_format(type_, machine, *options.format_name[:1])
     if isinstance(type_, str | Mapping):
         type_ = json_to_record(type_)
     if not isinstance(type_, Record):
-        hint = "give a Record, a Format, an Arrow schema, or JSON such as {'Load': {'load': 'float64'}}"
+        hint = "give a Record, a Format, an Arrow schema, a dataclass, or JSON such as {'Load': {'load': 'float64'}}"
         if isinstance(getattr(type_, "schema", None), pa.Schema):
             hint = "give its schema: table.schema"
         elif hasattr(type_, "columns"):

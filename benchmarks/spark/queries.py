@@ -1,7 +1,8 @@
 """Ordinary queries on a table of 30 columns: the same text for Parquet, Avro and PBIO, with and without the adapter.
 
 Each run includes `load()` and has new constants, and all sources must give the same answer. `PBIO_BENCH_ROWS` says how
-many rows there are, and `PBIO_BENCH_TABLES` which of the tables `folder,versions,channel,files` to measure.
+many rows there are, and `PBIO_BENCH_TABLES` which of the tables `folder,versions,channel,files` to measure. The
+table `folder` includes zstd; `zstd` is the short form, which compares only that with Avro.
 """
 
 from __future__ import annotations
@@ -68,15 +69,21 @@ def rows() -> Iterator[Row]:
     pbio.register(spark)
     try:
         frame = spark.range(0, ROWS, 1, 2).selectExpr(*COLUMNS)
-        parquet = written(frame, "parquet", folder / "parquet")
+        peers = {} if TABLES == ["zstd"] else {"Parquet": written(frame, "parquet", folder / "parquet")}
+        alone, zstd = dict(peers), {}
+        if jar is not None and {"folder", "zstd"} & set(TABLES):
+            peers["Avro"] = written(frame, "avro", folder / "avro")
+            zstd = {"zstd": written(frame, "pbio", folder / "zstd", compression="zstd")}
+            yield Row("size, zstd", "Avro", size_of(folder / "zstd"), size_of(folder / "avro"), unit="bytes", goal=1)
         if "folder" in TABLES:
             ours = written(frame, "pbio", folder / "pbio")
-            peers = {"Parquet": parquet} | ({"Avro": written(frame, "avro", folder / "avro")} if jar else {})
-            yield from measured(spark, "", {"adapter": ours, "no adapter": ours}, peers)
+            yield from measured(spark, "", {"adapter": ours, "no adapter": ours} | zstd, peers)
+        elif zstd:
+            yield from measured(spark, "", zstd, {"Avro": peers["Avro"]}, 1)
         if "versions" in TABLES:
-            yield from measured(spark, ", three versions", {"adapter": versions(frame, folder)}, {"Parquet": parquet})
+            yield from measured(spark, ", three versions", {"adapter": versions(frame, folder)}, alone)
         if "channel" in TABLES:
-            yield from measured(spark, ", a channel", {"adapter": channel(frame, folder)}, {"Parquet": parquet})
+            yield from measured(spark, ", a channel", {"adapter": channel(frame, folder)}, alone)
         if "files" in TABLES:
             many = {name: written(frame, name, folder / f"{name}s", ROWS // FILES) for name in ("pbio", "parquet")}
             yield from measured(spark, f", {FILES:,} files", {"adapter": many["pbio"]}, {"Parquet": many["parquet"]}, 1)
@@ -86,10 +93,15 @@ def rows() -> Iterator[Row]:
         shutil.rmtree(folder)
 
 
-def written(frame: DataFrame, source: str, path: Path, most: int | None = None) -> Load:
-    writer = frame.write.format(source).mode("append").partitionBy("day")
+def written(frame: DataFrame, source: str, path: Path, most: int | None = None, **options: str) -> Load:
+    writer = frame.write.format(source).options(**options).mode("append").partitionBy("day")
     (writer.option("maxRecordsPerFile", most) if most else writer).save(str(path))
     return lambda: frame.sparkSession.read.format(source).load(str(path))
+
+
+def size_of(folder: Path) -> int:
+    """The bytes of a table, with its sidecars."""
+    return sum(file.stat().st_size for file in folder.rglob("*") if file.is_file() and file.suffix != ".crc")
 
 
 def versions(frame: DataFrame, folder: Path) -> Load:
@@ -134,9 +146,13 @@ def measured(
     for query, (goal, text) in QUERIES.items():
         answers: dict[str, list[Any]] = {name: [] for name in ours | peers}
         runs = {name: partial(run, name, load, text, answers[name]) for name, load in (ours | peers).items()}
-        times = in_turns(runs, repeats)
-        if any(found != answers["Parquet"] for found in answers.values()):
+        times = in_turns(runs, REPEATS if "partition" in query and "zstd" in ours else repeats)  # it is short
+        if any(found != answers[next(iter(peers))] for found in answers.values()):
             raise ValueError(f"the answers to {query!r} differ")
+        if "zstd" in ours:
+            yield Row(f"{query}, zstd", "Avro", times["zstd"], times["Avro"], goal=1)
+        if "adapter" not in ours:
+            continue
         yield Row(query + table, "Parquet", times["adapter"], times["Parquet"], goal=None if table else goal)
         if "Avro" in peers:
             yield Row(query, "Avro", times["adapter"], times["Avro"], goal=None if "partition" in query else 2)

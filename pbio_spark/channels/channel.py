@@ -27,6 +27,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.keywords import suggesting
 from pbio_spark.quantities import Duration
+from pbio_spark.values.frames import as_rows
 
 if TYPE_CHECKING:
     from pbio_spark.channels.derive.modulator import Modulator
@@ -109,7 +110,7 @@ class Channel:
     ) -> Published:
         """Publish events: when this returns, they are durable, and subscribers see all of them.
 
-        Args: the attributes of `Submission`, and the arguments of `ChannelSpace.publish`; a mapping is one event.
+        Args: the attributes of `Submission`, and the arguments of `ChannelSpace.publish`; one row is one event.
 
         Raises:
             NotDeliveredError: PBIO_NOT_DELIVERED; the events are published.
@@ -119,7 +120,7 @@ class Channel:
                     open whether they were published; it is safe to submit them again with the same producer and
                     sequence numbers.
         """
-        rows: Rows = [events] if isinstance(events, Mapping) else events
+        rows = as_rows(events, lambda: format or self.format)
         submission = Submission(self.name, rows, format, producer, sequence, event_time, columns)
         return self.space.publish_to([submission], self._find, delivery=delivery, sync_timeout=sync_timeout)
 

@@ -19,6 +19,7 @@ from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls, nulls_in
 from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.python_types import is_python_type, python_to_format
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.formats.store import FormatStore
 
@@ -30,7 +31,7 @@ class SparkSchema(Protocol):
         """The schema as JSON values."""
 
 
-AnyType: TypeAlias = "Format | Record | pa.Schema | SparkSchema | str | Mapping[str, Any]"
+AnyType: TypeAlias = "Format | Record | pa.Schema | SparkSchema | str | Mapping[str, Any] | type"
 """What a channel's type may be given as; the last two are a record type as JSON."""
 
 
@@ -77,9 +78,11 @@ def type_to_format(type_: AnyType, nulls: Nulls = "mask") -> Format:
         return type_
     if isinstance(type_, Record):
         return record_to_format(type_)
+    if is_python_type(type_):
+        return python_to_format(type_, name="event")
     if isinstance(type_, pa.Schema):
         return record_to_format(columns_to_record(type_, "event", nulls))
-    if not hasattr(type_, "jsonValue"):
+    if isinstance(type_, type) or not hasattr(type_, "jsonValue"):
         raise PbioError(
             "PBIO_BAD_OPTION",
             f"not a type of events: {str(type_)[:80]!r}",
@@ -96,7 +99,7 @@ def is_format_of(type_: AnyType, stored: Format, *, is_of_first_release: bool) -
     0.9.0 they take no notes from its metadata.
     """
     made = type_to_format(type_, nulls_in(stored.record) if is_of_first_release else "mask")
-    if isinstance(type_, Format | Record | Mapping | str):
+    if isinstance(type_, Format | Record | Mapping | str) or is_python_type(type_):
         return (made.record, made.machine, made.transforms) == (stored.record, stored.machine, stored.transforms)
     is_noted = all(
         any(notes_to_metadata(replace(f.notes, comment=None)) for s in of.record.structs for f in s.fields)

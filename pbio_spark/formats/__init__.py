@@ -8,6 +8,7 @@ c                 a struct in a C header -> format
 shape             what formats share that differ only in their names
 evolve            a format with a transform to an older one
 record_json       record types as JSON, with Spark's type names (`spark_names`) too
+python_types      a dataclass, a numpy dtype or a ctypes structure -> format
 arrow             record types <-> the schemas of Arrow and Spark
 merge             the union of versions of a record type
 store             format stores: memory, a folder

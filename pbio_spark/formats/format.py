@@ -31,6 +31,9 @@ from pbio_spark.formats.body.registration import register
 from pbio_spark.formats.body.struct_layout import FieldLayout, OptInfo, StructLayout
 from pbio_spark.formats.machine import ByteOrder, Machine, machine_named
 
+if TYPE_CHECKING:
+    import numpy as np
+
 __all__ = ["FieldLayout", "Format", "OptInfo", "StructLayout", "check_format"]
 
 _KEPT = ("body", "id", "name", "base_length", "is_variant", "byte_order", "pointer_size", "body_version")
@@ -126,10 +129,11 @@ class Format:
         )
 
     @staticmethod
-    def of(record: Record, machine: str | Machine = "native") -> Format:
-        """The format that a C compiler for a machine gives a record type.
+    def of(record: Record | type | np.dtype[Any], machine: str | Machine = "native") -> Format:
+        """The format that a C compiler for a machine gives a record type: a `Record`, a dataclass, a structured numpy
+        dtype or a ctypes structure. On the native machine, the last two keep their own offsets and byte order.
 
-        Raises PBIO_UNKNOWN_MACHINE, PBIO_BAD_TYPE, PBIO_BAD_LAYOUT, PBIO_BAD_TYPE_STRING.
+        Raises PBIO_UNKNOWN_MACHINE, PBIO_BAD_TYPE, PBIO_UNSUPPORTED_TYPE, PBIO_BAD_LAYOUT, PBIO_BAD_TYPE_STRING.
 
         >>> from ecode.types import INT32, Field, record
         >>> Format.of(record("count", [Field("n", INT32)]), "sparc").byte_order
@@ -137,7 +141,12 @@ class Format:
         """
         from pbio_spark.formats.layout import record_to_format  # which makes formats
 
-        return record_to_format(record, machine)
+        if not isinstance(record, Record):
+            from pbio_spark.formats.python_types import is_python_type, python_to_format
+
+            if is_python_type(record):
+                return python_to_format(record, machine)
+        return record_to_format(cast(Record, record), machine)
 
     @staticmethod
     def from_c(

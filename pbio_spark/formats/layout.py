@@ -55,7 +55,7 @@ def record_to_format(
         raise PbioError(
             "PBIO_BAD_TYPE",
             f"{str(record)[:80]!r} is not a record type",
-            hint="make one with pbio_spark.record(name, fields), or pbio_spark.parse_record(json)",
+            hint="make one with pbio_spark.record(name, fields) or pbio_spark.parse_record(json), or give a dataclass",
         )
     target = machine_named(machine)
     names = {struct.name: _stored_names(struct) for struct in record.structs}

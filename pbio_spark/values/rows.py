@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import is_dataclass, replace
+from dataclasses import replace
 from functools import lru_cache
 from typing import Any, TypeAlias
 
@@ -16,10 +16,11 @@ from pbio_spark.errors import PbioError, step_to_text
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.written import plain_schema
+from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.values.rules import values_to_array
 
 Rows: TypeAlias = "pa.RecordBatch | pa.Table | Sequence[Mapping[str, Any]]"
-"""Rows as mappings of names to values, or as columns."""
+"""Rows as mappings of names to values or as instances of Python types, or as columns."""
 
 
 def rows_to_batch(given: Rows, form: Format | None, *, is_json: bool = False) -> pa.RecordBatch:
@@ -39,7 +40,7 @@ def rows_to_batch(given: Rows, form: Format | None, *, is_json: bool = False) ->
         return _plain(_distinct(given))
     check_rows(given)
     assert form is not None
-    rows = list(given)
+    rows = list(map(as_mapping, given))
     try:
         return _mappings_to_batch(rows, form, is_json)
     except PbioError:
@@ -56,8 +57,7 @@ def check_rows(given: Any) -> None:
     """Raise PBIO_BAD_VALUE for what is neither columns nor a list of rows, before it is taken apart as one."""
     hint = _row_hint(given)
     if hasattr(given, "columns"):
-        hint = "convert a pandas frame with pyarrow.Table.from_pandas(frame); write a Spark frame with "
-        hint += "df.write.format('pbio')"
+        hint = "collect a lazy frame first; write a Spark frame with df.write.format('pbio')"
     elif isinstance(given, Iterable) and not hint:
         return
     hint = hint or "give a dict, a list of dicts, or a pyarrow.Table"
@@ -68,8 +68,6 @@ def _row_hint(row: Any) -> str:
     """How to turn an object with fields into a dict; empty if unknown."""
     if isinstance(row, type):
         return ""
-    if is_dataclass(row):
-        return "a dataclass becomes a dict by dataclasses.asdict(row)"
     if isinstance(row, tuple) and hasattr(row, "_asdict"):
         return "a named tuple becomes a dict by row._asdict()"
     if isinstance(row, str | bytes):
@@ -155,7 +153,7 @@ def _given_fields(
             if known is None or not any(references(known.type)):
                 kept.append(field)
                 continue
-            values = [row[field.name] for row in rows if row.get(field.name) is not None]
+            values = [of_ctypes(row[field.name]) for row in rows if row.get(field.name) is not None]
             type_ = _given_type(field.type, known.type, record, values, where + step_to_text(field.name))
             kept.append(field.with_type(type_))
         elif field.name not in controls:
@@ -175,7 +173,7 @@ def _given_type(type_: pa.DataType, of: Type, record: Record, values: Sequence[A
     if isinstance(of, Array) and not of.dims:
         return _given_type(type_, of.element, record, values, where)
     if isinstance(of, Ref) and pa.types.is_struct(type_):
-        return pa.struct(_given_fields(type_, record.struct(of.name), record, values, where))
+        return pa.struct(_given_fields(type_, record.struct(of.name), record, list(map(as_mapping, values)), where))
     return type_
 
 
@@ -189,7 +187,7 @@ def with_row(error: PbioError, given: Rows) -> PbioError:
     )
     if isinstance(given, pa.RecordBatch | pa.Table):
         return PbioError(error.code, error.reason, format=error.format, field=error.field, hint=hint)
-    name = error.field.removeprefix("$.")
+    name, given = error.field.removeprefix("$."), list(map(as_mapping, given))
     number = next((number for number, row in enumerate(given) if row.get(name) is None), None)
     if number is None or "." in name or "[" in name:  # in a structure or an array
         return PbioError(error.code, error.reason, format=error.format, field=error.field, hint=hint)

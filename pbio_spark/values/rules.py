@@ -22,6 +22,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Context, Decimal, InvalidOperation
+from enum import Enum
 from fractions import Fraction
 from functools import lru_cache
 from types import NoneType
@@ -34,6 +35,7 @@ import pyarrow as pa
 from ecode.json_text import parse_json
 from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError, step_to_text
+from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.values.python_rows import text_to_time
 from pbio_spark.wire.jsonl import float_to_json
 
@@ -256,19 +258,28 @@ def _take(type_: pa.DataType, is_json: bool, skips_plain: bool) -> Take:
 
     def take(value: Any) -> Any:
         if value is not None and type(value) not in _OF_PYTHON:
-            value = _of_python(value)
+            value = _of_python(_of_enum(value, type_) if isinstance(value, Enum) else value)
         return value if value is None or type(value) is plain else own(value)
 
     return take
 
 
+def _of_enum(member: Enum, type_: pa.DataType) -> Any:
+    """The column of an enumeration has the names of its numbers."""
+    return member.name if pa.types.is_string(type_) and not isinstance(member.value, str) else member.value
+
+
 def _of_python(value: Any) -> Any:
-    """A value of numpy, Arrow or pandas as one of Python's."""
+    """A value of numpy, Arrow, pandas or ctypes, or an instance of a dataclass, as one of Python's."""
+    value = of_ctypes(as_mapping(value))
+    if isinstance(value, np.timedelta64):
+        whole = value.astype("m8[us]")
+        return whole.item() if np.isnat(value) or whole == value else value
     if isinstance(value, np.datetime64):
         return None if np.isnat(value) else str(value)
     if isinstance(value, np.floating):
         return float(value)
-    if isinstance(value, np.ndarray) and value.dtype.kind in "mM" and value.ndim:
+    if isinstance(value, np.ndarray) and value.dtype.kind in "mMV" and value.ndim:
         return list(value)
     if isinstance(value, np.ndarray | np.generic) and value.dtype.kind not in "mM":
         return value.tolist()

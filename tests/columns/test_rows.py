@@ -193,15 +193,13 @@ class Pair(NamedTuple):
 @pytest.mark.parametrize(
     ("row", "hint"),
     [
-        (Load(), "dataclasses.asdict(row)"),
         (Pair(1), "row._asdict()"),
         ('{"x": 1}', "json.loads(line)"),
         (pd.Series({"x": 1}), "row.to_dict()"),
-        (pd.DataFrame({"x": [1]}), "pyarrow.Table.from_pandas(frame)"),
         (None, "give a dict"),
         (Load, "give a dict"),
     ],
-    ids=range(7),
+    ids=range(5),
 )
 def test_a_value_that_is_not_a_row_gets_a_hint(tmp_path: Path, channel: Channel, row: Any, hint: str) -> None:
     with open_writer(tmp_path / "x.ffs", {"t": {"x": "int32"}}) as writer:
@@ -209,7 +207,7 @@ def test_a_value_that_is_not_a_row_gets_a_hint(tmp_path: Path, channel: Channel,
             with pytest.raises(PbioError, match="PBIO_BAD_VALUE") as caught:
                 put(row)
             assert hint in (caught.value.hint or "")
-        if not isinstance(row, pd.DataFrame | type | None):
+        if not isinstance(row, type | None):
             with pytest.raises(PbioError, match="row 0: expected a mapping") as caught:
                 writer.write([row])
             assert hint in (caught.value.hint or "")

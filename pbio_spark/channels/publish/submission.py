@@ -15,6 +15,7 @@ from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
 from pbio_spark.keywords import suggesting_class
+from pbio_spark.values.frames import as_rows
 
 SEQUENCES = range(2**62)
 """The numbers that a producer may give its events."""
@@ -57,7 +58,8 @@ class Submission:
 
     Attributes:
         channel: a channel or its name; with `columns.channel`, for events that name none.
-        events: rows by name, or Arrow columns; there may be more columns than the channel's type has fields.
+        events: rows (mappings, or instances of Python types) or a table (of Arrow, pandas, numpy, or anything with
+            `__arrow_c_stream__`); there may be more columns than the channel's type has fields.
         format: the format to write them in. By default the channel's own, or one made from the columns if these differ
             from the channel's.
         producer: the name of their producer.
@@ -74,6 +76,10 @@ class Submission:
     sequence: int | None = None
     event_time: datetime | None = None
     columns: Columns = Columns()
+
+    def __post_init__(self) -> None:
+        """A stream is read here, since publishing may take several attempts."""
+        object.__setattr__(self, "events", as_rows(self.events, lambda: self.format))
 
 
 def in_pieces(

@@ -1,0 +1,117 @@
+"""Data frames, structured arrays and Arrow streams -> Arrow columns."""
+
+from __future__ import annotations
+
+import ctypes
+import sys
+from collections.abc import Callable, Iterator, Mapping
+from functools import partial
+from typing import Any
+
+import numpy as np
+import pyarrow as pa
+
+from ecode.types import Field, Pointer
+from pbio_spark.errors import PbioError, step_to_text
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.values.objects import as_mapping
+from pbio_spark.values.rules import values_to_array
+
+FormatOf = Callable[[], Format | None]
+"""The format that rows are for, which may cost something to find."""
+
+
+def as_rows(given: Any, format_of: FormatOf) -> Any:
+    """One row as a list of it, and any table as Arrow's; anything else itself. Raises what `as_batches` raises."""
+    if type(given) is list or isinstance(given, pa.RecordBatch | pa.Table):
+        return given
+    if isinstance(given, ctypes.Array):
+        return list(given)
+    if isinstance(row := as_mapping(given), Mapping):
+        return [row]
+    batches = as_batches(given, format_of)
+    return given if batches is None else batches.read_all()
+
+
+def as_batches(given: Any, format_of: FormatOf) -> pa.RecordBatchReader | None:
+    """The columns of a pandas frame, a structured array, or anything with `__arrow_c_stream__`; None for others.
+
+    Raises PBIO_BAD_VALUE.
+    """
+    if isinstance(given, pa.RecordBatchReader):
+        return given
+    pandas = sys.modules.get("pandas")
+    if pandas is not None and isinstance(given, pandas.Series):
+        return None
+    if pandas is not None and isinstance(given, pandas.DataFrame):
+        return _table(_frame_columns(given, format_of())).to_reader()
+    if isinstance(given, np.ndarray) and given.dtype.names is not None and given.ndim == 1:
+        return _table((name, given[name], _array_to_arrow) for name in given.dtype.names).to_reader()
+    if not hasattr(given, "__arrow_c_stream__") or isinstance(given, type):
+        return None
+    try:
+        return pa.RecordBatchReader.from_stream(given)
+    except pa.ArrowInvalid as error:
+        reason = f"the {type(given).__name__} is not a table: {error}"
+        raise PbioError("PBIO_BAD_VALUE", reason, hint="give a frame of named columns") from None
+
+
+_Column = tuple[str, Any, Callable[[Any], pa.Array]]
+
+
+def _table(columns: Iterator[_Column]) -> pa.Table:
+    names, arrays = [], []
+    for name, values, to_arrow in columns:
+        try:
+            arrays.append(to_arrow(values))
+        except (pa.ArrowException, OverflowError, UnicodeError) as error:
+            hint = "give the column values of one type, or write its rows as dicts"
+            raise PbioError("PBIO_BAD_VALUE", str(error), field="$" + step_to_text(name), hint=hint) from None
+        except PbioError as error:
+            error.field = f"${step_to_text(name)}{error.field or ''}"
+            raise
+        names.append(name)
+    return pa.Table.from_arrays(arrays, names)
+
+
+def _frame_columns(frame: Any, form: Format | None) -> Iterator[_Column]:
+    """A named index is a column."""
+    named = [name for name in frame.index.names if name is not None and name not in frame.columns]
+    wanted = {} if form is None else {field.name: field for field in record_to_arrow(form.record)}
+    for name, column in (frame.reset_index(named) if named else frame).items():
+        field = None if form is None else form.record.structs[0].find(str(name))
+        if field is None or field.name not in wanted:
+            yield str(name), column, pa.array
+        else:
+            yield field.name, column, partial(_series_to_arrow, field=field, type_=wanted[field.name].type)
+
+
+def _series_to_arrow(values: Any, field: Field, type_: pa.DataType) -> pa.Array:
+    """pandas guesses types: integers with missing values are floats, times lack a zone, and the rest is objects."""
+    kind, is_ = values.dtype.kind, pa.types
+    if values.dtype == object:
+        return values_to_array(values.where(values.notna(), None).tolist(), type_)
+    if kind == "f" and is_.is_floating(type_):
+        return pa.array(values, from_pandas=isinstance(field.type, Pointer) or field.notes.null_bit is not None)
+    array = pa.array(values)
+    if array.null_count == len(array):
+        return pa.nulls(len(array), type_)
+    if kind == "f" and is_.is_integer(type_):
+        return array.cast(pa.int64())
+    return array.cast(type_) if kind == "M" and is_.is_timestamp(type_) and type_.tz is not None else array
+
+
+def _array_to_arrow(values: Any) -> pa.Array:
+    if values.ndim > 1:
+        items = _array_to_arrow(values.reshape(-1, *values.shape[2:]))
+        return pa.FixedSizeListArray.from_arrays(items, values.shape[1])
+    if values.dtype.names is not None:
+        return pa.StructArray.from_arrays([_array_to_arrow(values[n]) for n in values.dtype.names], values.dtype.names)
+    kind = values.dtype.kind
+    if kind in "mM" and (unit := np.datetime_data(values.dtype)[0]) in ("Y", "M", "W", "D", "h", "m"):
+        values = values.astype("M8[D]" if (kind, unit) == ("M", "D") else f"{kind}8[s]")
+    if kind == "V":
+        return pa.array(values.tolist(), pa.binary())
+    array = pa.array(values.astype(values.dtype.newbyteorder("=")))
+    return array.cast(pa.string()) if kind == "S" else array

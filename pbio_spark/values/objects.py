@@ -1,0 +1,32 @@
+"""Instances of dataclasses, ctypes structures and structured dtypes -> mappings."""
+
+from __future__ import annotations
+
+import ctypes
+import dataclasses
+from typing import Any
+
+import numpy as np
+
+from pbio_spark.formats.python_types import STRUCTURES, ctypes_fields
+
+
+def as_mapping(value: Any) -> Any:
+    """The fields of an instance of a dataclass, a ctypes structure or a structured dtype; any other value itself."""
+    if type(value) is dict or isinstance(value, type):
+        return value
+    if dataclasses.is_dataclass(value):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    if isinstance(value, STRUCTURES):
+        return {name: of_ctypes(getattr(value, name)) for name, *_ in ctypes_fields(type(value))}
+    is_one = isinstance(value, np.void) or (isinstance(value, np.ndarray) and not value.ndim)
+    if is_one and value.dtype.names is not None:
+        return {name: value[name][()] if isinstance(value, np.ndarray) else value[name] for name in value.dtype.names}
+    return value
+
+
+def of_ctypes(value: Any) -> Any:
+    """An array of ctypes as a list or as text, a number of ctypes as a number; any other value itself."""
+    if isinstance(value, ctypes.Array) and not hasattr(value, "value"):
+        return [of_ctypes(item) for item in value]
+    return value.value if isinstance(value, ctypes.Array | ctypes._SimpleCData) else value

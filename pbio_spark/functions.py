@@ -19,12 +19,12 @@ import pyarrow as pa
 from pyspark.sql import functions as F  # noqa: N812 - as everyone calls it
 from pyspark.sql.types import BinaryType, DataType, StructType
 
-from pbio_spark.columns import ValueReader, format_to_encoder, structs_to_values
+from pbio_spark.columns import RawLayout, ValueReader, format_to_encoder, structs_to_values
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
 from pbio_spark.options.from_python import options_to_strings
-from pbio_spark.options.options import Options, Scope
+from pbio_spark.options.options import Options, Scope, declared_formats
 from pbio_spark.options.parse import parse_options
 from pbio_spark.output.write_format import formats_to_write
 from pbio_spark.scan.query.plan import Coming, QueryPlanner
@@ -50,6 +50,8 @@ def from_pbio(
     origin: Column | str | Sequence[str] | None = None,
 ) -> Column:
     """Decode a binary column, with one whole record and its header in each value, to a structure.
+
+    With the option `cHeader`, each value is the bytes of one C struct instead.
 
     Fields are found by name; a field that a record's format lacks is null. A null, a record that `filter` refuses, and
     a record of a format that `formatName` or `formatId` exclude become null. A bad record, or one of an unknown format,
@@ -82,7 +84,7 @@ def from_pbio(
     known = _known(formats, parsed)
     is_open = parsed.format_store is not None
     planner = QueryPlanner(parsed, spark_to_arrow(struct), is_projection=True, is_open=is_open)
-    reader = ValueReader(planner.plan(Coming(_selected(known, parsed), known)))
+    reader = ValueReader(planner.plan(Coming(_selected(known, parsed), known)), _raw_layout(parsed))
 
     def decode(values: pa.Array) -> pa.Array:
         with reason_first():
@@ -159,11 +161,21 @@ def _struct(schema: StructType | str) -> StructType:
 
 
 def _known(formats: Iterable[Format], options: Options) -> tuple[Format, ...]:
-    """The formats given and those in the store. Raises PBIO_BAD_TYPE if something else is given."""
+    """The formats of `cHeader`, given, and in the store. Raises PBIO_BAD_TYPE if something else is given."""
     formats = [formats] if isinstance(formats, Format | str) else list(formats)
     for form in formats:
         check_format(form)
-    return tuple(dict.fromkeys((*formats, *(store_of(options) or ()))))
+    return tuple(dict.fromkeys((*declared_formats(options), *formats, *(store_of(options) or ()))))
+
+
+def _raw_layout(options: Options) -> RawLayout | None:
+    """What each value holds, with `cHeader`. Raises PBIO_BAD_OPTION for several versions."""
+    if options.c_header is None:
+        return None
+    if len(options.c_header.versions) > 1:
+        reason = "option 'cHeader' cannot have several patterns in from_pbio: values have no paths"
+        raise PbioError("PBIO_BAD_OPTION", reason, hint="decode each version by itself, and choose with when()")
+    return options.c_header.versions[0].layout
 
 
 def _selected(known: Iterable[Format], options: Options) -> list[Format]:

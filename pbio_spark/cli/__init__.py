@@ -13,7 +13,7 @@ generate   `pbio generate c`: a header with which a C program writes records
 hexdump    `pbio hexdump`: one place, byte by byte
 bp5        `pbio bp5`: ADIOS2's BP5 folders
 space      `pbio space`: channel spaces and the events in them; `derive`: derived channels
-query      the flags --columns and --predicate
+query      the flags that read files as one table: --columns, --predicate, --c-header
 jar        the JVM adapter as a file
 doctor     `pbio doctor`: checks this machine and a store
 gateway    `pbio gateway`: events to and from other programs, over the network

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Annotated, TypeAlias
+from typing import Annotated, TypeAlias
 
 import typer
 
@@ -20,15 +20,12 @@ from pbio_spark.cli.console import (
     printable_lines,
     report,
 )
-from pbio_spark.cli.query import ColumnsFlag, PredicateFlag, queried
+from pbio_spark.cli.query import TableFlags, flags_of, queried, with_query
 from pbio_spark.cli.tables import batch_to_lines
 from pbio_spark.errors import PbioError
 from pbio_spark.wire import Item, ItemKind, Scanner, items_to_json, read_block, record_to_json
 from pbio_spark.wire.jsonl import to_text
 from pbio_spark.wire.resync import items_resumed
-
-if TYPE_CHECKING:
-    import pyarrow as pa
 
 Bad: TypeAlias = Callable[[Item, PbioError], None]
 """Takes a record that cannot be decoded, and the error."""
@@ -36,6 +33,7 @@ Bad: TypeAlias = Callable[[Item, PbioError], None]
 DATA_LINE = '{"kind":"data",'
 
 
+@with_query()
 def cat(
     files: Files,
     json: Annotated[bool, typer.Option("--json", help="One JSON object per line.")] = False,
@@ -46,12 +44,12 @@ def cat(
     skip_bad: Annotated[
         bool, typer.Option("--skip-bad", help="Continue after bad records and damage; report them on standard error.")
     ] = False,
-    columns: ColumnsFlag = None,
-    predicate: PredicateFlag = None,
+    *,
+    query: TableFlags,
 ) -> None:
     """Print the records of files, in file order; times, dates, enumerations and chars as the stored numbers.
 
-    With --columns or --predicate, print the rows of one table as JSON lines instead; -n then counts all of them.
+    With --columns or a later flag, print the rows of one table as JSON lines instead; -n then counts all of them.
 
     \b
     Examples:
@@ -59,8 +57,12 @@ def cat(
       pbio cat --json readings.ffs
       pbio cat --skip-bad readings.ffs
     """
-    if columns is not None or predicate is not None:
-        _print_rows(queried(files, columns, predicate, mode="DROPMALFORMED" if skip_bad else None), number, everything)
+    if query:
+        if everything:
+            raise typer.BadParameter(f"--all cannot be used with {flags_of(query)}")
+        table = queried(files, query, mode="DROPMALFORMED" if skip_bad else None)
+        for line in islice(chain.from_iterable(map(batch_to_lines, table)), number):
+            print(line)
         return
     paths = list(expand(files))
     lines_of = _json_lines if json else _text_lines
@@ -95,13 +97,6 @@ def cat(
         print(f"pbio: damaged places skipped: {damages}", file=sys.stderr)
 
 
-def _print_rows(table: pa.RecordBatchReader, number: int | None, everything: bool) -> None:
-    if everything:
-        raise typer.BadParameter("--all cannot be used with --columns or --predicate")
-    for line in islice(chain.from_iterable(map(batch_to_lines, table)), number):
-        print(line)
-
-
 def _json_lines(scanner: Scanner, found: Iterable[Item], everything: bool, bad: Bad) -> Iterator[str]:
     return (line for line in items_to_json(scanner, bad, found, empty=True) if everything or line.startswith(DATA_LINE))
 
@@ -134,15 +129,16 @@ def _block_line(scanner: Scanner, item: Item) -> str:
     return f"index block: {len(ordinals)} records from number {ordinals.start}"
 
 
-def count(files: Files, predicate: PredicateFlag = None) -> None:
+@with_query("columns")
+def count(files: Files, *, query: TableFlags) -> None:
     """Count records without decoding them, in each file and in all.
 
     \b
     Example:
       pbio count readings.ffs
     """
-    if predicate is not None:
-        print(sum(batch.num_rows for batch in queried(files, "", predicate)))
+    if query:
+        print(sum(batch.num_rows for batch in queried(files, query, columns="")))
         return
     paths = list(expand(files))
     total = 0

@@ -13,7 +13,7 @@ import typer
 from pbio_spark.cli.console import Files, TypeText, each_file, expand, opened, printable, progress_bar, said_type
 from pbio_spark.cli.formats import Depth, FoundFormats, Name
 from pbio_spark.cli.matching import one_format
-from pbio_spark.cli.query import ColumnsFlag, PredicateFlag, queried
+from pbio_spark.cli.query import TableFlags, flags_of, queried, with_query
 from pbio_spark.cli.tables import FileKind, table_writer, target_of
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.codecs import codec_of_name, without_codec_suffix
@@ -57,6 +57,7 @@ LikeFile = Annotated[
 ]
 
 
+@with_query()
 def convert(
     files: Files,
     output: Annotated[str, typer.Option("--output", "-o", metavar="PATH", help="The file to write.")],
@@ -76,8 +77,8 @@ def convert(
         bool,
         typer.Option("--guard-formulas", help="In CSV, put ' before text that a spreadsheet would take as a formula."),
     ] = False,
-    columns: ColumnsFlag = None,
-    predicate: PredicateFlag = None,
+    *,
+    query: TableFlags,
 ) -> None:
     """Write the records of all files, of any version and machine, into one file of columns; whole or not at all.
 
@@ -99,11 +100,11 @@ def convert(
     kind = target_of(output, to)
     if guard_formulas and kind is not FileKind.CSV:
         raise typer.BadParameter("--guard-formulas is for CSV")
-    is_query = columns is not None or predicate is not None
+    is_query = bool(query)
     paths = files if is_query else list(expand(files))
     _check_direction(paths, kind, output)
     if kind is FileKind.PBIO and is_query:
-        raise typer.BadParameter("--columns and --predicate are for reading records")
+        raise typer.BadParameter(f"{flags_of(query)}: only for reading records")
     if kind is not FileKind.PBIO and any(said is not None for said in (type_, like, nulls, null_value)):
         raise typer.BadParameter("--type, --like, --nulls and --null-value need JSON lines")
     with _whole(target) as partial:
@@ -112,7 +113,7 @@ def convert(
             rows = _to_records(paths, partial, form, null_value, is_inferred=type_ is None and like is None)
             what = form.name
         elif is_query:
-            table = queried(files, columns, predicate, formatName=name and [name], recursiveFieldMaxDepth=depth)
+            table = queried(files, query, formatName=name and [name], recursiveFieldMaxDepth=depth)
             rows, what = _write(table, partial, kind, guard_formulas), "the query"
         else:
             rows, what = _to_columns(paths, partial, kind, name, depth, guard_formulas)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import Annotated, TypeAlias
+from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 import typer
 
@@ -13,11 +13,15 @@ from ecode.errors import valid_text
 from ecode.suggest import did_you_mean
 from ecode.types import Notes, Record, Struct
 from pbio_spark.cli.console import Files, each_file, expand, items, printable, printable_lines, table
+from pbio_spark.cli.query import TableFlags, queried, with_query
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.merge import merge
 from pbio_spark.wire import ItemKind, Scanner
 from pbio_spark.wire.jsonl import Json, to_text
+
+if TYPE_CHECKING:
+    import pyarrow as pa
 
 Name: TypeAlias = Annotated[str | None, typer.Option("--name", help="Only the formats of this name.")]
 Depth: TypeAlias = Annotated[int, typer.Option("--depth", help="How deep a recursive structure may go.")]
@@ -117,6 +121,7 @@ def logical(notes: Notes) -> str:
     return "" if notes.logical is None else f" ({notes.logical})"
 
 
+@with_query("columns", "predicate")
 def schema(
     files: Files,
     spark: Annotated[bool, typer.Option("--spark", help="As Spark's DDL, for .schema(...).")] = False,
@@ -124,8 +129,12 @@ def schema(
     json: Annotated[bool, typer.Option("--json", help="As Spark's JSON, for StructType.fromJson.")] = False,
     name: Name = None,
     depth: Depth = -1,
+    *,
+    query: TableFlags,
 ) -> None:
     """Show the record type that a reader of all files gets: the union of the versions of each format name.
+
+    With --c-header or a later flag, show the columns of the table, by default as Spark's DDL.
 
     \b
     Examples:
@@ -134,6 +143,10 @@ def schema(
     """
     if spark + arrow + json > 1:
         raise typer.BadParameter("use only one of --spark, --arrow and --json")
+    if query:
+        columns = queried(files, query, formatName=name and [name], recursiveFieldMaxDepth=depth).schema
+        print(_columns_to_text(columns, arrow, json))
+        return
     found = FoundFormats()
     each_file(files, found.add)
     for record in found.unions(name):
@@ -173,10 +186,14 @@ def _said(notes: Notes) -> Iterator[str]:
 def _to_text(record: Record, depth: int, spark: bool, arrow: bool, json: bool) -> str:
     if not (spark or arrow or json):
         return printable_lines("\n".join(struct_to_text(struct) for struct in record.structs))
-    from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl, arrow_to_spark_json
     from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
 
-    columns = record_to_arrow(record, Presentation(recursive_depth=depth))
+    return _columns_to_text(record_to_arrow(record, Presentation(recursive_depth=depth)), arrow, json)
+
+
+def _columns_to_text(columns: pa.Schema, arrow: bool, json: bool) -> str:
+    from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl, arrow_to_spark_json
+
     if arrow:
         return printable_lines(columns.to_string(show_field_metadata=False))
-    return printable(arrow_to_ddl(columns)) if spark else arrow_to_spark_json(columns)
+    return arrow_to_spark_json(columns) if json else printable(arrow_to_ddl(columns))

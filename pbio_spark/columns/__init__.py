@@ -59,6 +59,11 @@ if TYPE_CHECKING:
     from pbio_spark.columns.files.ranges import RangeMaker as RangeMaker
     from pbio_spark.columns.files.ranges import limited as limited
     from pbio_spark.columns.files.ranges import ranges_kernel as ranges_kernel
+    from pbio_spark.columns.files.raw import SIZE_HINT as SIZE_HINT
+    from pbio_spark.columns.files.raw import TAIL_HINT as TAIL_HINT
+    from pbio_spark.columns.files.raw import RawChunker as RawChunker
+    from pbio_spark.columns.files.raw import RawLayout as RawLayout
+    from pbio_spark.columns.files.raw import check_raw as check_raw
     from pbio_spark.columns.files.read import read_batches as read_batches
     from pbio_spark.columns.files.walk import ITEM_HEAD as ITEM_HEAD
     from pbio_spark.columns.files.walk import Stop as Stop

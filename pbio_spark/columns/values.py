@@ -24,7 +24,8 @@ from pbio_spark.columns.encode.encoder import Encoder
 from pbio_spark.columns.files.batches import BatchMaker
 from pbio_spark.columns.files.chunks import Chunk
 from pbio_spark.columns.files.plan import FilePart, ReadPlan
-from pbio_spark.columns.files.walk import ITEM_HEAD, Walked, Walker, values_kernel
+from pbio_spark.columns.files.raw import RawLayout, values_to_chunk
+from pbio_spark.columns.files.walk import ITEM_HEAD, Walked, Walker, offsets_of, values_kernel
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.written import with_schema
 from pbio_spark.wire.container import legible_id
@@ -56,10 +57,10 @@ class ValueReader:
     """Reads values as a plan says; remembers formats and converters from one call to the next.
 
     What is null or of a format that is not selected becomes null; so does a bad record under PERMISSIVE, unless the
-    plan has a column for bad records.
+    plan has a column for bad records. With `raw`, each value is a raw record instead.
     """
 
-    def __init__(self, plan: ReadPlan) -> None:
+    def __init__(self, plan: ReadPlan, raw: RawLayout | None = None) -> None:
         self._has_column = plan.selection.corrupt_column is not None
         schema = plan.schema.append(pa.field(_PLACE, pa.struct([("ordinal", pa.int64())])))
         bad = plan.selection.corrupt_column or _BAD
@@ -71,7 +72,7 @@ class ValueReader:
         self._kernel = values_kernel()
         self._walker = Walker(plan.walk)
         self._walker.learn(plan.formats)
-        self._maker = _ValueMaker(self._plan, FilePart(_NAME), self._walker.formats)
+        self._maker = _ValueMaker(self._plan, FilePart(_NAME, raw=raw), self._walker.formats)
 
     def read(self, values: pa.Array, origins: pa.StructArray | None = None) -> pa.StructArray:
         """One structure for each of the binary values.
@@ -87,13 +88,17 @@ class ValueReader:
         values = as_binary(values)
         present = values.drop_null() if values.null_count else values
         maker, most = self._maker, self._plan.limits.most_records
-        maker.formats, maker.rows, maker.origins = self._walker.formats, rows, origins
+        raw, maker.rows, maker.origins = maker.part.raw, rows, origins
+        maker.formats = self._walker.formats if raw is None else [raw.format]
         batches: list[pa.RecordBatch] = []
         for first in range(0, len(rows), most):
             part = present.slice(first, most)
-            walked = self._walked(part)
-            maker.starts = walked.positions + ITEM_HEAD
-            batches += maker.chunk_to_batches(_chunk(part, walked, first))
+            if raw is None:
+                chunk = _chunk(part, self._walked(part), first)
+            else:
+                chunk = values_to_chunk(_memory(part), offsets_of(part), raw, first)
+            maker.starts = chunk.positions + (ITEM_HEAD if raw is None else 0)
+            batches += maker.chunk_to_batches(chunk)
         return self._in_place(batches, rows, count)
 
     def _walked(self, values: pa.Array) -> Walked:
@@ -217,6 +222,10 @@ def structs_to_values(encoder: Encoder, structs: pa.StructArray) -> pa.Array:
 
 def _chunk(values: pa.Array, walked: Walked, first: int) -> Chunk:
     """Values as a chunk of a file, which they would be with a head before each."""
-    data = values.buffers()[2]
-    memory = np.empty(0, np.uint8) if data is None else np.frombuffer(data, np.uint8)
+    memory = _memory(values)
     return Chunk(memory, 0, walked.positions, walked.starts, walked.ends, walked.formats, walked.rights, first)
+
+
+def _memory(values: pa.Array) -> npt.NDArray[np.uint8]:
+    data = values.buffers()[2]
+    return np.empty(0, np.uint8) if data is None else np.frombuffer(data, np.uint8)

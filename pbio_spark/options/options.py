@@ -19,6 +19,8 @@ from pbio_spark.options import values
 if TYPE_CHECKING:
     from ecode import Function
     from pbio_spark.channels import Modulator
+    from pbio_spark.formats import Format
+    from pbio_spark.options.raw_files import RawFiles
     from pbio_spark.pushdown.predicates import Predicate
 
 DEFAULT_NAME = "record"
@@ -108,6 +110,41 @@ class Options:
     )
     format_id: tuple[bytes, ...] = option(
         values.format_ids, (), *DECODES, doc="The IDs of the formats to read; other records are left out."
+    )
+    c_header: RawFiles | None = option(
+        values.c_headers,
+        None,
+        *DECODES,
+        doc="The C header whose struct the files hold as raw records, as `fwrite` stores them; in `from_pbio`, each "
+        "value. With patterns, the first that fits the end of a file's path decides, and `readerFormat` and "
+        "`transforms` may name versions by them. See [C structs](../c-structs.md).",
+    )
+    c_struct: str | None = option(
+        values.text,
+        None,
+        *DECODES,
+        doc="The struct in `cHeader`, by its typedef or tag; by default the only one that no other contains.",
+    )
+    c_include_path: tuple[str, ...] = option(
+        values.names, (), *DECODES, doc="The folders on the driver that `#include` reads; it reads no others."
+    )
+    c_union_members: tuple[str, ...] = option(
+        values.names, (), *DECODES, doc="The members of unions to read, by their paths from the record: `payload.gps`."
+    )
+    c_skip_fields: tuple[str, ...] = option(
+        values.names, (), *DECODES, doc="The members of the struct to leave out, such as pointers, by their paths."
+    )
+    c_enums_as: Literal["name", "number"] = option(
+        values.one_of("name", "number"),
+        "name",
+        *DECODES,
+        doc="What the enums of `cHeader` become. As `name`, a value without a name makes a bad record.",
+    )
+    skip_bytes: int = option(
+        values.size_from_zero,
+        0,
+        *DECODES,
+        doc="With `cHeader`: the bytes before the first record of each file; in `from_pbio`, of each value.",
     )
     mode: Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"] = option(
         values.one_of("FAILFAST", "PERMISSIVE", "DROPMALFORMED"),
@@ -464,8 +501,9 @@ class Options:
     machine: str = option(
         values.one_of(*MACHINES),
         "native",
-        *ENCODES,
-        doc="The machine to lay records out for. On a channel, `native` is the machine of the channel's own format.",
+        *Scope,
+        doc="The machine to lay records out for; for reading with `cHeader`, the one that wrote them. On a channel, "
+        "`native` is the machine of the channel's own format.",
     )
     byte_order: str | None = option(
         values.one_of("little", "big"), None, *ENCODES, doc="The byte order, instead of the machine's."
@@ -538,6 +576,11 @@ class Options:
     def writes_channels(self) -> bool:
         """Whether the path is a channel space to whose channels the rows are published."""
         return bool(self.channel or self.channel_column)
+
+
+def declared_formats(options: Options) -> tuple[Format, ...]:
+    """The formats of `cHeader`, whether or not a file has records of them."""
+    return () if options.c_header is None else options.c_header.formats
 
 
 def name_of(options: Options) -> str:

@@ -27,7 +27,7 @@ from ecode.suggest import did_you_mean
 from ecode.text import TextError
 from pbio_spark.errors import PbioError
 from pbio_spark.kafka.address import is_kafka, parse_address
-from pbio_spark.options.options import KAFKA_PREFIX, READS, WRITES, Options, Scope, option_name
+from pbio_spark.options.options import DECODES, KAFKA_PREFIX, READS, WRITES, Options, Scope, option_name
 from pbio_spark.options.values import NotAValue, instant
 from pbio_spark.storage.settings import STORAGE, StorageSettings, is_storage
 
@@ -51,9 +51,12 @@ OF_FILES = frozenset(
     | {"ignore_missing_files", "ignore_corrupt_files", "resync", "truncated_tail", "scan_limit", "schema_inference"}
     | {"max_files_per_trigger", "max_file_age", "merge_schema"}
     | {"format_name", "max_records_per_file", "partition_columns", "partition_overwrite_mode", "index", "checksums"}
-    | {"write_format"}
+    | {"write_format", "c_header"}
 )
 """The options that apply only to channels, and those that apply only to files."""
+
+OF_RAW = ("c_struct", "c_include_path", "c_union_members", "c_skip_fields", "c_enums_as", "skip_bytes")
+"""The options that need `cHeader`."""
 
 OF_MATCHING = ("diff_threshold", "mismatch_threshold", "field_weights", "on_reject")
 """The options that say which formats reach a wanted type, and what happens to others."""
@@ -96,7 +99,29 @@ def parse_options(given: Mapping[str, str], *scopes: Scope) -> Options:
     if set(scopes) <= {*READS, *WRITES}:
         _check_place(parsed, is_read=set(scopes) <= set(READS))
     _check_needed(parsed)
+    if "c_header" in parsed:
+        from pbio_spark.options.raw_files import with_raw_files
+
+        parsed = with_raw_files(parsed, lambda own: parse_table(Options, _overridden(given, own), *scopes))
+    elif set(scopes) <= set(DECODES):
+        _check_without_header(parsed, given, scopes)
     return Options(**parsed)  # type: ignore[arg-type]
+
+
+def _overridden(given: Mapping[str, str], own: Mapping[str, str]) -> dict[str, str]:
+    names = {name.lower() for name in own}
+    return {**{name: value for name, value in given.items() if name.lower() not in names}, **own}
+
+
+def _check_without_header(parsed: Mapping[str, object], given: Collection[str], scopes: tuple[Scope, ...]) -> None:
+    """Refuse the options of raw records. A table in the catalog may have `machine` for writing."""
+    for name in OF_RAW:
+        if name in parsed:
+            hint = "give the header of the raw records; FFS files describe themselves"
+            raise PbioError("PBIO_BAD_OPTION", f"option {option_name(name)!r} needs cHeader", hint=hint)
+    if "machine" in parsed and TABLE_PROPERTY_PREFIX + "machine" not in map(str.lower, given):
+        reason = f"option 'machine' does not apply to {' or '.join(scopes)} without cHeader"
+        raise PbioError("PBIO_UNKNOWN_OPTION", reason, hint="FFS files name their machine: leave it out")
 
 
 def parse_table(table: type[Any], given: Mapping[str, str], *scopes: Scope) -> dict[str, object]:
@@ -144,7 +169,7 @@ def _is_location(name: str, value: str) -> bool:
     """Whether a value is a path in a store. Files that only the driver reads are on its disk unless they are URLs."""
     if name == "format_store":
         return not is_kafka(value)
-    return name in ("write_format", "transforms") and re.match(r"\w+://", value) is not None
+    return name in ("write_format", "transforms", "c_header") and re.match(r"\w+://", value) is not None
 
 
 def check_known(names: Collection[str], *scopes: Scope) -> None:

@@ -192,6 +192,19 @@ def size(value: str) -> int:
     return number
 
 
+def size_from_zero(value: str) -> int:
+    """a number of bytes, `0`, `512` or `4k`"""
+    if (number := parse_size(value)) < 0:
+        raise NotAValue(f"{number} is negative")
+    return number
+
+
+def c_headers(value: str) -> str:
+    """the text or the path of a header; or a JSON object of patterns, each with a header, with its own options for \
+raw records, or with null for FFS files: `{"v1/*": header, "v2/*": {"cHeader": header, "machine": "arm"}}`"""
+    return value
+
+
 def seconds(value: str) -> float:
     """a duration, `30s`, `15m`, `12h`, `7d` or `1w`, or a number of seconds"""
     if not 0 <= (number := parse_duration(value)) < math.inf:

@@ -3,6 +3,7 @@
 listing      paths -> files
 partitions   `k=v` folders -> columns
 outlines     files -> what is known without decoding: formats, places to split
+raw          the same for files of raw records
 query        options and formats -> what a query wants
 planning     files -> splits and schema
 tasks        how many tasks read them, and what each reads

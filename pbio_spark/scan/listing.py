@@ -27,6 +27,8 @@ from pbio_spark.wire.hints.sidecar import sidecar_path
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
+    from pbio_spark.columns import RawLayout
+
 NULL_PARTITION = "__HIVE_DEFAULT_PARTITION__"
 
 log = logging.getLogger("pbio_spark.source")
@@ -42,6 +44,7 @@ class ListedFile:
         partition: name and value of each `k=v` folder between the root and the file; None is a null.
         has_sidecar: whether it has a sidecar, which may be outdated.
         frames: if it is compressed and they have been found.
+        raw: what it holds, if it is a file of raw records.
     """
 
     path: str
@@ -49,6 +52,7 @@ class ListedFile:
     partition: tuple[tuple[str, str | None], ...] = ()
     has_sidecar: bool = False
     frames: FrameIndex | None = None
+    raw: RawLayout | None = None
 
     @property
     def size(self) -> int:

@@ -26,13 +26,14 @@ from typing import BinaryIO
 import numpy as np
 
 from ecode.native.cache import folder
-from pbio_spark.columns import BatchLimits, Chunker, RangeFinder, Resumption
+from pbio_spark.columns import BatchLimits, Chunker, RangeFinder, RawChunker, Resumption
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.options.options import Options
 from pbio_spark.scan.listing import ListedFile, list_files
 from pbio_spark.scan.query.store import store_of
+from pbio_spark.scan.raw import raw_outline
 from pbio_spark.storage.compressed import decompressed, frames_of
 from pbio_spark.storage.files import opened_as_stored
 from pbio_spark.storage.locations import locate
@@ -144,6 +145,8 @@ def _outline(
     file: ListedFile, walk: bool, options: Options, store: FormatStore | None, *, is_read: bool
 ) -> tuple[Outline, PbioError | None]:
     """The outline of a file, and why it is not more complete."""
+    if file.raw is not None:
+        return raw_outline(file, options, walk=walk, is_read=is_read)
     known = read_sidecar(*locate(file.path), file.version) if file.has_sidecar else None
     if known is None and file.size >= REMEMBERED:
         known = _recall(file)
@@ -249,6 +252,13 @@ def _next_point(points: Sequence[Point], file: ListedFile) -> int:
     starts = file.frames.starts
     number = bisect_left(starts, (least, 0))
     return starts[number][0] if number < len(starts) else max(least, file.size + 1)
+
+
+def chunker_of(source: BinaryIO, file: ListedFile, formats: Iterable[Format] = ()) -> Chunker | RawChunker:
+    """What finds the records of an open file, whose formats are known or described in it."""
+    if file.raw is not None:
+        return RawChunker(source, file.path, file.raw, CHUNKS)
+    return Chunker(source, file.path, tuple(formats), limits=CHUNKS)
 
 
 def _made(outline: Outline, source: BinaryIO) -> Outline:

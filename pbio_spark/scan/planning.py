@@ -18,12 +18,13 @@ from pbio_spark.formats import Format
 from pbio_spark.options.options import Options
 from pbio_spark.pushdown.predicates import TRUE, rewritten
 from pbio_spark.pushdown.pruning import Pushdown
-from pbio_spark.scan.listing import ListedFile, list_files, refuse_folder_of_spaces
+from pbio_spark.scan.listing import ListedFile, refuse_folder_of_spaces
 from pbio_spark.scan.outlines import PARTITION_BYTES, cuts, outline_files, outlines_to_formats
 from pbio_spark.scan.partitions import may_have_rows, partition_schema, with_tested_folders
 from pbio_spark.scan.query.plan import options_to_pushdown
 from pbio_spark.scan.query.request import is_request
 from pbio_spark.scan.query.schema import check_names, infer_schema, wanted_formats
+from pbio_spark.scan.raw import check_lengths, list_with_layouts
 from pbio_spark.scan.skipping import Pruner, Skip, counted_rows, joined, log_skips, with_skips
 from pbio_spark.scan.tasks import LEAST_BYTES, count_tasks, shared_out
 from pbio_spark.wire.hints.sidecar import ChecksumBlock, Outline, Point
@@ -89,11 +90,14 @@ def plan_partitions(
     Args:
         plan: the plan of reading them, whose filter and predicate exclude files and blocks.
         parallelism: how many tasks can run at once, if known. Without `maxPartitionBytes`, it decides their sizes.
+
+    Raises what `check_lengths` raises.
     """
     files = _with_frames(files, outlines)
     if plan is not None and plan.pushdown is not None:
         are_read = may_have_rows(files, plan.pushdown.predicate, plan.selection.schema)
         files, outlines = list(compress(files, are_read)), list(compress(outlines, are_read))
+    check_lengths(files, outlines, options)
     if plan is None or not parallelism or options.max_partition_bytes:
         return pack(_kept_splits(files, outlines, options, plan), options)
     each = min(max(sum(file.size for file in files) // parallelism + 1, LEAST_BYTES), PARTITION_BYTES)
@@ -145,7 +149,7 @@ def _splits(
 ) -> Iterator[Split]:
     """The splits of files; `counting` is a plan for which the number of records suffices."""
     for file, outline in zip(files, outlines, strict=True):
-        if counting is not None and (rows := counted_rows(counting, outline)) is not None:
+        if counting is not None and (rows := counted_rows(counting, outline, file.raw)) is not None:
             yield Split(file, 0, file.size, 0, counted=rows)
             continue
         start, sample_at = Point(0, 0), outline.sample_at
@@ -225,7 +229,7 @@ def scan_files(
 
 def files_to_read(paths: Sequence[str], options: Options) -> list[ListedFile]:
     """The files of a batch. Raises what `list_files` raises."""
-    files = list_files(paths, options)
+    files = list_with_layouts(paths, options)
     if not files:
         refuse_folder_of_spaces(paths)
     return files

@@ -16,7 +16,7 @@ import numpy as np
 import numpy.typing as npt
 
 from morph import Rejection
-from pbio_spark.columns import ReadPlan, plan_to_excluding
+from pbio_spark.columns import RawLayout, ReadPlan, plan_to_excluding
 from pbio_spark.scan.listing import ListedFile
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
@@ -71,9 +71,10 @@ class Pruner:
         return out
 
 
-def counted_rows(plan: ReadPlan, outline: Outline) -> int | None:
+def counted_rows(plan: ReadPlan, outline: Outline, raw: RawLayout | None = None) -> int | None:
     """The number of rows that a file yields, if its outline tells; one with checksums is to be compared."""
-    if not _is_trusted(outline) or outline.sums:
+    is_whole = raw is not None and outline.is_whole and outline.frames is None and not raw.misfit(outline.size, "")
+    if not (is_whole or _is_trusted(outline)) or outline.sums:
         return None
     rows = 0
     for form, count in zip(outline.formats, outline.counts, strict=True):

@@ -144,7 +144,7 @@ def _read_split(
             earlier = EarlierFormats(source, split.file, plan, formats) if has_outline else None
             for start, end, ordinal in parts:
                 anchors = tuple(anchor for anchor in split.anchors if start < anchor.offset <= end)
-                part = FilePart(path, start, end, ordinal, partition, split.records, anchors)
+                part = FilePart(path, start, end, ordinal, partition, split.records, anchors, split.file.raw)
                 errors = plan.errors if end == split.file.size else within
                 finder = None if earlier is None else earlier.before(start)
                 yield from read_batches(replace(plan, formats=formats, errors=errors), part, source, finder)

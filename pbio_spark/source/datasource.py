@@ -100,7 +100,7 @@ class PbioDataSource(TableSource):
             return ChannelFollower(root, options, columns, is_projection=self._inferred is None, attached=stop_in_order)
         from pbio_spark.scan.follow.stream import FileStream
 
-        if self._scan is not None:
+        if self._scan is not None and options.c_header is None:
             refuse_inference(options.schema_inference)
         return FileStream(paths_of(self.options), options, spark_to_arrow(schema))
 

@@ -2,6 +2,7 @@
 
 walk        the compiled walk over the items of a file: where its records are
 chunks      a part of a file -> chunks of records in memory, whatever their formats
+raw         the same for raw records: C structs without headers
 plan        `ReadPlan`: selection, error policy, limits, and what reading takes; `Part`, the part of a file to read
 compile     a selection and formats -> the plan, with converters
 decoders    the decoder of each format, one for all that are decoded alike

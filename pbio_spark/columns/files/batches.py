@@ -74,6 +74,9 @@ class BatchMaker:
         for decoder, sound in self._by_decoder(chunk, first, stop, wanted, rejected):
             is_all = len(sound) == count
             starts, ends = (at if is_all else at[sound] for at in (chunk.starts, chunk.ends))
+            if self.part.raw is not None and self.part.raw.unpacking is not None:
+                _memory, starts = self.part.raw.unpacked(chunk.data, starts)
+                ends = starts + self.part.raw.format.base_length
             decoded = self._checked(self._decode(decoder, starts, ends), chunk, sound)
             done = len(decoded.status)
             if is_all and done == count and not decoded.status.any():
@@ -265,6 +268,13 @@ class BatchMaker:
         form = self.formats[number] if number >= 0 else None
         plan = self._decoders.plan(number)
         encoding = self.plan.selection.presentation.encoding
+        if (raw := self.part.raw) is not None:
+            if not chunk.rights[entry]:
+                return raw.wrong_value(len(record))
+            record = raw.with_header(record[-raw.size :])
+            error = explain(record, form, plan, int(bad.status[entry]), encoding, self.part.name, offset)
+            error.offset = offset
+            return error
         if form is None and self.plan.store is not None:
             return unknown_format(record, missing_hint(self.plan.store), file=self.part.name, offset=offset)
         return explain(record, form, plan, int(bad.status[entry]), encoding, self.part.name, offset)
@@ -273,7 +283,7 @@ class BatchMaker:
         """The offset of an entry's item in the file, and the record's bytes."""
         position = int(chunk.positions[entry])
         size = int(chunk.ends[entry] - address_of(chunk.data)) - position
-        head = 0 if chunk.formats[entry] == DAMAGE else 8
+        head = 0 if chunk.formats[entry] == DAMAGE or self.part.raw is not None else 8
         return chunk.offset + position, chunk.data[position + head : position + size].tobytes()
 
     def _nulls(self) -> pa.RecordBatch:

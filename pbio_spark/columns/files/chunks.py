@@ -324,18 +324,9 @@ class Chunker:
         read_from = self._offset + filled
         wanted = min(len(buffer) - filled, end - read_from)
         self.source.seek(read_from)
-        while wanted > 0 and (piece := self._read_into(buffer[filled : filled + wanted])):
-            filled += piece
-            wanted -= piece
+        filled += read_into(self.source, buffer[filled : filled + max(wanted, 0)])
         self._buffer, self._data = buffer, buffer[:filled]
         return filled > len(rest)
-
-    def _read_into(self, room: npt.NDArray[np.uint8]) -> int:
-        if hasattr(self.source, "readinto"):
-            return int(self.source.readinto(room.data) or 0)
-        piece = self.source.read(len(room))
-        room[: len(piece)] = np.frombuffer(piece, np.uint8)
-        return len(piece)
 
     def _chunk(self, walked: Walked, ordinal: int) -> Chunk:
         return Chunk(
@@ -403,3 +394,18 @@ class Chunker:
             error,
             is_counted=self._is_counted,
         )
+
+
+def read_into(source: BinaryIO, room: npt.NDArray[np.uint8]) -> int:
+    """Fill memory with the next bytes of a file. Returns their number, which is less only at the end of the file."""
+    filled = 0
+    while filled < len(room):
+        if hasattr(source, "readinto"):
+            count = int(source.readinto(room[filled:].data) or 0)
+        else:
+            count = len(piece := source.read(len(room) - filled))
+            room[filled : filled + count] = np.frombuffer(piece, np.uint8)
+        if not count:
+            break
+        filled += count
+    return filled

@@ -28,6 +28,7 @@ from pbio_spark.wire.hints.sidecar import Point
 
 if TYPE_CHECKING:
     from pbio_spark.columns.files.prefilter import Prefilter
+    from pbio_spark.columns.files.raw import RawLayout
     from pbio_spark.columns.programs.converter import AnyConverter
 
 CORRUPT_TYPE = pa.struct(
@@ -203,6 +204,7 @@ class FilePart:
         partition: the values of the partition columns.
         records: how many there must be; None if unknown.
         anchors: item boundaries after `start` that an index or an outline names, where reading resumes after damage.
+        raw: what the file holds, if it is one of raw records.
     """
 
     name: str
@@ -212,3 +214,4 @@ class FilePart:
     partition: tuple[pa.Scalar, ...] = ()
     records: int | None = None
     anchors: tuple[Point, ...] = ()
+    raw: RawLayout | None = None

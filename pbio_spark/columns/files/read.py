@@ -20,6 +20,7 @@ import pyarrow as pa
 from pbio_spark.columns.files.batches import BatchMaker
 from pbio_spark.columns.files.chunks import Chunker, Resumption
 from pbio_spark.columns.files.plan import FilePart, ReadPlan
+from pbio_spark.columns.files.raw import RawChunker
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FormatFinder
 
@@ -38,7 +39,13 @@ def read_batches(
     """
     resumption = Resumption(part.anchors, plan.errors.resync)
     store = plan.store if finder is None else finder
-    chunker = Chunker(source, part.name, plan.formats, store, plan.limits, plan.walk, resumption)
+    chunker: Chunker | RawChunker
+    if part.raw is None:
+        chunker = Chunker(source, part.name, plan.formats, store, plan.limits, plan.walk, resumption)
+    else:
+        chunker = RawChunker(source, part.name, part.raw, plan.limits)
+        if plan.errors.tail == "error" and plan.errors.mode == "FAILFAST":
+            chunker.check_length(part.end)
     maker = BatchMaker(plan, part, chunker.formats)
     records = 0
     for chunk in chunker.chunks(part.start, part.end, part.ordinal, joins=True):

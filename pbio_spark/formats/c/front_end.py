@@ -126,7 +126,7 @@ def _errors(unit: TranslationUnit) -> Iterator[Diagnostic]:
 def _refused(error: Diagnostic, header: CHeader) -> PbioError:
     hint = "the header must compile as C by itself: begin it with the #define and #include lines that it needs"
     if error.spelling.endswith("file not found"):
-        hint = "#include reads only the folders in cIncludePath (include_path, --c-include)"
+        hint = "#include reads only the folders in cIncludePath"
     elif "static assertion" in error.spelling:
         hint = "if it asserts a size, name the machine that the header is for"
     return PbioError("PBIO_BAD_HEADER", error.spelling, file=place_of(error, header), hint=hint)
@@ -183,7 +183,7 @@ def _chosen(unit: TranslationUnit, header: CHeader) -> tuple[str, CType]:
         hint = "give the text of a header with the definition of the struct, or its path"
         raise PbioError("PBIO_BAD_HEADER", "the header defines no struct", file=header.name, hint=hint)
     reason = f"the header defines several structs: {', '.join(one.spelling for one in outer[:_SHOWN])}"
-    raise PbioError("PBIO_BAD_HEADER", reason, file=header.name, hint="name one with cStruct (struct, --c-struct)")
+    raise PbioError("PBIO_BAD_HEADER", reason, file=header.name, hint="name one with cStruct")
 
 
 def _declared(unit: TranslationUnit) -> dict[str, Cursor]:

@@ -35,7 +35,7 @@ _KINDS = {
     "BOOL": Kind.BOOLEAN,
 }
 _DEEPEST = 30
-_SKIP = "cSkipFields (skip_fields, --c-skip)"
+_SKIP = "cSkipFields"
 
 
 def header_to_format(header: CHeader) -> Format:
@@ -173,7 +173,7 @@ class _Walk:
             file=place_of(declared.get_declaration(), header),
             format=self._name,
             field=f"$.{prefix[:-1]}" if prefix else None,
-            hint=f"choose with cUnionMembers (union_members, --c-member), such as {left[0][1][0]}; or leave it out "
+            hint=f"choose with cUnionMembers, such as {left[0][1][0]}; or leave it out "
             f"with {_SKIP}: {prefix[:-1] if is_named else ','.join(every)}",
         )
 

@@ -9,11 +9,12 @@ from typing import BinaryIO
 import numpy as np
 
 from ecode.native.table import address_of
-from pbio_spark.columns import UNKNOWN_FORMAT, Chunker
+from pbio_spark.columns import UNKNOWN_FORMAT
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.scan.follow.digest import Digest, Mark
-from pbio_spark.scan.outlines import CHUNKS
+from pbio_spark.scan.listing import ListedFile
+from pbio_spark.scan.outlines import chunker_of
 from pbio_spark.wire import TruncatedError
 
 
@@ -47,7 +48,7 @@ class Advance:
 
 def advance(
     source: BinaryIO,
-    name: str,
+    file: ListedFile,
     end: int,
     start: Mark,
     digest: Digest,
@@ -65,7 +66,7 @@ def advance(
     Raises PBIO_NOT_FFS, or what is wrong with a format body.
     """
     before = digest.copy()
-    chunker = Chunker(source, name, tuple(known.values()), limits=CHUNKS)
+    chunker = chunker_of(source, file, known.values())
     used: set[int] = set()
     to = start
     damage: PbioError | None = None
@@ -93,17 +94,17 @@ def advance(
         if not is_all:
             break
     if UNKNOWN_FORMAT in used and start.offset:
-        earlier = formats_before(source, name, start.offset)
+        earlier = formats_before(source, file, start.offset)
         if not earlier.keys() <= known.keys():
-            return advance(source, name, end, start, before, {**known, **earlier}, room)
+            return advance(source, file, end, start, before, {**known, **earlier}, room)
     formats = {form.id: form for form in chunker.formats}
     forms = tuple(form for number, form in enumerate(chunker.formats) if number in used)
     return Advance(start, to, digest.head, formats, forms, is_all, damage, cut)
 
 
-def formats_before(source: BinaryIO, name: str, end: int) -> dict[bytes, Format]:
+def formats_before(source: BinaryIO, file: ListedFile, end: int) -> dict[bytes, Format]:
     """The formats that a file describes before an offset."""
-    chunker = Chunker(source, name, limits=CHUNKS)
+    chunker = chunker_of(source, file)
     for _ in chunker.chunks(0, end, 0):
         pass
     return {form.id: form for form in chunker.formats}

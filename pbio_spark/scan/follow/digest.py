@@ -17,9 +17,10 @@ import msgspec
 import numpy as np
 
 from ecode.native.table import address_of
-from pbio_spark.columns import Chunk, Chunker
+from pbio_spark.columns import Chunk
 from pbio_spark.formats import Format
-from pbio_spark.scan.outlines import CHUNKS
+from pbio_spark.scan.listing import ListedFile
+from pbio_spark.scan.outlines import chunker_of
 
 BLOCK = 4 << 20
 DIGITS = 24
@@ -124,7 +125,7 @@ class Marks:
 
 def read_marks(
     source: BinaryIO,
-    name: str,
+    file: ListedFile,
     offsets: Sequence[int],
     base: Base = START,
     formats: Iterable[Format] = (),
@@ -140,7 +141,7 @@ def read_marks(
 
     Raises PBIO_NOT_FFS, or what is wrong with a format body.
     """
-    chunker = Chunker(source, name, tuple(formats), limits=CHUNKS)
+    chunker = chunker_of(source, file, formats)
     digest = Digest(base, head)
     found: dict[int, Mark] = {}
     for chunk in chunker.chunks(base.offset, offsets[-1], base.ordinal):

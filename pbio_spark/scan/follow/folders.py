@@ -9,7 +9,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
 from pbio_spark.scan.follow.progress import Progress
 from pbio_spark.scan.follow.sight import Sight, key_of, look_at
-from pbio_spark.scan.listing import list_files
+from pbio_spark.scan.raw import list_with_layouts
 from pbio_spark.storage.globs import is_glob
 from pbio_spark.storage.locations import full_path, locate
 
@@ -35,7 +35,7 @@ class Folders:
 
     def files_there(self) -> list[Sight]:
         """The existing files, whatever is gone. Raises what `list_files` raises."""
-        return look_at(list_files(self._paths, self._options, lambda path: True))
+        return look_at(list_with_layouts(self._paths, self._options, lambda path: True))
 
     def look(self, start: Progress) -> list[Sight]:
         """The existing files, the oldest first.
@@ -56,7 +56,7 @@ class Folders:
             return path in absent
 
         try:
-            sights = look_at(list_files(self._paths, self._options, may_be_gone))
+            sights = look_at(list_with_layouts(self._paths, self._options, may_be_gone))
         except PbioError as error:
             if error.code == "PBIO_PATH_NOT_FOUND" and keys:
                 error.hint = RETURNS

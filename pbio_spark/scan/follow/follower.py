@@ -124,7 +124,7 @@ class FileFollower:
         """The known formats of a file before a mark."""
         if mark.digest not in self._formats:
             with open_sight(sight) as source:
-                self._formats[mark.digest] = formats_before(source, sight.path, mark.offset)
+                self._formats[mark.digest] = formats_before(source, sight.file, mark.offset)
         return self._formats[mark.digest]
 
     def refuse_new_formats(self) -> None:
@@ -237,17 +237,17 @@ class FileFollower:
     def _read_on(self, sight: Sight, origin: FileProgress | None, end: int, room: int | None) -> Advance | None:
         with open_sight(sight) as source:
             if origin is None:
-                return advance(source, sight.path, end, NOWHERE, Digest(), {}, room)
+                return advance(source, sight.file, end, NOWHERE, Digest(), {}, room)
             mark, formats = origin.to, self._formats.get(origin.to.digest, {})
             if not mark.digest:
-                return advance(source, sight.path, end, mark, Digest(), {}, room)
+                return advance(source, sight.file, end, mark, Digest(), {}, room)
             if mark.base.offset and not formats:
-                formats = formats_before(source, sight.path, min(mark.base.offset, HEAD))
-            read = read_marks(source, sight.path, [mark.offset], mark.base, formats.values(), origin.head)
+                formats = formats_before(source, sight.file, min(mark.base.offset, HEAD))
+            read = read_marks(source, sight.file, [mark.offset], mark.base, formats.values(), origin.head)
             found = read.found.get(mark.offset)
             if found is None or found.digest != mark.digest:
                 return None  # overwritten since the check: the next check finds out
-            return advance(source, sight.path, end, mark, read.digest, {**formats, **read.formats}, room)
+            return advance(source, sight.file, end, mark, read.digest, {**formats, **read.formats}, room)
 
     def _next(
         self, start: Progress, sights: Sequence[Sight], matched: Matched, taken: Mapping[str, Advance]

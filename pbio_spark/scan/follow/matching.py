@@ -89,7 +89,7 @@ class Comparer:
         formats = self._formats_of(files[0].to) if base.offset else ()
         with open_sight(sight) as source:
             heads = frozenset(file.head for file in files)
-            marks = read_marks(source, sight.path, offsets, base, formats, head, heads)
+            marks = read_marks(source, sight.file, offsets, base, formats, head, heads)
         return {offset: mark.digest for offset, mark in marks.found.items()}
 
 

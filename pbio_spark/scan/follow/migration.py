@@ -125,7 +125,7 @@ def _find(entries: Mapping[str, _Entry], sights: Sequence[Sight]) -> Iterator[tu
 
 def _digested(file: FileProgress, sight: Sight, source: BinaryIO, formats: set[bytes]) -> FileProgress:
     """The progress of a file that was found; adds the IDs of its formats to `formats`."""
-    marks = read_marks(source, sight.path, sorted({mark.offset for mark in (file.start, file.to) if mark}))
+    marks = read_marks(source, sight.file, sorted({mark.offset for mark in (file.start, file.to) if mark}))
     formats.update(marks.formats)
     return replace(
         file,

@@ -18,10 +18,11 @@ from pbio_spark.scan.follow.migration import migrate
 from pbio_spark.scan.follow.progress import FileProgress, Progress, progress_from_json, progress_to_json, version_of
 from pbio_spark.scan.follow.sight import Sight, look, look_at, open_sight
 from pbio_spark.scan.follower import Follower, Offset, Task, TriggerLimits
-from pbio_spark.scan.listing import ListedFile, list_files
+from pbio_spark.scan.listing import ListedFile
 from pbio_spark.scan.planning import Split, pack
 from pbio_spark.scan.query.plan import Coming, QueryPlanner
 from pbio_spark.scan.query.schema import is_wanted
+from pbio_spark.scan.raw import list_with_layouts
 from pbio_spark.scan.splits import read_splits
 from pbio_spark.storage.locations import among
 from pbio_spark.storage.version import FileVersion
@@ -102,7 +103,9 @@ class FileStream(Follower):
         is_damaged = file.damaged is not None and self._follower.has_damage(sight, file)
         stop = file.damaged if is_damaged and file.damaged is not None else file.to.offset
         return FollowedSplit(
-            ListedFile(among(file.path, self._paths), FileVersion(stop, file.modified), file.folders),
+            ListedFile(
+                among(file.path, self._paths), FileVersion(stop, file.modified), file.folders, raw=sight.file.raw
+            ),
             file.start.offset,
             stop,
             file.start.ordinal,
@@ -158,6 +161,6 @@ class _Finder:
         comparer = Comparer(lambda mark: split.formats)
         if sight is not None and comparer.is_same(sight, file, file.to, whole=False):
             return sight
-        sights = look_at(list_files(self._paths, self._options, lambda path: True))
+        sights = look_at(list_with_layouts(self._paths, self._options, lambda path: True))
         origins = match([file], sights, comparer, lambda file: False).origins
         return next((s for s in sights if s.path in origins and origins[s.path].start is not None), None)

@@ -22,7 +22,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import versions
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
-from pbio_spark.options.options import Options
+from pbio_spark.options.options import Options, declared_formats
 from pbio_spark.scan.query.store import store_of
 
 SHOWN = 8
@@ -30,9 +30,9 @@ SHOWN = 8
 
 
 def known_formats(options: Options, formats: Iterable[Format], described: Iterable[Format] = ()) -> list[Format]:
-    """Formats in the order of `pbio lineage`: those of the files, then those of the store."""
+    """Formats in the order of `pbio lineage`: those of headers, of the files, and of the store."""
     stored: Iterable[Format] = store_of(options) or ()
-    return list(dict.fromkeys((*described, *formats, *stored)))
+    return list(dict.fromkeys((*declared_formats(options), *described, *formats, *stored)))
 
 
 def find_format(

@@ -15,7 +15,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
 from pbio_spark.formats.merge import merge
-from pbio_spark.options.options import Options
+from pbio_spark.options.options import Options, declared_formats
 from pbio_spark.scan.query.request import union_of_targets
 from pbio_spark.wire.hints.sidecar import Outline
 
@@ -32,12 +32,12 @@ def formats_with_records(outlines: Iterable[Outline]) -> dict[Format, int]:
 
 
 def wanted_formats(outlines: Sequence[Outline], options: Options) -> list[Format]:
-    """The formats to read, in order of appearance; formats without records only if nothing has any.
+    """The formats to read, in order of appearance; formats without records only if nothing has any, or `cHeader` does.
 
     Raises PBIO_SEVERAL_FORMATS, and PBIO_NO_SCHEMA if `formatName` or `formatId` names a format that certainly does not
     exist.
     """
-    found = formats_with_records(outlines)
+    found = dict.fromkeys(declared_formats(options), 0) | formats_with_records(outlines)
     names, ids = options.format_name, options.format_id
     wanted = [f for f in found if is_wanted(f, options)]
     if not wanted and found and (names or ids) and all(outline.is_whole for outline in outlines):

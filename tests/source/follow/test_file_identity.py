@@ -13,6 +13,8 @@ from pbio_spark.errors import PbioError
 from pbio_spark.scan.follow.digest import BLOCK, Digest, Mark, read_marks
 from pbio_spark.scan.follow.progress import FileProgress, Progress, progress_from_json, progress_to_json
 from pbio_spark.scan.follow.sight import short_id
+from pbio_spark.scan.listing import ListedFile
+from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import FileWriter, Scanner
 from tests.source.follow.test_follower import Stream, write
 from tests.source.samples import MIDDLE, OLD, formatted, reading, write_readings
@@ -190,15 +192,16 @@ def test_a_half_record_left_at_the_end_is_reported(stream: Stream, caplog: pytes
 def test_a_digest_depends_on_records_only(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pbio_spark.scan.follow.digest.BLOCK", 300)
     path = values(tmp_path / "a", *range(40))
+    listed = ListedFile(str(path), FileVersion(path.stat().st_size, 0.0))
     with path.open("rb") as source:
-        ends = read_marks(source, "a", [path.stat().st_size]).found
+        ends = read_marks(source, listed, [path.stat().st_size]).found
         (last,) = ends.values()
         assert 0 < last.base.offset < last.offset
-        again = read_marks(source, "a", [last.offset], last.base, [formatted(MIDDLE)])
+        again = read_marks(source, listed, [last.offset], last.base, [formatted(MIDDLE)])
         assert again.found[last.offset] == last
     with values(tmp_path / "b", *range(40), indexed=True).open("rb") as source:
         size = os.fstat(source.fileno()).st_size
-        assert [mark.digest for mark in read_marks(source, "b", [size]).found.values()] == [last.digest]
+        assert [mark.digest for mark in read_marks(source, listed, [size]).found.values()] == [last.digest]
     assert Digest().mark(0, 0).digest != last.digest
     assert BLOCK == 4 << 20
 

@@ -77,11 +77,14 @@ def files(tmp_path_factory):
     save(root / "unsigned", (form(n="uint64"), {"n": 1}))
     save(root / "list", (form(n="long", next="*r"), {"n": 1, "next": None}))
     one, data = save(root / "one", 1).read_bytes(), save(root / "four", 1, 2, 3, 4).read_bytes()
+    (root / "raw").write_bytes(b"\0\1")
+    (root / "n.h").write_text(BYTE)
     (root / "cut").write_bytes(data[:-1])
     (root / "damaged").write_bytes(one + b"\xff" * 16 + data[len(one) :])
     return root
 
 
+BYTE = "struct r { int8_t n; };"
 TO_M = [{"from": N.record, "to": form(m="long").record, "ecode": "{ old.m = 5 * new.n; }"}]
 READS = {
     "formatName": ("other", "names", {}, {"n": [2]}),
@@ -115,6 +118,12 @@ READS = {
     "predicate": ("n IN (1, 4)", "four", {}, {"n": [1, 4]}),
     "timeZone": ("+02:00", "versions", {"modifiedBefore": "2001-09-09T02:00:00"}, "PBIO_NO_SCHEMA"),
     "transform": ("{ output.m = -input.n; }", "one", {"schema": M}, {"m": [-1]}),
+    "cHeader": (BYTE, "raw", {}, {"n": [0, 1]}),
+    "cStruct": ("r", "raw", {"cHeader": BYTE + "struct other { int m; };"}, {"n": [0, 1]}),
+    "cUnionMembers": ("n", "raw", {"cHeader": "union r { int8_t m, n; };"}, {"n": [0, 1]}),
+    "cSkipFields": ("m", "raw", {"cHeader": "struct r { int8_t m, n; };"}, {"n": [1]}),
+    "cEnumsAs": ("number", "raw", {"cHeader": "struct r { enum { A } n; };", "machine": "cortex-m"}, {"n": [0, 1]}),
+    "skipBytes": (1, "raw", {"cHeader": BYTE}, {"n": [1]}),
 }
 """By option: its value, the path, other options, and the outcome."""
 
@@ -124,6 +133,12 @@ READS = {
 def test_reading_files(files, name):
     value, path, others, wanted = READS[name]
     assert outcome(files / path, **others, **{name: value}) == wanted != outcome(files / path, **others)
+
+
+@sees("cIncludePath")
+def test_the_folders_of_headers(files):
+    options = {"cHeader": '#include "n.h"'}
+    assert outcome(files / "raw", **options, cIncludePath=files) == {"n": [0, 1]} != outcome(files / "raw", **options)
 
 
 @sees("metadataColumn recordsPerBatch maxBatchBytes")

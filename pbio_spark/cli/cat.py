@@ -58,11 +58,7 @@ def cat(
       pbio cat --skip-bad readings.ffs
     """
     if query:
-        if everything:
-            raise typer.BadParameter(f"--all cannot be used with {flags_of(query)}")
-        table = queried(files, query, mode="DROPMALFORMED" if skip_bad else None)
-        for line in islice(chain.from_iterable(map(batch_to_lines, table)), number):
-            print(line)
+        _print_rows(files, query, number, everything, skip_bad)
         return
     paths = list(expand(files))
     lines_of = _json_lines if json else _text_lines
@@ -95,6 +91,14 @@ def cat(
         print(f"pbio: bad records skipped: {skipped}", file=sys.stderr)
     if damages:
         print(f"pbio: damaged places skipped: {damages}", file=sys.stderr)
+
+
+def _print_rows(files: list[str], query: TableFlags, number: int | None, everything: bool, skip_bad: bool) -> None:
+    if everything:
+        raise typer.BadParameter(f"--all cannot be used with {flags_of(query)}")
+    table = queried(files, query, mode="DROPMALFORMED" if skip_bad else None)
+    for line in islice(chain.from_iterable(map(batch_to_lines, table)), number):
+        print(line)
 
 
 def _json_lines(scanner: Scanner, found: Iterable[Item], everything: bool, bad: Bad) -> Iterator[str]:

@@ -95,6 +95,7 @@ def test_a_bad_record_is_named_with_its_place_and_bytes(tmp_path) -> None:
     bad = [row["_corrupt_record"] for row in pb.read(path, cHeader=header, mode="PERMISSIVE")]
     assert [one and one["bytes"] for one in bad] == [None, b"\2\xff\xff\0", b"\3ab\7"]
     assert "has no name" in bad[2]["reason"]
+    assert "cEnumsAs=number" in bad[2]["reason"]
 
 
 def test_several_members_of_a_union_are_read_side_by_side(tmp_path) -> None:

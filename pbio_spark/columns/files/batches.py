@@ -269,12 +269,7 @@ class BatchMaker:
         plan = self._decoders.plan(number)
         encoding = self.plan.selection.presentation.encoding
         if (raw := self.part.raw) is not None:
-            if not chunk.rights[entry]:
-                return raw.wrong_value(len(record))
-            record = raw.with_header(record[-raw.size :])
-            error = explain(record, form, plan, int(bad.status[entry]), encoding, self.part.name, offset)
-            error.offset = offset
-            return error
+            return raw.explain(record, plan, int(bad.status[entry]), encoding).at(file=self.part.name, offset=offset)
         if form is None and self.plan.store is not None:
             return unknown_format(record, missing_hint(self.plan.store), file=self.part.name, offset=offset)
         return explain(record, form, plan, int(bad.status[entry]), encoding, self.part.name, offset)

@@ -14,6 +14,8 @@ import numpy as np
 import numpy.typing as npt
 
 from ecode.native.table import address_of
+from pbio_spark.columns.decode.explain import beyond_to_text, explain
+from pbio_spark.columns.decode.plan import Plan
 from pbio_spark.columns.files.chunks import DAMAGE, Chunk, read_into
 from pbio_spark.columns.files.plan import BatchLimits
 from pbio_spark.errors import PbioError
@@ -67,17 +69,20 @@ class RawLayout:
         offset, hint = end if length > self.skip else 0, f"{SIZE_HINT}; {TAIL_HINT}"
         return TruncatedError("PBIO_TRUNCATED", reason, file=file, offset=offset, format=self.format.name, hint=hint)
 
-    def wrong_value(self, length: int) -> PbioError:
-        """The error of a binary value of another length."""
-        skipped = f" after the {self.skip} of skipBytes" if self.skip else ""
-        reason = f"the value has {length} bytes, but the record has {self.size}{skipped}"
-        return PbioError("PBIO_BAD_RECORD", reason, format=self.format.name, hint=SIZE_HINT)
-
-    def with_header(self, struct: bytes) -> bytes:
-        """The bytes of a struct as an encoded record of the format."""
-        data = np.frombuffer(struct, np.uint8)
-        record = self.unpacked(data, np.array([address_of(data)]))[0].tobytes()
-        return header_to_bytes(self.format, len(record)) + record
+    def explain(self, record: bytes, plan: Plan | None, status: int, encoding: str) -> PbioError:
+        """The error of a bad record in a file or a binary value, without its place. See `explain` for the rest."""
+        if not status:  # no kernel has seen it
+            skipped = f" after the {self.skip} of skipBytes" if self.skip else ""
+            reason = f"the value has {len(record)} bytes, but the record has {self.size}{skipped}"
+            return PbioError("PBIO_BAD_RECORD", reason, format=self.format.name, hint=SIZE_HINT)
+        data = np.frombuffer(record[-self.size :], np.uint8)
+        image = self.unpacked(data, np.array([address_of(data)]))[0].tobytes()
+        error = explain(header_to_bytes(self.format, len(image)) + image, self.format, plan, status, encoding, "", 0)
+        error.file = error.offset = None
+        if (error.reason, error.hint) == beyond_to_text(None, is_named=True):
+            error.hint = "cEnumsAs=number reads the numbers"
+        error.hint = f"{error.hint}; if the record should be valid, {SIZE_HINT}"
+        return error
 
     def unpacked(self, data: Bytes, starts: Int64s) -> tuple[Bytes, Int64s]:
         """Memory with records of the format, and their addresses, for the ascending addresses of structs in `data`."""

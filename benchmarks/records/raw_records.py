@@ -1,0 +1,66 @@
+"""A log of C structs to an Arrow table, beside `numpy.fromfile` and the conversion of each field to Arrow.
+
+Our time includes parsing the header and planning the read. Both sides make the same table, with the types of Spark.
+"""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Callable, Iterator
+from functools import partial
+from pathlib import Path
+
+import numpy as np
+import pyarrow as pa
+
+import pbio_spark
+from benchmarks import Row, side_by_side
+
+SIZE = 128 << 20
+
+NUMBERS = "int64_t at; uint32_t seq; int16_t temp; uint8_t state; float x, y, z; double value;"
+FIELDS = [("at", "i8"), ("seq", "u4"), ("temp", "i2"), ("state", "u1"), *((n, "f4") for n in "xyz"), ("value", "f8")]
+SHAPES = {
+    "numbers": (NUMBERS, FIELDS, "x86-64"),
+    "numbers, big-endian": (NUMBERS, FIELDS, "sparc"),
+    "with char[8] and float[8]": (NUMBERS + "char id[8]; float v[8];", [*FIELDS, ("id", "S8"), ("v", "8f4")], "x86-64"),
+    "with three bit fields": (NUMBERS + "uint16_t a : 1, b : 4, c : 11;", [*FIELDS, ("bits", "u2")], "x86-64"),
+}
+BITS = {"a": (0, 1), "b": (1, 4), "c": (5, 11)}
+
+
+def with_numpy(path: Path, dtype: np.dtype, schema: pa.Schema) -> pa.Table:
+    records = np.fromfile(path, dtype)
+
+    def column(field: pa.Field) -> pa.Array:
+        if field.name in BITS:
+            shift, width = BITS[field.name]
+            return pa.array((records["bits"] >> shift & (1 << width) - 1).astype(np.int32))
+        values = records[field.name]
+        if pa.types.is_string(field.type):
+            return pa.array(values).cast(pa.string())
+        if pa.types.is_list(field.type):
+            offsets = np.arange(0, values.size + 1, values.shape[1], dtype=np.int32)
+            return pa.ListArray.from_arrays(offsets, values.reshape(-1), field.type)
+        return pa.array(values.astype(field.type.to_pandas_dtype()))
+
+    return pa.table(list(map(column, schema)), schema)
+
+
+def rows() -> Iterator[Row]:
+    random = np.random.default_rng(0)
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, "frames.bin")
+        for what, (members, fields, machine) in SHAPES.items():
+            dtype = np.dtype(fields, align=True).newbyteorder(">" if machine == "sparc" else "<")
+            records = np.zeros(SIZE // dtype.itemsize, dtype)
+            for name, _ in fields:
+                records[name] = b"node-7" if name == "id" else random.integers(0, 250, records[name].shape)
+            records.tofile(path)
+            header = f"#include <stdint.h>\nstruct frame {{ {members} }};"
+            ours: Callable[[], pa.Table] = partial(pbio_spark.read_arrow, path, cHeader=header, machine=machine)
+            table = ours()
+            theirs = partial(with_numpy, path, dtype, table.schema)
+            assert table.equals(theirs())
+            del table
+            yield Row(f"{dtype.itemsize} B, {what}", "numpy", *side_by_side(ours, theirs), len(records), goal=0.8)

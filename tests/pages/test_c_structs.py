@@ -1,0 +1,30 @@
+"""The blocks of docs/c-structs.md run in their order."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+from tests.c.compilers import needed
+from tests.test_layers import ROOT
+
+
+def test_the_blocks_run(spark, tmp_path, monkeypatch) -> None:
+    needed("cc")
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PATH", f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}")
+    page = (ROOT / "docs" / "c-structs.md").read_text(encoding="utf-8")
+    blocks = re.findall(r"```(\w*)\n(.*?)```", page, re.DOTALL)
+    assert {language for language, _ in blocks} == {"c", "sh", "python"}
+    for language, text in blocks:
+        if language == "c":
+            Path(text.split()[1]).write_text(text)
+        elif language == "sh":
+            ran = subprocess.run(["sh", "-ec", text], capture_output=True, text=True, check=False)
+            assert (ran.returncode, ran.stderr) == (0, "")
+            assert "# " + ran.stdout.splitlines()[-1] == text.splitlines()[-1]
+        else:  # Spark's processes have another working directory
+            exec(re.sub(r'"(?=logs/|v1\.h)', f'"{tmp_path}/', text), {"spark": spark})

@@ -102,6 +102,8 @@ if TYPE_CHECKING:
     from pbio_spark.kafka.serializers import PbioDeserializer as PbioDeserializer
     from pbio_spark.kafka.serializers import PbioSerializer as PbioSerializer
     from pbio_spark.kafka.store import KafkaStore as KafkaStore
+    from pbio_spark.scan.bp5.tables import read_bp5 as read_bp5
+    from pbio_spark.scan.bp5.tables import read_bp5_batches as read_bp5_batches
     from pbio_spark.source.dispatch import dispatch as dispatch
     from pbio_spark.source.session import register as register
     from pbio_spark.source.session import spark_session as spark_session

@@ -14,11 +14,7 @@ import pyarrow as pa
 
 from benchmarks import Row, side_by_side
 from benchmarks.spark.spark_scan import Ready, scan, session
-from pbio_spark.bp5.rows.read import read_part
-from pbio_spark.options.options import Scope
-from pbio_spark.scan.bp5.options import parse_bp5_options
-from pbio_spark.scan.bp5.plan import plan_parts, scan_to_schema, scan_to_wanted
-from pbio_spark.scan.bp5.scan import scan_datasets
+from pbio_spark import read_bp5_batches
 from pbio_spark.source.bp5.datasource import Bp5DataSource
 from tests.bp5.made import make
 
@@ -35,12 +31,10 @@ def rows() -> Iterator[Row]:
 
 def batches(path: Path, only: Sequence[str] = (), **options: str) -> Iterator[pa.RecordBatch]:
     """Everything from the path to the last batch. `only` are the columns, if not all."""
-    scan = scan_datasets([str(path)], parse_bp5_options(options, Scope.READ)).surveyed()
-    schema = scan_to_schema(scan)
-    wanted = scan_to_wanted(scan, pa.schema([schema.field(name) for name in only]) if only else schema)
-    for parts in plan_parts(scan, wanted):
-        for part in parts:
-            yield from read_part(part, wanted)
+    if not only:
+        return iter(read_bp5_batches(path, **options))
+    schema = read_bp5_batches(path, **options).schema
+    return iter(read_bp5_batches(path, schema=pa.schema(map(schema.field, only)), **options))
 
 
 def reading(path: Path, only: Sequence[str] = (), **options: str) -> Callable[[], int]:

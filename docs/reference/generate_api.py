@@ -17,7 +17,7 @@ GROUPS = {
     "Formats": ("Format", "evolve", "Machine", "MACHINES", "FolderStore", "MemoryStore", "formats_to_graph"),
     "Records and files without Spark": (
         *("encode", "decode", "read", "read_arrow", "read_batches", "read_formats", "open_writer", "RecordWriter"),
-        "FileWriter",
+        *("FileWriter", "read_bp5", "read_bp5_batches"),
     ),
     "Spark": ("spark_session", "register", "from_pbio", "to_pbio", "schema_of_pbio", "format_id_of", "dispatch"),
     "Kafka": ("KafkaStore", "PbioSerializer", "PbioDeserializer"),

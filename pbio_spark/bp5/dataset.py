@@ -50,6 +50,10 @@ class Dataset:
         """The dataset for a task, which gets its steps separately."""
         return replace(self, index=replace(self.index, steps=()))
 
+    def flattened(self) -> Dataset:
+        """The dataset, with the steps that are read together as one."""
+        return replace(self, index=replace(self.index, header=replace(self.index.header, flatten=True)))
+
     def locate(self, folder: DatasetFolder, steps: Sequence[Step]) -> Located:
         """The metadata blocks of some steps. Raises what `metadata.locate` raises."""
         return locate(folder, steps, self.formats, self.index.header)
@@ -95,7 +99,9 @@ class Dataset:
 def open_dataset(folder: DatasetFolder) -> Dataset:
     """The dataset of a folder.
 
-    md.idx is read first: the other files already have what it names. Raises PBIO_NOT_BP5, PBIO_BAD_BP5.
+    md.idx is read first: the other files already have what it names.
+
+    Raises PBIO_NOT_BP5, PBIO_BAD_BP5, PBIO_UNSUPPORTED_BP5.
     """
     data = folder.all_of(idx.NAME)
     if data is None:
@@ -110,4 +116,21 @@ def open_dataset(folder: DatasetFolder) -> Dataset:
     if described is None:
         missing = bad("mmd.0 is missing", file=folder.file(mmd.NAME))
         return Dataset(folder.path, index, Formats(folder.file(mmd.NAME), {}, damage=missing))
-    return Dataset(folder.path, index, parse_formats(described, index.header.order, folder.file(mmd.NAME)))
+    dataset = Dataset(folder.path, index, parse_formats(described, index.header.order, folder.file(mmd.NAME)))
+    if index.header.is_before(9) and not _has_final_layout(dataset, folder):
+        raise PbioError(
+            "PBIO_UNSUPPORTED_BP5",
+            "ADIOS2 2.8 wrote this dataset, in the experimental layout that BP5 had before 2.9",
+            file=folder.path,
+            hint="have ADIOS2 2.8 write it as BP4, and convert that with a later one; ignoreCorruptFiles=true skips it",
+        )
+    return dataset
+
+
+def _has_final_layout(dataset: Dataset, folder: DatasetFolder) -> bool:
+    """Whether a dataset is laid out as since ADIOS2 2.9. Development builds before it call themselves 2.8."""
+    try:
+        dataset.locate(folder, dataset.steps)
+    except PbioError:
+        return False
+    return not any(form.refused for form in dataset.formats.all_metadata)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections import OrderedDict
 from contextlib import ExitStack
+from functools import lru_cache
 from types import TracebackType
 from typing import BinaryIO, Self, TypeAlias
 
@@ -13,14 +14,17 @@ import numpy.typing as npt
 
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.errors import translated
-from pbio_spark.storage.files import opened
-from pbio_spark.storage.locations import like
+from pbio_spark.storage.files import opened_in
+from pbio_spark.storage.locations import like, locate
 
 Bytes: TypeAlias = npt.NDArray[np.uint8]
 """Memory. Not a memoryview: one that an error's traceback keeps may crash Python's garbage collection."""
 
 MOST_OPEN = 64
 """How many files of one folder are open at once: a large run has thousands of subfiles."""
+
+_local = lru_cache(4096)(locate)
+"""`locate` for absolute paths. Its checks take longer than reading the metadata of a small dataset."""
 
 
 class DatasetFolder:
@@ -74,9 +78,9 @@ class DatasetFolder:
         if name in self._open:
             self._open.move_to_end(name)
             return self._open[name][1]
-        stack = ExitStack()
+        stack, (fs, plain) = ExitStack(), _local(self.path) if self.path.startswith("/") else locate(self.path)
         try:
-            source = stack.enter_context(opened(self.file(name)))
+            source = stack.enter_context(opened_in(fs, f"{plain}/{name}"))
         except PbioError as error:
             if error.code == "PBIO_NOT_FFS":  # a folder or a device
                 hint = "copy the folder again, with all its files"

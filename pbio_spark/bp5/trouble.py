@@ -2,9 +2,21 @@
 
 from __future__ import annotations
 
+import logging
+from functools import lru_cache
+
 from pbio_spark.errors import PbioError
 
+log = logging.getLogger("pbio_spark.source")
+
 VERIFY = "`pbio bp5 verify` says what else is damaged; fromStep and toStep read the steps around it"
+CONVERT = 'convert it with `adios2_reorganize IN OUT BPFile "" BP5 ""`; ignoreCorruptFiles=true skips it'
+
+DAMAGE = frozenset(
+    {"PBIO_BAD_BP5", "PBIO_TRUNCATED", "PBIO_PATH_NOT_FOUND", "PBIO_UNKNOWN_FORMAT", "PBIO_FORMAT_CONFLICT"}
+    | {"PBIO_BAD_ID", "PBIO_BAD_BODY", "PBIO_BAD_LAYOUT", "PBIO_BAD_RECORD", "PBIO_BAD_POINTER"}
+)
+"""The codes of errors that a corrupt folder causes, whatever the query is."""
 
 
 def bad(
@@ -26,6 +38,12 @@ def bad(
     """
     hint = VERIFY if code in ("PBIO_BAD_BP5", "PBIO_TRUNCATED") else None
     return PbioError(code, placed(reason, step, writer), file=file, offset=offset, field=variable, hint=hint)
+
+
+@lru_cache(4096)
+def warn_once(text: str) -> None:
+    """Log what a stream meets again at each poll."""
+    log.warning("%s", text)
 
 
 def placed(reason: str, step: int | None, writer: int | None) -> str:

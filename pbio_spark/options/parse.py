@@ -167,7 +167,7 @@ def _settings(given: Mapping[str, str]) -> StorageSettings:
 
 def _is_location(name: str, value: str) -> bool:
     """Whether a value is a path in a store. Files that only the driver reads are on its disk unless they are URLs."""
-    if name == "format_store":
+    if name in ("format_store", "base_path"):
         return not is_kafka(value)
     return name in ("write_format", "transforms", "c_header") and re.match(r"\w+://", value) is not None
 

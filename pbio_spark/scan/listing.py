@@ -216,7 +216,7 @@ class _Lister:
                     "PBIO_NOT_FFS", reason, file=full_path(self.fs, root), hint="copy its content to a file first"
                 )
             elif (
-                self.mark is None
+                self._may_be_read(entry)
                 and (file := self._file(entry, (), find_entry(self.fs, sidecar_path(root)) is not None)) is not None
             ):
                 yield file
@@ -247,7 +247,7 @@ class _Lister:
                 log.warning("%s is a pipe, a socket or a device: left out", entry.path)
             elif entry.kind == "file":
                 if (
-                    self.mark is None
+                    self._may_be_read(entry)
                     and (file := self._file(entry, partition, sidecar_path(name) in entries)) is not None
                 ):
                     yield file
@@ -259,6 +259,10 @@ class _Lister:
                 yield from self._folder(entry, (*partition, pair), above)
             elif self.mark is not None and find_entry(self.fs, f"{entry.path}/{self.mark}") is not None:
                 yield from self._folder(entry, partition, above)
+
+    def _may_be_read(self, file: PathEntry) -> bool:
+        """Among marked folders, a file with the suffix of one is listed too, for its reader to say what it is."""
+        return self.mark is None or file.name.lower().endswith(RUNS)
 
     def _as_file(
         self, folder: PathEntry, entries: Mapping[str, PathEntry], partition: tuple[tuple[str, str | None], ...]

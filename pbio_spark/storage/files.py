@@ -42,7 +42,13 @@ def opened_as_stored(path: str) -> Iterator[BinaryIO]:
 
     Raises FileNotFoundError; PBIO_NOT_FFS for a folder, a pipe or a device; PBIO_NO_PERMISSION, PBIO_FILE_SYSTEM.
     """
-    fs, plain = locate(path)
+    with opened_in(*locate(path)) as source:
+        yield source
+
+
+@contextmanager
+def opened_in(fs: AbstractFileSystem, plain: str) -> Iterator[BinaryIO]:
+    """`opened` for a path that has been located."""
     with translated(plain, fs), _open_file(plain) if is_local(fs) else fs.open(plain, "rb") as source:
         yield cast(BinaryIO, source)
 

@@ -55,7 +55,7 @@ def read_each(
     has = np.flatnonzero(stored > 0)
     order = has[np.lexsort((places.position[has], places.subfile[has]))]
     subfiles = places.subfile[order]
-    for number in np.unique(subfiles).tolist():
+    for number in dict.fromkeys(subfiles.tolist()):
         rows = order[subfiles == number]
         name = subfile_name(number)
         size = folder.size(name)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from itertools import pairwise
+from itertools import pairwise, starmap
 
 import numpy as np
 
@@ -33,8 +33,8 @@ def place_blocks(blocks: Blocks, steps: Sequence[Step], folder: str) -> Places:
     Args:
         folder: the path, for errors.
     """
-    subfile = np.zeros(len(blocks), np.int64)
-    position = np.zeros(len(blocks), np.int64)
+    if not len(blocks):
+        return Places(np.zeros(0, np.int64), np.zeros(0, np.int64))
 
     def fail(block: int, reason: str) -> Exception:
         step, writer = steps[int(blocks.step[block])].number, int(blocks.writer[block])
@@ -54,14 +54,16 @@ def place_blocks(blocks: Blocks, steps: Sequence[Step], folder: str) -> Places:
             error.hint = "read the statistics with rows=blocks"
             raise error
         raise fail(block, f"a block has {blocks.stored[block]} bytes at location {blocks.location[block]}")
-    for number, rows in _by_step(blocks.step):
-        step = steps[number]
-        writer, location = blocks.writer[rows], blocks.location[rows]
-        subfile[rows] = step.subfiles[writer]
-        pieces = step.pieces[writer]
-        position[rows] = pieces[:, -1] + location
-        flushed = pieces[:, 1:-1:2]
-        if flushed.shape[1]:
+    cuts = _by_step(blocks.step)
+    used = [steps[number] for number, _ in cuts]
+    writers = np.array([len(step.subfiles) for step in used])
+    places = (writers.cumsum() - writers).repeat([rows.stop - rows.start for _, rows in cuts]) + blocks.writer
+    subfile = np.concatenate([step.subfiles for step in used])[places]
+    position = np.concatenate([step.pieces[:, -1] for step in used])[places] + blocks.location
+    for step, (_, rows) in zip(used, cuts, strict=True):
+        if step.pieces.shape[1] > 1:
+            location, pieces = blocks.location[rows], step.pieces[blocks.writer[rows]]
+            flushed = pieces[:, 1:-1:2]
             if (flushed >= MOST).any():
                 raise bad("a flushed piece has an impossible length", file=folder, step=step.number)
             ends = np.cumsum(flushed, axis=1)
@@ -84,8 +86,6 @@ def place_blocks(blocks: Blocks, steps: Sequence[Step], folder: str) -> Places:
 
 def _by_step(step: Int64s) -> list[tuple[int, slice]]:
     """The blocks of each step, which are adjacent."""
-    if not len(step):
-        return []
-    cuts = np.flatnonzero(np.diff(step)) + 1
+    cuts = (step[1:] != step[:-1]).nonzero()[0] + 1
     edges = [0, *cuts.tolist(), len(step)]
-    return [(int(step[a]), slice(a, b)) for a, b in pairwise(edges)]
+    return list(zip(step[edges[:-1]].tolist(), starmap(slice, pairwise(edges)), strict=True))

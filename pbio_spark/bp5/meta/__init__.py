@@ -6,5 +6,6 @@ variables   field names of formats -> variables
 metadata    md.0 -> the metadata blocks of some steps, by format
 scalars     metadata blocks -> values of scalars
 blocks      metadata blocks -> the blocks of arrays
+stacks      many arrays as one, to be read together
 attributes  attribute blocks -> attributes
 """

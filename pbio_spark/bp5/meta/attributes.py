@@ -3,25 +3,25 @@
 from __future__ import annotations
 
 import struct
-from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import Any
+from collections.abc import Callable, Mapping, Sequence
+from functools import lru_cache
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from pbio_spark.bp5.meta.formats import HEAD, Formats
-from pbio_spark.bp5.meta.variables import NAMES, NUMBERS, STRING, field_to_variable
+from pbio_spark.bp5.meta.variables import LONG_DOUBLE, NAMES, NUMBERS, STRING, field_to_variable
 from pbio_spark.bp5.trouble import bad
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.wire import decode
+from pbio_spark.wire.decode import room_of
 
 _ARRAY = 18
 """The offset of the type code of an array attribute."""
 
 
-@dataclass(frozen=True, slots=True)
-class DatasetAttribute:
+class DatasetAttribute(NamedTuple):
     """An attribute.
 
     Attributes:
@@ -46,12 +46,10 @@ def parse_attributes(block: bytes, formats: Formats, order: str, file: str) -> l
     (length,) = struct.unpack_from(f"{order}Q", block, 12)
     if length > len(block) - HEAD:
         raise bad(f"an attribute block says that {length} bytes follow, but {len(block) - HEAD} do", file=file)
-    values: Any = decode(form, block[: HEAD + length], text=None, file=file)
     if form.name == "GenericAttributes":
-        _check(form, file)
-        singles = values.get("PrimAttrs") or [], values.get("StrAttrs") or []
-        return [_number(one, order, file) for one in singles[0]] + [_string(one, file) for one in singles[1]]
+        return _Generic(form, block[HEAD : HEAD + length], order, file).attributes()
     if form.name == "Attributes":
+        values: Any = decode(form, block[: HEAD + length], text=None, file=file)
         try:
             return _old(values, {field.name: (field.type, field.size) for field in form.structs[0].fields}, file)
         except (TypeError, ValueError) as error:
@@ -60,51 +58,109 @@ def parse_attributes(block: bytes, formats: Formats, order: str, file: str) -> l
 
 
 _GENERIC = {
-    "GenericAttributes": {"PrimAttrs": "PrimAttr[PrimAttrCount]", "StrAttrs": "StrAttr[StrAttrCount]"},
-    "PrimAttr": {"name": "string", "Values": "char[TotalElementSize]"},
-    "StrAttr": {"name": "string", "Values": "string[ElementCount]"},
+    "GenericAttributes": {
+        "PrimAttrCount": "integer",
+        "PrimAttrs": "PrimAttr[PrimAttrCount]",
+        "StrAttrCount": "integer",
+        "StrAttrs": "StrAttr[StrAttrCount]",
+    },
+    "PrimAttr": {"name": "string", "TotalElementSize": "integer", "Values": "char[TotalElementSize]"},
+    "StrAttr": {"name": "string", "ElementCount": "integer", "Values": "string[ElementCount]"},
 }
 """The fields that are read of attributes, with their types."""
 
 
-def _check(form: Format, file: str) -> None:
-    """Refuse a format that has the name of a format of attributes, but not its fields."""
-    structs = {struct.name: {field.name: field.type for field in struct.fields} for struct in form.structs}
-    for name, fields in _GENERIC.items():
-        if not fields.items() <= structs.get(name, {}).items():
-            raise bad(f"the format {form.id.hex()} is not one of attributes", file=file)
+@lru_cache(256)
+def _unpacker(code: int, length: int, order: str, is_array: bool) -> Callable[[bytes], Sequence[Any]] | None:
+    """What makes numbers of an attribute's bytes; None if their length is wrong."""
+    kind = np.dtype(NUMBERS[code] if code == LONG_DOUBLE else order + NUMBERS[code])
+    count, rest = divmod(length, kind.itemsize)
+    if rest or not (is_array or count == 1):
+        return None
+    if kind.kind == "f" and count < 64:
+        return struct.Struct(f"{order}{count}{kind.char}").unpack
+    return lambda raw: np.frombuffer(raw, kind).tolist()
 
 
-def _number(one: Any, order: str, file: str) -> DatasetAttribute:
-    name, code, is_array = _name(one["name"], file)
-    if code not in NUMBERS:
-        raise bad(f"the attribute has the type {code}", file=file, variable=name)
-    kind = np.dtype(order + NUMBERS[code] if code != 11 else NUMBERS[code])
-    raw = bytes(one["Values"] or [])
-    if len(raw) % kind.itemsize or not (is_array or len(raw) == kind.itemsize):
-        raise bad(f"the attribute has {len(raw)} bytes", file=file, variable=name)
-    values = np.frombuffer(raw, kind).tolist()
-    return DatasetAttribute(name, code, values if is_array else values[0], is_array)
+@lru_cache(32)
+def _layout(form: Format, name: str, order: str) -> np.dtype[Any] | None:
+    """The counts and pointers of a structure of attributes; None if the format does not have them."""
+    try:
+        layout = form.struct(name)
+        fields = {field.name: field for field in layout.fields}
+        used = [fields[key] for key, type_ in _GENERIC[name].items() if fields[key].type == type_]
+        formats = [f"{order}u{one.size if one.type == 'integer' else form.pointer_size}" for one in used]
+        offsets, names = [one.offset for one in used], list(_GENERIC[name])
+        return np.dtype({"names": names, "formats": formats, "offsets": offsets, "itemsize": layout.record_length})
+    except (KeyError, TypeError, ValueError):
+        return None
 
 
-def _string(one: Any, file: str) -> DatasetAttribute:
-    name, code, is_array = _name(one["name"], file)
-    values = [_text(value or b"") for value in one["Values"] or []]
-    if code != STRING or not (is_array or len(values) == 1):
-        raise bad("the attribute is not a string", file=file, variable=name)
-    return DatasetAttribute(name, code, values if is_array else values[0], is_array)
+class _Generic:
+    """A record of attributes. A series has thousands, for which `decode` takes five times as long."""
 
+    def __init__(self, form: Format, record: bytes, order: str, file: str) -> None:
+        self.form, self.record, self.order, self.file = form, record, order, file
+        self.room = room_of(len(record))
 
-def _name(stored: bytes | None, file: str) -> tuple[str, int, bool]:
-    """Name, type and whether it is an array: the first character gives the latter two."""
-    if not stored:
-        raise bad("an attribute has no name", file=file)
-    code = stored[0] - 48
-    is_array = code > _ARRAY
-    code -= _ARRAY * is_array
-    if code not in NAMES:
-        raise bad(f"an attribute has the unknown type mark {stored[:1]!r}", file=file)
-    return _text(stored[1:]), code, is_array
+    def attributes(self) -> list[DatasetAttribute]:
+        ((numbers, numbers_at, strings, strings_at),) = self._structures("GenericAttributes", 0, 1)
+        found = [self._number(*one) for one in self._structures("PrimAttr", numbers_at, numbers)]
+        return found + [self._string(*one) for one in self._structures("StrAttr", strings_at, strings)]
+
+    def _structures(self, name: str, at: int, count: int) -> list[tuple[int, ...]]:
+        """The counts and pointers in each of some structures."""
+        kind = _layout(self.form, name, self.order)
+        if kind is None:
+            raise bad(f"the format {self.form.id.hex()} is not one of attributes", file=self.file)
+        raw = self._bytes(at, count * kind.itemsize, may_be_first=name == self.form.name)
+        found: list[tuple[int, ...]] = np.frombuffer(raw, kind).tolist()
+        return found
+
+    def _bytes(self, at: int, length: int, *, may_be_first: bool = False) -> bytes:
+        raw = self.record[at : at + length]
+        self.room -= length
+        if len(raw) < length or self.room < 0 or (length and not at and not may_be_first):
+            raise bad(f"a pointer leads to {length} bytes at {at} of {len(self.record)}", file=self.file)
+        return raw
+
+    def _text(self, at: int) -> str:
+        end = self.record.find(0, at) if at < len(self.record) else -1
+        self.room -= end - at
+        if end < 0 or self.room < 0:
+            raise bad(f"a string at {at} of {len(self.record)} bytes has no end", file=self.file)
+        return self.record[at:end].decode("utf-8", "surrogateescape") if at else ""
+
+    def _name(self, at: int) -> tuple[str, int, bool]:
+        """Name, type and whether it is an array: the first character gives the latter two."""
+        stored = self._text(at)
+        if not stored:
+            raise bad("an attribute has no name", file=self.file)
+        code = ord(stored[0]) - 48
+        is_array = code > _ARRAY
+        code -= _ARRAY * is_array
+        if code not in NAMES:
+            raise bad(f"an attribute has the unknown type mark {stored[0]!r}", file=self.file)
+        return stored[1:], code, is_array
+
+    def _number(self, name_at: int, length: int, at: int) -> DatasetAttribute:
+        name, code, is_array = self._name(name_at)
+        if code not in NUMBERS:
+            raise bad(f"the attribute has the type {code}", file=self.file, variable=name)
+        unpack = _unpacker(code, length, self.order, is_array)
+        if unpack is None:
+            raise bad(f"the attribute has {length} bytes", file=self.file, variable=name)
+        values = unpack(self._bytes(at, length))
+        return DatasetAttribute(name, code, list(values) if is_array else values[0], is_array)
+
+    def _string(self, name_at: int, count: int, at: int) -> DatasetAttribute:
+        name, code, is_array = self._name(name_at)
+        if code != STRING or not (is_array or count == 1):
+            raise bad("the attribute is not a string", file=self.file, variable=name)
+        size = self.form.pointer_size
+        pointers = self._bytes(at, count * size)
+        values = list(map(self._text, struct.unpack(f"{self.order}{count}{'Q' if size == 8 else 'I'}", pointers)))
+        return DatasetAttribute(name, code, values if is_array else values[0], is_array)
 
 
 def _text(raw: bytes) -> str:

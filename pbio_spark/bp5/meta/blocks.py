@@ -10,7 +10,7 @@ import numpy.typing as npt
 from pbio_spark.bp5.meta.formats import ArrayRecord, VariablePlace
 from pbio_spark.bp5.meta.index import Int64s
 from pbio_spark.bp5.meta.metadata import Array, FormatBlocks, Located
-from pbio_spark.bp5.meta.variables import STRUCTURE, Shape, Variable
+from pbio_spark.bp5.meta.variables import CHAR, STRUCTURE, Shape, Variable
 from pbio_spark.bp5.trouble import bad
 from pbio_spark.errors import PbioError
 
@@ -74,6 +74,8 @@ class Blocks:
 
     def of_rows(self, rows: Int64s) -> Blocks:
         """The blocks of some rows, in ascending order; these become all the rows."""
+        if len(rows) == len(self.present):
+            return self
         taken = self.take(np.isin(self.row, rows))
         row = np.searchsorted(rows, taken.row).astype(np.int64)
         return replace(taken, row=row, present=self.present[rows], shape=self.shape[rows])
@@ -118,15 +120,22 @@ def read_blocks(located: Located, name: str, dimensions: int | None, *, column_m
 
 
 def dimensions_of(group: FormatBlocks, place: VariablePlace) -> set[int]:
-    """How many dimensions a variable has in the blocks of a group. Raises PBIO_BAD_BP5 for too many."""
-    assert place.array is not None
-    rows = np.flatnonzero(group.present(place))
-    dims = group.integers(place.array.numbers["Dims"], rows)
-    wrong = np.flatnonzero((dims < 0) | (dims > MOST_DIMENSIONS))
-    if len(wrong):
-        row = int(wrong[0])
-        raise group.fail(int(rows[row]), f"an array has {dims[row]} dimensions", place.variable.name)
-    return set(np.unique(dims).tolist())
+    """How many dimensions a variable has in the blocks of a group. Raises PBIO_BAD_BP5."""
+    dims, _, _ = read_counts(group, place, np.flatnonzero(group.present(place)))
+    return set(dims.tolist())
+
+
+def read_counts(group: FormatBlocks, place: VariablePlace, rows: Int64s) -> tuple[Int64s, Int64s, Int64s]:
+    """The dimensions and the blocks of an array in some metadata blocks, and their product. Raises PBIO_BAD_BP5."""
+    record = place.array
+    assert record is not None
+    dims, blocks, both = (group.integers(record.numbers[key], rows) for key in ("Dims", "BlockCount", "DBCount"))
+    wrong = (dims < 0) | (dims > MOST_DIMENSIONS) | (blocks < 0) | (blocks >= MOST) | (both != dims * blocks)
+    if wrong.any():
+        row = int(np.flatnonzero(wrong)[0])
+        reason = f"an array has {dims[row]} dimensions and {blocks[row]} blocks, but {both[row]} counts"
+        raise group.fail(int(rows[row]), reason, place.variable.name)
+    return dims, blocks, both
 
 
 def _changed(group: FormatBlocks, row: int, name: str, what: str) -> PbioError:
@@ -141,12 +150,7 @@ def _changed(group: FormatBlocks, row: int, name: str, what: str) -> PbioError:
 def _puts(group: FormatBlocks, place: VariablePlace, rows: Int64s, dimensions: int | None) -> tuple[_Puts, int]:
     name, record = place.variable.name, place.array
     assert record is not None
-    dims, blocks, both = (group.integers(record.numbers[key], rows) for key in ("Dims", "BlockCount", "DBCount"))
-    wrong = (dims < 0) | (dims > MOST_DIMENSIONS) | (blocks < 0) | (blocks >= MOST) | (both != dims * blocks)
-    if wrong.any():
-        row = int(np.flatnonzero(wrong)[0])
-        reason = f"an array has {dims[row]} dimensions and {blocks[row]} blocks, but {both[row]} counts"
-        raise group.fail(int(rows[row]), reason, name)
+    dims, blocks, both = read_counts(group, place, rows)
     dimensions = int(dims[0]) if dimensions is None else dimensions
     if (dims != dimensions).any():
         row = int(np.flatnonzero(dims != dimensions)[0])
@@ -162,6 +166,8 @@ def _puts(group: FormatBlocks, place: VariablePlace, rows: Int64s, dimensions: i
     stored = elements * size
     if record.has_operator:
         stored = group.gather(record.lists["DataBlockSize"], rows, blocks, name).astype(np.int64)
+    # An operator leaves its head for an empty block, which is not read.
+    location, stored = location * (elements > 0), stored * (elements > 0)
     least, most = _statistics(group, record, rows, blocks, place.variable)
     shape = _optional(group, record, "Shape", rows, dims, dimensions, name)
     start = _optional(group, record, "Offset", rows, both, dimensions, name)
@@ -205,6 +211,8 @@ def _statistics(
     listed = record.lists.get("MinMax")
     if listed is None or variable.type in (11, 12, 13, STRUCTURE):
         return None, None
+    if variable.type == CHAR and group.located.header.is_before(10):  # it stores numbers that it never computed
+        return None, None
     if (group.integers(listed.pointer, rows) == 0).any():
         return None, None
     pairs = group.gather(listed, rows, 2 * blocks, variable.name)
@@ -230,9 +238,10 @@ def _together(puts: list[_Puts], variable: Variable, located: Located, *, column
     row = located.rows_of(step)
     present = np.zeros(located.rows, np.bool_)
     present[row] = True
-    of_lowest = np.full(located.rows, -1, np.int64)
-    of_lowest[row[order][::-1]] = order[::-1]
-    shapes = np.where(present[:, None], shape[of_lowest], 0)
+    # The shape of a row is that of the lowest writer of its last step.
+    deciding, ranked = np.full(located.rows, -1, np.int64), np.lexsort((-writer, step))
+    deciding[row[ranked]] = ranked
+    shapes = np.where(present[:, None], shape[deciding], 0)
     has_operator = np.concatenate([np.full(int(one.blocks.sum()), one.has_operator) for one in puts])[index]
     least = most = None
     if all(one.least is not None for one in puts):
@@ -244,8 +253,31 @@ def _together(puts: list[_Puts], variable: Variable, located: Located, *, column
     if variable.shape is Shape.JOINED_ARRAY:
         _join(found, located)
     elif variable.shape is Shape.ARRAY:
+        if located.flatten:
+            found = _without_outgrown(found, np.repeat(shape[order], blocks[order], axis=0), located)
         _check_inside(found, located)
     return found
+
+
+def _without_outgrown(blocks: Blocks, shapes: Int64s, located: Located) -> Blocks:
+    """The blocks of flattened steps, without those that a later, smaller shape has left behind.
+
+    Args:
+        shapes: of the array when each block was put.
+
+    Raises PBIO_UNSUPPORTED_BP5 if a part of such a block is still needed.
+    """
+    ends = blocks.start + blocks.count
+    outgrown = (ends <= shapes).all(axis=1) & (ends > blocks.shape).any(axis=1) & (blocks.elements > 0)
+    if not outgrown.any():
+        return blocks
+    last = blocks.step == blocks.step[-1]
+    cut = outgrown & (blocks.start < blocks.shape).all(axis=1)
+    if cut.any() and blocks.elements[last & ~outgrown].sum() < blocks.shape.prod():
+        error = _fail(located, blocks, int(np.flatnonzero(cut)[0]), "a later step has cut a block of a flattened array")
+        error.code, error.hint = "PBIO_UNSUPPORTED_BP5", "leave the variable out"
+        raise error
+    return blocks.take(~outgrown)
 
 
 def _fail(located: Located, blocks: Blocks, block: int, reason: str) -> PbioError:

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import struct
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, lru_cache
+from typing import NamedTuple
 
 import numpy as np
 
 from pbio_spark.bp5.meta.variables import NUMBERS, STRING, Variable, field_to_variable
 from pbio_spark.bp5.trouble import VERIFY, bad
 from pbio_spark.errors import PbioError
-from pbio_spark.formats import Format, StructLayout
+from pbio_spark.formats import Format
 
 NAME = "mmd.0"
 HEAD = 24
@@ -22,16 +23,14 @@ _BOOKKEEPING = ("BitFieldCount", "BitField", "DataBlockSize")
 _ARRAY = ("Dims", "BlockCount", "DBCount", "Shape", "Count", "Offset", "DataBlockLocation")
 
 
-@dataclass(frozen=True, slots=True)
-class Slot:
+class Slot(NamedTuple):
     """A number or a pointer at an offset of a block's fixed part; `type` is numpy's name with the byte order."""
 
     offset: int
     type: str
 
 
-@dataclass(frozen=True, slots=True)
-class Listed:
+class Listed(NamedTuple):
     """A pointer to many numbers: where it is, and what it points to."""
 
     pointer: Slot
@@ -45,16 +44,34 @@ class ArrayRecord:
     numbers: dict[str, Slot]
     lists: dict[str, Listed]
     has_operator: bool
+    length: int
 
 
-@dataclass(frozen=True, slots=True)
-class VariablePlace:
-    """A variable in a format: its number among the presence bits, and where it is. Strings have a pointer there."""
+class VariablePlace(NamedTuple):
+    """A variable in a format: its number among the presence bits, and where it is.
+
+    Attributes:
+        value: of a scalar; a string has a pointer there.
+        record, offset: of an array, the parts of its description, the same for all of its type, and where it is.
+    """
 
     variable: Variable
     bit: int
     value: Slot | None = None
-    array: ArrayRecord | None = None
+    record: ArrayRecord | None = None
+    offset: int = 0
+
+    @property
+    def array(self) -> ArrayRecord | None:
+        """The places of the parts of an array's description in the fixed part."""
+        record, at = self.record, self.offset
+        if record is None or not at:
+            return record
+        numbers = {name: Slot(at + slot.offset, slot.type) for name, slot in record.numbers.items()}
+        lists = {
+            n: Listed(Slot(at + one.pointer.offset, one.pointer.type), one.type) for n, one in record.lists.items()
+        }
+        return ArrayRecord(numbers, lists, record.has_operator, record.length)
 
 
 class MetadataFormat:
@@ -84,6 +101,7 @@ class MetadataFormat:
             raise error.at(file=file) from None
         self.places: dict[str, VariablePlace] = {}
         self.refused: dict[str, PbioError] = {}
+        self._records: dict[tuple[str, int], ArrayRecord] = {}
         for bit, field in enumerate(top.fields[3:]):
             try:
                 variable = field_to_variable(field.name, field.type, field.size)
@@ -110,28 +128,35 @@ class MetadataFormat:
         if not variable.is_array:
             kind = self.pointer if variable.type == STRING else self.order + NUMBERS[variable.type]
             return VariablePlace(variable, bit, self._slot(offset, kind.replace("<V", "V").replace(">V", "V")))
+        record = self._records.get((ffs_type, variable.type))
+        if record is None:
+            record = self._records[ffs_type, variable.type] = self._array(ffs_type, variable)
+        if offset + record.length > self.record_length:
+            self._slot(offset, f"V{record.length}")
+        return VariablePlace(variable, bit, None, record, offset)
+
+    def _array(self, ffs_type: str, variable: Variable) -> ArrayRecord:
         try:
             layout = self.form.struct(ffs_type)
         except KeyError:
             reason = f"an array has the type {ffs_type!r}, which is not a structure"
             raise PbioError("PBIO_BAD_BP5", reason, field=variable.name, hint=VERIFY) from None
-        return VariablePlace(variable, bit, array=self._array(layout, offset, variable))
-
-    def _array(self, layout: StructLayout, at: int, variable: Variable) -> ArrayRecord:
         fields = {field.name: field for field in layout.fields}
         missing = [name for name in _ARRAY if name not in fields]
         if missing:
             reason = f"a description of arrays lacks {', '.join(missing)}"
             raise PbioError("PBIO_BAD_BP5", reason, field=variable.name, hint=VERIFY)
-        numbers = {n: self._slot(at + fields[n].offset, self._integer("i", fields[n].size)) for n in _ARRAY[:3]}
+        numbers = {n: self._slot(fields[n].offset, self._integer("i", fields[n].size)) for n in _ARRAY[:3]}
         lists = {}
         for name in (*_ARRAY[3:], "DataBlockSize", "MinMax"):
             if name in fields:
                 field = fields[name]
                 is_own = name == "MinMax"
                 type_ = self.order + NUMBERS.get(variable.type, "V") if is_own else self._integer("i", field.size)
-                lists[name] = Listed(self._slot(at + field.offset, self.pointer), type_)
-        return ArrayRecord(numbers, lists, "DataBlockSize" in fields)
+                lists[name] = Listed(self._slot(field.offset, self.pointer), type_)
+        slots = (*numbers.values(), *(listed.pointer for listed in lists.values()))
+        length = max(slot.offset + np.dtype(slot.type).itemsize for slot in slots)
+        return ArrayRecord(numbers, lists, "DataBlockSize" in fields, length)
 
 
 @dataclass
@@ -167,8 +192,8 @@ class Formats:
             reason = f"mmd.0 has no format {id_.hex()}{cut}"
             raise PbioError("PBIO_UNKNOWN_FORMAT", reason, file=self.file, hint=VERIFY)
         try:
-            form = Format.from_body(self.bodies[id_], id_)
-            form.verify_id()
+            body = self.bodies[id_]
+            form = (_common if len(body) <= _COMMON else _verified)(body, id_)
         except PbioError as error:
             raise error.at(file=self.file) from None
         self._known[id_] = form
@@ -207,6 +232,17 @@ class Formats:
         for name in ("all_metadata", "variables"):
             state.pop(name, None)
         return {**state, "_known": {}, "_metadata": {}}
+
+
+def _verified(body: bytes, id_: bytes) -> Format:
+    form = Format.from_body(body, id_)
+    form.verify_id()
+    return form
+
+
+_COMMON = 1024
+_common = lru_cache(8)(_verified)
+"""For the format of attributes, which is small and the same in all datasets."""
 
 
 def parse_formats(data: bytes, order: str, file: str) -> Formats:

@@ -10,7 +10,7 @@ from typing import TypeAlias
 import numpy as np
 import numpy.typing as npt
 
-from pbio_spark.bp5.trouble import bad
+from pbio_spark.bp5.trouble import CONVERT, bad
 from pbio_spark.errors import PbioError
 
 Int64s: TypeAlias = npt.NDArray[np.int64]
@@ -31,6 +31,7 @@ class Header:
         column_major: the writer keeps arrays in Fortran's order.
         flatten: all steps are to be presented as one.
         identity: a random number in newer libraries, else 0.
+        release: the minor version of the ADIOS2 2 that created the dataset; None if the header does not say.
     """
 
     order: str
@@ -38,6 +39,10 @@ class Header:
     column_major: bool
     flatten: bool
     identity: int
+    release: int | None = None
+
+    def is_before(self, release: int) -> bool:
+        return self.release is not None and self.release < release
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,17 +86,13 @@ class StepIndex:
 
 def parse_header(data: bytes, file: str) -> Header:
     """The header of md.idx. Raises PBIO_NOT_BP5 for anything but BP5, minor version 2."""
-    if len(data) < HEADER:
+    if len(data) < HEADER or not any(data[:HEADER]):
         reason = f"md.idx has {len(data)} bytes, but its header alone needs {HEADER}"
-        hint = (
-            "no writer has begun yet, or one died at once: pathGlobFilter can leave the folder out"
-            if not data
-            else None
-        )
-        raise PbioError("PBIO_NOT_BP5", reason, file=file, hint=hint)
+        hint = "no writer has begun yet, or one died at once: ignoreCorruptFiles=true skips the folder"
+        raise PbioError("PBIO_NOT_BP5", reason if len(data) < HEADER else "md.idx has no header", file=file, hint=hint)
     if data[37] != 5:
-        hint = "read it with ADIOS2, or write it again as BP5" if data[37] in (3, 4) else None
-        raise PbioError("PBIO_NOT_BP5", f"unsupported BP version {data[37]}", file=file, offset=37, hint=hint)
+        way = CONVERT if data[37] in (3, 4) else None
+        raise PbioError("PBIO_NOT_BP5", f"unsupported BP version {data[37]}", file=file, offset=37, hint=way)
     if data[38] != 2:
         raise PbioError(
             "PBIO_NOT_BP5",
@@ -106,7 +107,8 @@ def parse_header(data: bytes, file: str) -> Header:
         raise bad(f"the array-order mark is {data[40]}, not `n` or `y`", file=file, offset=40)
     order = ">" if data[36] else "<"
     (identity,) = struct.unpack_from(f"{order}I", data, 42)
-    return Header(order, data[39] == 1, data[40] == ord("y"), data[41] != 0, identity)
+    release = data[33] - ord("0") if data[32] == ord("2") and data[33] >= ord("8") else None
+    return Header(order, data[39] == 1, data[40] == ord("y"), data[41] != 0, identity, release)
 
 
 def parse_index(data: bytes, file: str) -> StepIndex:

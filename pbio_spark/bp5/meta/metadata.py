@@ -6,9 +6,12 @@ pointers lead to is gathered for all blocks at once. Each pointer is checked bef
 
 from __future__ import annotations
 
+import struct
+from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from itertools import accumulate
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -34,6 +37,7 @@ class FormatBlocks:
     Attributes:
         step, writer: of each block; `step` is its place in `Located.steps`.
         start, room: of each block's record in the buffer.
+        bits: the presence bits, a row for each block.
     """
 
     form: MetadataFormat
@@ -43,6 +47,7 @@ class FormatBlocks:
     start: Int64s
     room: Int64s
     located: Located
+    bits: npt.NDArray[np.bool_] = field(init=False)
 
     def __len__(self) -> int:
         return len(self.start)
@@ -53,15 +58,13 @@ class FormatBlocks:
     @cached_property
     def fixed(self) -> Bytes:
         """The fixed parts, one row for each block."""
-        return np.lib.stride_tricks.sliding_window_view(self.buffer, self.form.record_length)[self.start]
+        return _windows(self.buffer, self.form.record_length)[self.start]
 
     def numbers(self, slot: Slot, rows: Int64s | None = None) -> Array:
         """The content of a slot, in the writer's byte order."""
-        fixed = self.fixed if rows is None else self.fixed[rows]
-        kind = np.dtype(slot.type)
-        part = np.ascontiguousarray(fixed[:, slot.offset : slot.offset + kind.itemsize])
-        numbers: Array = part.view(kind)[:, 0] if len(part) else np.empty(0, kind)
-        return numbers
+        fixed = self.fixed
+        numbers: Array = np.ndarray(len(fixed), slot.type, fixed, slot.offset, fixed.strides[:1])
+        return numbers.copy() if rows is None else numbers[rows]
 
     def integers(self, slot: Slot, rows: Int64s | None = None) -> Int64s:
         """Counts, or pointers: 0 is null; those beyond 2^63 are negative."""
@@ -75,44 +78,39 @@ class FormatBlocks:
         kind = np.dtype(listed.type)
         targets = self.integers(listed.pointer, rows)
         room = self.room[rows]
-        wrong = (targets < 0) | (targets > room) | (counts < 0) | (counts > (room - targets) // kind.itemsize)
-        wrong |= (targets == 0) & (counts > 0)
+        # As unsigned numbers, negative ones are too large; a null pointer has no room.
+        most = (room - targets) // kind.itemsize * (targets > 0)
+        wrong = (targets.view(np.uint64) > room.view(np.uint64)) | (counts.view(np.uint64) > most.view(np.uint64))
         if wrong.any():
             row = int(np.flatnonzero(wrong)[0])
             reason = f"a pointer leads to {counts[row]} numbers at {targets[row]} of {room[row]} bytes"
             raise self.fail(int(rows[row]), reason, variable)
         starts = self.start[rows] + targets
-        total = int(counts.sum())
-        ends = np.cumsum(counts)
-        index = np.repeat(starts - (ends - counts) * kind.itemsize, counts) + np.arange(total) * kind.itemsize
-        if not (index % kind.itemsize).any():
-            whole: Array = self.buffer[: len(self.buffer) // kind.itemsize * kind.itemsize].view(kind)
-            aligned: Array = whole[index // kind.itemsize]
-            return aligned
-        parts: Array = self.buffer[index[:, None] + np.arange(kind.itemsize)].reshape(-1).view(kind)
-        return parts
+        ends = counts.cumsum()
+        total = int(ends[-1]) if len(ends) else 0
+        index = (starts - (ends - counts) * kind.itemsize).repeat(counts)
+        index += np.arange(0, total * kind.itemsize, kind.itemsize)
+        found: Array = np.ndarray(len(self.buffer) - kind.itemsize + 1, kind, self.buffer, strides=(1,))[index]
+        return found
 
     def present(self, place: VariablePlace) -> npt.NDArray[np.bool_]:
         """Which blocks have a variable."""
-        word, bit = divmod(place.bit, 8 * np.dtype(self.form.bits.type).itemsize)
-        words = self.bits
-        if word >= words.shape[1]:
-            return np.zeros(len(self), np.bool_)
-        return (words[:, word] >> np.uint64(bit) & np.uint64(1)).astype(np.bool_)
+        return self.bits[:, place.bit]
 
-    @cached_property
-    def bits(self) -> Array:
-        """The words of presence bits, a row for each block; missing ones are zero."""
+    def places(self) -> list[VariablePlace]:
+        """The variables that some block has."""
+        some = np.logical_or.reduce(self.bits).tolist()
+        return [place for place in self.form.places.values() if some[place.bit]]
+
+    def read_bits(self) -> None:
+        """Fill `bits`; those of missing words are zero. Raises PBIO_BAD_BP5."""
         counts = self.integers(self.form.bit_count)
-        rows = np.arange(len(self))
-        flat = self.gather(self.form.bits, rows, counts).astype(np.uint64)
-        most = -(-len(self.form.form.structs[0].fields) // 64) + 1
-        words = np.zeros((len(self), min(int(counts.max(initial=0)), most)), np.uint64)
-        ends = np.cumsum(counts)
-        for word in range(words.shape[1]):
-            has = counts > word
-            words[has, word] = flat[(ends - counts)[has] + word]
-        return words
+        flat = self.gather(self.form.bits, np.arange(len(self)), counts)
+        most = -(-len(self.form.form.structs[0].fields) // (8 * flat.itemsize))
+        words = np.zeros((len(self), most), f"<u{flat.itemsize}")
+        has = np.arange(most) < counts[:, None]
+        words[has] = flat[((np.cumsum(counts) - counts)[:, None] + np.arange(most))[has]]
+        self.bits = np.unpackbits(words.view(np.uint8), axis=1, bitorder="little").view(np.bool_)
 
 
 @dataclass
@@ -121,14 +119,19 @@ class Located:
 
     Attributes:
         steps: in order.
-        flatten: they are one row together.
+        header: of the dataset.
         groups: the blocks by format.
     """
 
     file: str
     steps: Sequence[Step]
-    flatten: bool = False
+    header: Header
     groups: list[FormatBlocks] = field(default_factory=list)
+
+    @property
+    def flatten(self) -> bool:
+        """Whether the steps are one row together."""
+        return self.header.flatten
 
     @property
     def rows(self) -> int:
@@ -153,23 +156,23 @@ class Located:
 
 def locate(folder: DatasetFolder, steps: Sequence[Step], formats: Formats, header: Header) -> Located:
     """The metadata blocks of steps. Raises PBIO_BAD_BP5, and PBIO_UNKNOWN_FORMAT for blocks that nothing describes."""
-    located, order = Located(folder.file(NAME), steps, header.flatten), header.order
+    located, order = Located(folder.file(NAME), steps, header), header.order
     buffer, bases = _read(folder, steps, located.file)
     step, writer, start, length = _blocks(buffer, bases, order, located, attributes=False)
     if not len(start):
         return located
     start = start + bases[step]
     ids = _ids(buffer, start)
-    keys, group_of = np.unique(ids, return_inverse=True)
     heads = buffer[(start + _ID)[:, None] + np.arange(8)].reshape(-1).view(f"{order}u8").astype(np.int64)
     wrong = (heads < 0) | (heads > length - HEAD)
     if wrong.any():
         row = int(np.flatnonzero(wrong)[0])
         raise located.fail(int(step[row]), int(writer[row]), f"a block says that {heads[row]} bytes follow")
-    for number, key in enumerate(keys):
-        rows = np.flatnonzero(group_of.reshape(-1) == number)
-        located.groups.append(_group(located, formats, key.tobytes(), buffer, rows, (step, writer, start, heads)))
-    located.groups.sort(key=lambda group: int(group.start[0]))
+    by_id: dict[bytes, list[int]] = {}
+    for row, id_ in enumerate(ids.tolist()):
+        by_id.setdefault(id_, []).append(row)
+    for id_, rows in by_id.items():
+        located.groups.append(_group(located, formats, id_, buffer, np.array(rows), (step, writer, start, heads)))
     return located
 
 
@@ -178,7 +181,7 @@ def attribute_blocks(folder: DatasetFolder, steps: Sequence[Step], header: Heade
 
     Raises PBIO_BAD_BP5.
     """
-    located = Located(folder.file(NAME), steps, header.flatten)
+    located = Located(folder.file(NAME), steps, header)
     heads = [replace(step, length=min(step.length, 8 + 16 * step.writers)) for step in steps]
     buffer, bases = _read(folder, heads, located.file)
     blocks = _blocks(buffer, bases, header.order, located, attributes=True)
@@ -210,11 +213,18 @@ def _group(
         row = int(np.flatnonzero(room < form.record_length)[0])
         reason = f"a metadata block of {room[row]} bytes is shorter than its format's {form.record_length}"
         raise located.fail(int(step[row]), int(writer[row]), reason)
-    return FormatBlocks(form, buffer, step, writer, start + HEAD, room, located)
+    group = FormatBlocks(form, buffer, step, writer, start + HEAD, room, located)
+    group.read_bits()
+    return group
+
+
+def _windows(buffer: Bytes, length: int) -> Bytes:
+    """A view whose rows are the bytes from each position on."""
+    return np.ndarray((len(buffer) - length + 1, length), np.uint8, buffer, strides=(1, 1))
 
 
 def _ids(buffer: Bytes, start: Int64s) -> Array:
-    return np.ascontiguousarray(np.lib.stride_tricks.sliding_window_view(buffer, _ID)[start]).view(f"V{_ID}")[:, 0]
+    return np.ascontiguousarray(_windows(buffer, _ID)[start]).view(f"V{_ID}")[:, 0]
 
 
 def _read(folder: DatasetFolder, steps: Sequence[Step], file: str) -> tuple[Bytes, Int64s]:
@@ -248,38 +258,23 @@ def _blocks(
     buffer: Bytes, bases: Int64s, order: str, located: Located, *, attributes: bool
 ) -> tuple[Int64s, Int64s, Int64s, Int64s]:
     """Step, writer, start in the step's chunk and length of all metadata blocks, or of all attribute blocks."""
-    found: list[Array] = []
-    steps = located.steps
-    writers = np.array([step.writers for step in steps], np.int64)
-    for width in np.unique(writers).tolist():
-        rows = np.flatnonzero(writers == width)
-        lengths = np.array([steps[row].length for row in rows.tolist()], np.int64)
-        short = lengths < 8 + 16 * width
-        if short.any():
-            raise located.fail(int(rows[short][0]), None, "the metadata is shorter than its own head")
-        heads = buffer[(bases[rows] + 8)[:, None] + np.arange(16 * width)].view(f"{order}u8")
-        wrong = heads > lengths[:, None].astype(np.uint64)
-        sizes = np.where(wrong, 0, heads).astype(np.int64)
-        ends = np.cumsum(sizes, axis=1) + (8 + 16 * width)
-        wrong |= ends > lengths[:, None]
-        if wrong.any():
-            row, column = (int(x[0]) for x in np.nonzero(wrong))
-            reason = "a block leads beyond the end of the step's metadata"
-            raise located.fail(int(rows[row]), column % width, reason)
-        if (ends[:, -1] != lengths).any():
-            row = int(np.flatnonzero(ends[:, -1] != lengths)[0])
-            reason = f"the blocks end at {ends[row, -1]} of the {lengths[row]} bytes of the step's metadata"
-            raise located.fail(int(rows[row]), None, reason)
-        starts = ends - sizes
-        of_step = np.repeat(rows[:, None], width, axis=1)
-        of_writer = np.repeat(np.arange(width)[None, :], len(rows), axis=0)
-        part = slice(width, None) if attributes else slice(None, width)
-        found.append(np.stack([a.reshape(-1) for a in (of_step, of_writer, starts[:, part], sizes[:, part])]))
-    blocks = np.concatenate(found, axis=1) if found else np.zeros((4, 0), np.int64)
-    blocks = blocks[:, blocks[3] > 0]
-    blocks = blocks[:, np.lexsort((blocks[1], blocks[0]))]
-    step, writer, start, length = blocks
-    if (length < HEAD).any():
-        row = int(np.flatnonzero(length < HEAD)[0])
-        raise located.fail(int(step[row]), int(writer[row]), f"a block has {length[row]} bytes, fewer than its head")
-    return step, writer, start, length
+    found: list[tuple[int, int, int, int]] = []
+    for place, (step, base) in enumerate(zip(located.steps, bases.tolist(), strict=True)):
+        writers = step.writers
+        if step.length < 8 + 16 * writers:
+            raise located.fail(place, None, "the metadata is shorter than its own head")
+        sizes = struct.unpack_from(f"{order}{2 * writers}Q", buffer, base + 8)  # type: ignore[arg-type]
+        starts = list(accumulate(sizes, initial=8 + 16 * writers))
+        if starts[-1] > step.length:
+            writer = (bisect_right(starts, step.length) - 1) % writers
+            raise located.fail(place, writer, "a block leads beyond the end of the step's metadata")
+        if starts[-1] < step.length:
+            reason = f"the blocks end at {starts[-1]} of the {step.length} bytes of the step's metadata"
+            raise located.fail(place, None, reason)
+        for writer, at in enumerate(range(writers, 2 * writers) if attributes else range(writers)):
+            if 0 < sizes[at] < HEAD:
+                raise located.fail(place, writer, f"a block has {sizes[at]} bytes, fewer than its head")
+            if sizes[at]:
+                found.append((place, writer, starts[at], sizes[at]))
+    step_of, writer_of, start, length = np.array(found, np.int64).reshape(-1, 4).T
+    return step_of, writer_of, start, length

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
 from enum import StrEnum
+from typing import NamedTuple
 
 from pbio_spark.bp5.trouble import VERIFY
 from pbio_spark.errors import PbioError
@@ -13,7 +13,7 @@ INTEGERS = {1: "i1", 2: "i2", 3: "i4", 4: "i8", 5: "u1", 6: "u2", 7: "u4", 8: "u
 NUMBERS = {**INTEGERS, 9: "f4", 10: "f8", 11: "V16", 12: "c8", 13: "c16", 15: "i1"}
 """Type codes -> numpy's names, without the byte order. A long double is 16 bytes that depend on the machine."""
 
-STRING, STRUCTURE = 14, 16
+LONG_DOUBLE, STRING, CHAR, STRUCTURE = 11, 14, 15, 16
 
 NAMES = {
     1: "int8",
@@ -46,6 +46,7 @@ class Shape(StrEnum):
     JOINED_ARRAY = "joined array"
 
 
+_VALUES = (Shape.VALUE, Shape.LOCAL_VALUE)
 _ARRAYS = {"G": Shape.ARRAY, "L": Shape.LOCAL_ARRAY, "J": Shape.JOINED_ARRAY}
 _PLAIN = re.compile(r"BP([GLJ])_(\d{1,10})_(\d{1,3})_(.*)", re.DOTALL)
 _STRUCTURE = re.compile(r"([0-9a-fA-F]{24})_(.*)", re.DOTALL)
@@ -53,8 +54,7 @@ _DERIVED = re.compile(r"BP([GLJ])-(\d{1,6})-", re.DOTALL)
 _REST = re.compile(r"-(\d{1,10})_(\d{1,3})_(.*)", re.DOTALL)
 
 
-@dataclass(frozen=True, slots=True)
-class Variable:
+class Variable(NamedTuple):
     """A variable, as one format has it.
 
     Attributes:
@@ -72,7 +72,7 @@ class Variable:
 
     @property
     def is_array(self) -> bool:
-        return self.shape not in (Shape.VALUE, Shape.LOCAL_VALUE)
+        return self.shape not in _VALUES
 
     @property
     def type_name(self) -> str:

@@ -6,9 +6,10 @@ arrow     elements and shapes -> Arrow
 contents  the metadata of a variable in some steps, and its column
 steps     a row for each step
 elements  a row for each element
+openpmd   a row for each particle or cell of an openPMD series
 blocks    a row for each block
 catalogue a row for each variable, or attribute
 where     E-code that selects rows
 finish    columns -> batches of the wanted schema
-read      a part -> its rows
+read      parts -> their rows
 """

@@ -59,7 +59,7 @@ def _tolerant(
     try:
         located = part.dataset.locate(folder, steps)
     except PbioError as error:
-        if wanted.mode == "FAILFAST":
+        if wanted.fails(error):
             raise
         if len(steps) > 1 and not part.dataset.index.header.flatten:
             for step in steps:
@@ -76,8 +76,12 @@ def _tolerant(
                 for some in parts:
                     yield from _tolerant(part, wanted, folder, some)
                 return
-            if wanted.mode == "FAILFAST":
+            if wanted.fails(error):
                 raise
+            if len(steps) > 1 and not located.flatten:
+                for step in steps:
+                    yield from _tolerant(part, wanted, folder, [step])
+                return
             errors.append(error)
             continue
         if blocks is not None:
@@ -129,7 +133,7 @@ def _batch(
     try:
         columns = {one.name: _column(one, part, wanted, folder, located, blocks) for one in wanted.columns}
     except PbioError as error:
-        if wanted.mode == "FAILFAST":
+        if wanted.fails(error):
             raise
         if len(blocks) > 1:
             for block in range(len(blocks)):
@@ -169,7 +173,7 @@ def _column(
                 return pa.nulls(len(blocks), want)
             # For a block without elements, a writer stores the bounds that it began with.
             return _leaf(values, part, wanted, blocks, want, validity_of(blocks.elements > 0))
-    alone = replace(blocks, variable=replace(blocks.variable, shape=Shape.LOCAL_ARRAY))
+    alone = replace(blocks, variable=blocks.variable._replace(shape=Shape.LOCAL_ARRAY))
     dataset = part.dataset
     elements = read_arrays(folder, alone, located.steps, dataset.kind(blocks.variable), dataset.order)
     return nest(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -13,10 +13,11 @@ from ecode.errors import valid_text
 from pbio_spark.bp5.folder import DatasetFolder
 from pbio_spark.bp5.meta.attributes import DatasetAttribute
 from pbio_spark.bp5.meta.blocks import dimensions_of
+from pbio_spark.bp5.meta.index import Step
 from pbio_spark.bp5.meta.metadata import Located
 from pbio_spark.bp5.meta.variables import Variable
 from pbio_spark.bp5.rows.finish import finish, narrowed
-from pbio_spark.bp5.rows.survey import SEPARATOR, chunks, plain
+from pbio_spark.bp5.rows.survey import chunks, owner_of, plain
 from pbio_spark.bp5.rows.wanted import DatasetPart, Wanted
 from pbio_spark.errors import PbioError
 
@@ -68,8 +69,8 @@ def read_variables(part: DatasetPart, wanted: Wanted) -> Iterator[pa.RecordBatch
         for steps in chunks(part.steps):
             try:
                 _see(seen, part.dataset.locate(folder, steps))
-            except PbioError:
-                if wanted.mode == "FAILFAST":
+            except PbioError as error:
+                if wanted.fails(error):
                     raise
                 for step in steps:
                     yield from _see_one(seen, part, wanted, folder, step)
@@ -87,7 +88,7 @@ def read_variables(part: DatasetPart, wanted: Wanted) -> Iterator[pa.RecordBatch
         }
         for variable, one in seen.items()
     ]
-    yield _batch(rows, VARIABLES, part, wanted)
+    yield _batch(rows, VARIABLES, part.steps[:1] * len(rows), part, wanted)
 
 
 def _see_one(
@@ -126,26 +127,28 @@ def _see(seen: dict[Variable, _Seen], located: Located) -> None:
 
 def read_attributes(part: DatasetPart, wanted: Wanted) -> Iterator[pa.RecordBatch]:
     """A row for each attribute, and another for each change of its value."""
-    names = sorted(part.dataset.formats.variables, key=len, reverse=True)
-    known: Mapping[str, DatasetAttribute] = {}
+    names = part.dataset.formats.variables
+    known: dict[str, DatasetAttribute] = {}
+    steps: list[Step] = []
     rows: list[dict[str, Any]] = []
     with DatasetFolder(part.dataset.path) as folder:
         for step in part.steps:
             try:
-                now = part.dataset.attributes(folder, [step], known)
+                now = part.dataset.attributes(folder, [step])
             except PbioError as error:
-                if wanted.mode == "FAILFAST":
+                if wanted.fails(error):
                     raise
                 if wanted.mode == "PERMISSIVE":
                     yield finish({}, [step], part, wanted, [error])
                 continue
             rows += [_row(one, step.number, names, part) for name, one in now.items() if known.get(name) != one]
-            known = now
-    yield _batch(rows, ATTRIBUTES, part, wanted)
+            steps += [step] * (len(rows) - len(steps))
+            known |= now
+    yield _batch(rows, ATTRIBUTES, steps, part, wanted)
 
 
-def _row(one: DatasetAttribute, step: int, names: list[str], part: DatasetPart) -> dict[str, Any]:
-    owner = next((name for name in names if one.name.startswith(name + SEPARATOR)), None)
+def _row(one: DatasetAttribute, step: int, names: Container[str], part: DatasetPart) -> dict[str, Any]:
+    owner = owner_of(one.name, names)
     values = one.value if one.is_array else [one.value]
     return {
         "dataset": valid_text(part.dataset.path),
@@ -159,7 +162,9 @@ def _row(one: DatasetAttribute, step: int, names: list[str], part: DatasetPart) 
     }
 
 
-def _batch(rows: list[dict[str, Any]], schema: pa.Schema, part: DatasetPart, wanted: Wanted) -> pa.RecordBatch:
+def _batch(
+    rows: list[dict[str, Any]], schema: pa.Schema, steps: Sequence[Step], part: DatasetPart, wanted: Wanted
+) -> pa.RecordBatch:
     columns = {
         column.name: narrowed(
             pa.array([row[column.variable] for row in rows], schema.field(column.variable).type),
@@ -167,4 +172,4 @@ def _batch(rows: list[dict[str, Any]], schema: pa.Schema, part: DatasetPart, wan
         )
         for column in wanted.columns
     }
-    return finish(columns, list(part.steps[:1]) if columns else [part.steps[0]] * len(rows), part, wanted)
+    return finish(columns, steps, part, wanted)

@@ -21,7 +21,7 @@ def finish(
     wanted: Wanted,
     errors: Sequence[PbioError] = (),
 ) -> pa.RecordBatch:
-    """A batch with all columns.
+    """A batch with all columns; those that nothing fills are null.
 
     Args:
         columns: those made so far.
@@ -29,22 +29,18 @@ def finish(
         errors: the error of the only row.
     """
     count = len(next(iter(columns.values()))) if columns else len(steps)
-    given = dict(zip(wanted.partition_columns, part.partition, strict=True))
-    arrays: list[pa.Array] = []
-    for field in wanted.schema:
-        if field.name in columns:
-            arrays.append(columns[field.name])
-        elif field.name == wanted.step_column:
-            arrays.append(narrowed(numbers_of([step.number for step in steps], count), field))
-        elif field.name in given:
-            arrays.append(pa.repeat(given[field.name], count))
-        elif field.name == wanted.metadata_column:
-            arrays.append(_metadata(steps, count, part, field.type))
-        elif field.name == wanted.corrupt_column and errors:
-            arrays.append(pa.array([_corrupt(errors, steps[0])], field.type))
-        else:
-            arrays.append(pa.nulls(count, field.type))
-    return columns_to_batch(arrays, wanted.schema, count)
+    schema = wanted.schema
+    made = {name: pa.repeat(one, count) for name, one in zip(wanted.partition_columns, part.partition, strict=True)}
+    if wanted.step_column is not None and wanted.step_column not in columns:
+        numbers = numbers_of([step.number for step in steps], count)
+        made[wanted.step_column] = narrowed(numbers, schema.field(wanted.step_column))
+    if wanted.metadata_column in wanted.places:
+        made[wanted.metadata_column] = _metadata(steps, count, part, schema.field(wanted.metadata_column).type)
+    if wanted.corrupt_column in wanted.places and errors:
+        made[wanted.corrupt_column] = pa.array([_corrupt(errors, steps[0])], schema.field(wanted.corrupt_column).type)
+    made |= columns
+    arrays = [made[name] if name in made else pa.nulls(count, schema.field(name).type) for name in wanted.places]
+    return columns_to_batch(arrays, schema, count)
 
 
 def narrowed(values: pa.Array, field: pa.Field) -> pa.Array:

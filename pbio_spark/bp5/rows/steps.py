@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from typing import NamedTuple
 
 import numpy as np
 import pyarrow as pa
 
 from pbio_spark.bp5.folder import DatasetFolder
 from pbio_spark.bp5.meta.index import Int64s, Step
+from pbio_spark.bp5.meta.metadata import Located
 from pbio_spark.bp5.meta.scalars import read_scalars
+from pbio_spark.bp5.meta.stacks import stackable, stacked
 from pbio_spark.bp5.rows.contents import Content, content_to_column, read_content
 from pbio_spark.bp5.rows.finish import finish
 from pbio_spark.bp5.rows.survey import chunks, halves
-from pbio_spark.bp5.rows.wanted import DatasetPart, Wanted
+from pbio_spark.bp5.rows.wanted import ColumnOf, DatasetPart, Wanted
 from pbio_spark.bp5.rows.where import numbers_to_column, scalars_to_column
 from pbio_spark.errors import PbioError
 
@@ -34,6 +38,14 @@ def cut_steps(part: DatasetPart, most: int) -> Iterator[tuple[Step, ...]]:
     yield from map(tuple, chunks(part.steps, most))
 
 
+class _Stack(NamedTuple):
+    """Columns that are read as one: the rows of each follow those of the one before."""
+
+    columns: Sequence[ColumnOf]
+    content: Content
+    located: Located
+
+
 class _Reader:
     """Reads some steps, whose metadata is held at once."""
 
@@ -46,29 +58,27 @@ class _Reader:
 
     def batches(self) -> Iterator[pa.RecordBatch]:
         try:
-            contents, rows = self._contents()
+            located = self.part.dataset.locate(self.folder, self.steps)
+            rows, stacks = self._rows(located), self._stacks(located)
         except PbioError as error:
             if parts := halves(error, self.steps, flatten=self.part.dataset.index.header.flatten):
                 for half in parts:
                     yield from _Reader(self.part, self.wanted, self.folder, tuple(half)).batches()
                 return
-            if self.wanted.mode == "FAILFAST":
+            if self.wanted.fails(error):
                 raise
             yield from self._one_by_one(np.arange(len(self.steps)))
             return
-        for chosen in self._cut(contents, rows):
-            some = {name: content.of_rows(chosen) for name, content in contents.items()}
+        for chosen in self._cut(stacks, rows):
             try:
-                yield self._batch(some, chosen)
-            except PbioError:
-                if self.wanted.mode == "FAILFAST":
+                yield finish(self._columns(stacks, located, chosen), self._steps_of(chosen), self.part, self.wanted)
+            except PbioError as error:
+                if self.wanted.fails(error):
                     raise
                 yield from self._one_by_one(chosen)
 
-    def _contents(self) -> tuple[dict[str, Content], Int64s]:
-        """The metadata of each variable, and the wanted rows."""
-        dataset = self.part.dataset
-        located = dataset.locate(self.folder, self.steps)
+    def _rows(self, located: Located) -> Int64s:
+        """The wanted rows."""
         rows = np.arange(located.rows)
         where = self.wanted.where
         if where is not None and len(rows):
@@ -82,16 +92,50 @@ class _Reader:
                 for given in where.reads
             }
             rows = np.flatnonzero(where.mask(columns, located.rows))
-        names = dict.fromkeys(column.variable for column in self.wanted.columns)
-        return {name: read_content(dataset, located, name) for name in names}, rows
+        return rows
 
-    def _cut(self, contents: dict[str, Content], rows: Int64s) -> Iterator[Int64s]:
+    def _stacks(self, located: Located) -> list[_Stack]:
+        """The metadata of the variables that the steps have. Arrays that become columns of one type are stacked."""
+        wanted, alike = self.wanted, dict[object, dict[str, ColumnOf]]()
+        for name in dict.fromkeys(name for group in located.groups for name in group.form.places):
+            for number, column in enumerate(wanted.by_variable.get(name, ())):
+                key = wanted.schema.field(column.name).type, self.part.scales.get(name), number
+                alike.setdefault(key, {})[name] = column
+        stacks = []
+        for columns in alike.values():
+            for names in stackable(located, columns):
+                stacks += self._stack([columns[name] for name in names], located)
+        return stacks
+
+    def _stack(self, columns: Sequence[ColumnOf], located: Located) -> list[_Stack]:
+        dataset = self.part.dataset
+        if len(columns) > 1:
+            with suppress(PbioError):
+                together = stacked(located, [column.variable for column in columns])
+                return [_Stack(columns, read_content(dataset, together, columns[0].variable), together)]
+        return [_Stack([column], read_content(dataset, located, column.variable), located) for column in columns]
+
+    def _columns(self, stacks: Sequence[_Stack], located: Located, rows: Int64s) -> dict[str, pa.Array]:
+        try:
+            return dict(column for stack in stacks for column in self._unstacked(stack, rows))
+        except PbioError:  # find the first column that fails
+            alone = (stack for column in self.wanted.columns for stack in self._stack([column], located))
+            return dict(column for stack in alone for column in self._unstacked(stack, rows))
+
+    def _unstacked(self, stack: _Stack, rows: Int64s) -> list[tuple[str, pa.Array]]:
+        columns, count = stack.columns, len(rows)
+        first = np.arange(len(columns)) * (stack.located.rows // len(columns))
+        content = stack.content.of_rows((first[:, None] + rows).reshape(-1))
+        array = content_to_column(content, columns[0], self.wanted, self.part, self.folder, stack.located.steps)
+        return [(column.name, array.slice(i * count, count)) for i, column in enumerate(columns)]
+
+    def _cut(self, stacks: Sequence[_Stack], rows: Int64s) -> Iterator[Int64s]:
         """The rows in groups whose values take about as many bytes as a batch should."""
         if not len(rows):
             return
         sizes = np.full(int(rows.max()) + 1, 8, np.int64)
-        for content in contents.values():
-            sizes += content.bytes_of_rows()[: len(sizes)]
+        for stack in stacks:
+            sizes += stack.content.bytes_of_rows().reshape(len(stack.columns), -1).sum(axis=0)[: len(sizes)]
         begin = size = 0
         for i, bytes_ in enumerate(sizes[rows].tolist()):
             if i > begin and (
@@ -101,15 +145,6 @@ class _Reader:
                 begin, size = i, 0
             size += bytes_
         yield rows[begin:]
-
-    def _batch(self, contents: dict[str, Content], rows: Int64s) -> pa.RecordBatch:
-        columns = {
-            column.name: content_to_column(
-                contents[column.variable], column, self.wanted, self.part, self.folder, self.steps
-            )
-            for column in self.wanted.columns
-        }
-        return finish(columns, self._steps_of(rows), self.part, self.wanted)
 
     def _steps_of(self, rows: Int64s) -> Sequence[Step]:
         return [self.steps[row] for row in rows.tolist()]

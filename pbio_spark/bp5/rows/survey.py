@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -15,9 +15,10 @@ from ecode.errors import valid_text
 from pbio_spark.bp5.dataset import Dataset
 from pbio_spark.bp5.folder import DatasetFolder
 from pbio_spark.bp5.meta.attributes import DatasetAttribute
-from pbio_spark.bp5.meta.blocks import dimensions_of
 from pbio_spark.bp5.meta.index import Step
 from pbio_spark.bp5.meta.metadata import Located
+from pbio_spark.bp5.meta.scalars import lowest, read_scalars
+from pbio_spark.bp5.meta.stacks import with_dimensions
 from pbio_spark.bp5.meta.variables import STRING, STRUCTURE, Shape, Variable
 from pbio_spark.bp5.rows.arrow.leaves import kind_of_scaled, natural_type, wider
 from pbio_spark.bp5.trouble import bad
@@ -28,6 +29,8 @@ CHUNK = 16 << 20
 """About how many bytes of metadata are held at once."""
 SEPARATOR = "/"
 UNIT_SI = "unitSI"
+DATA = "/__data__"
+"""The end of the names of arrays in series whose attributes are variables, as openPMD-api 0.14 and 0.15 can write."""
 NO_NUMBERS = (11, STRING, STRUCTURE)
 """Types whose values are not multiplied."""
 
@@ -61,13 +64,13 @@ def survey(dataset: Dataset, folder: DatasetFolder, steps: Sequence[Step], *, st
     Raises what `Dataset.locate` and `Dataset.attributes` raise.
     """
     found = Survey(dataset)
-    missing: dict[bytes, dict[str, None]] = {}
     for some in chunks(steps):
-        for located in _located(found, folder, some, strict=strict):
-            _take_types(found, located, missing, strict=strict)
+        _take_types(found, folder, some, strict=strict)
     first, last = (steps[0].number, steps[-1].number) if steps else (0, -1)
     _take_attributes(found, folder, dataset.steps[:first], strict=False)
     _take_attributes(found, folder, dataset.steps[first : last + 1], strict=strict)
+    _take_unit_variables(found, folder, dataset.steps[: last + 1])
+    found.units |= {name + DATA: values for name, values in found.units.items() if name + DATA in found.types}
     return found
 
 
@@ -90,41 +93,32 @@ def halves(error: PbioError, steps: Sequence[Step], *, flatten: bool) -> list[Se
     return [steps[: len(steps) // 2], steps[len(steps) // 2 :]]
 
 
-def _located(found: Survey, folder: DatasetFolder, steps: Sequence[Step], *, strict: bool) -> Iterator[Located]:
+def _take_types(found: Survey, folder: DatasetFolder, steps: Sequence[Step], *, strict: bool) -> None:
+    """Note the variables. Damage costs only the step that has it."""
     try:
-        yield found.dataset.locate(folder, steps)
+        seen = list(_types(found.dataset.locate(folder, steps), None if strict or len(steps) > 1 else found.errors))
     except PbioError as error:
         if strict:
             raise
         if len(steps) == 1:
             found.errors.append(error)
-        else:
-            for step in steps:
-                yield from _located(found, folder, [step], strict=False)
+        for step in steps if len(steps) > 1 else ():
+            _take_types(found, folder, [step], strict=False)
+        return
+    for variable, dimensions, first in seen:
+        found.first[variable.name] = min(first, found.first.get(variable.name, first))
+        known = found.types.setdefault(variable.name, [])
+        if (variable, dimensions) not in known:
+            known.append((variable, dimensions))
 
 
-def _take_types(found: Survey, located: Located, missing: dict[bytes, dict[str, None]], *, strict: bool) -> None:
-    """Note the variables. Dimensions do not change within a format, so each is examined once."""
+def _types(located: Located, errors: list[PbioError] | None) -> Iterator[tuple[Variable, int, int]]:
+    """Each variable of each format, its dimensions, and its first step. Raises PBIO_BAD_BP5 without a list for it."""
     for group in located.groups:
-        left = missing.setdefault(group.form.form.id, dict.fromkeys(group.form.places))
-        for name in list(left):
-            place = group.form.places[name]
-            if not group.present(place).any():
-                continue
-            try:
-                ways = sorted(dimensions_of(group, place)) if place.variable.is_array else [0]
-            except PbioError as error:
-                if strict:
-                    raise
-                found.errors.append(error)
-                continue
-            del left[name]
-            step = located.steps[int(group.step[group.present(place)].min())].number
-            found.first[name] = min(step, found.first.get(name, step))
-            for dimensions in ways:
-                known = found.types.setdefault(name, [])
-                if (place.variable, dimensions) not in known:
-                    known.append((place.variable, dimensions))
+        first = group.step[group.bits.argmax(axis=0)].tolist()
+        for place, ways in with_dimensions(group, errors):
+            for way in ways:
+                yield place.variable, way, located.steps[first[place.bit]].number
 
 
 def _take_attributes(found: Survey, folder: DatasetFolder, steps: Sequence[Step], *, strict: bool) -> None:
@@ -140,13 +134,46 @@ def _take_attributes(found: Survey, folder: DatasetFolder, steps: Sequence[Step]
         return
     for step, attribute in changes:
         found.attributes[attribute.name] = attribute
-        owner, _, last = attribute.name.rpartition(SEPARATOR)
-        if last == UNIT_SI and owner:
-            values = found.units.setdefault(owner, [])
+        if attribute.name.endswith(SEPARATOR + UNIT_SI):
             is_alone = attribute.is_array and len(attribute.value) == 1
-            value = attribute.value[0] if is_alone else attribute.value
-            if not values or repr(values[-1][1]) != repr(value):
-                values.append((step.number, value))
+            _take_unit(found, attribute.name, step, attribute.value[0] if is_alone else attribute.value)
+
+
+def _take_unit_variables(found: Survey, folder: DatasetFolder, steps: Sequence[Step]) -> None:
+    """Note the units that are variables, unless an attribute has the same name."""
+    names = [name for name in found.dataset.formats.variables if name.endswith(SEPARATOR + UNIT_SI)]
+    names = [name for name in names if name not in found.attributes]
+    for some in chunks(steps) if names else ():
+        _take_unit_values(found, folder, some, names)
+
+
+def _take_unit_values(found: Survey, folder: DatasetFolder, steps: Sequence[Step], names: Sequence[str]) -> None:
+    try:
+        located = found.dataset.locate(folder, steps)
+        values = [(name, *one) for name in names for one in _unit_values(located, name)]
+    except PbioError:  # reading the step reports it
+        for step in steps if len(steps) > 1 else ():
+            _take_unit_values(found, folder, [step], names)
+        return
+    for name, step, value in values:
+        _take_unit(found, name, step, value)
+
+
+def _unit_values(located: Located, name: str) -> Iterator[tuple[Step, Any]]:
+    for group, place, rows in located.having(name):
+        if place.variable.is_array:
+            yield located.steps[int(group.step[rows[0]])], f"a {place.variable.shape}"
+            return
+    if (scalars := read_scalars(located, name)) is not None:
+        scalars = lowest(scalars)
+        yield from zip((located.steps[row] for row in scalars.row.tolist()), scalars.values.tolist(), strict=True)
+
+
+def _take_unit(found: Survey, name: str, step: Step, value: Any) -> None:
+    if owner := name.rpartition(SEPARATOR)[0]:
+        values = found.units.setdefault(owner, [])
+        if not values or repr(values[-1][1]) != repr(value):
+            values.append((step.number, value))
 
 
 def scales_of(found: Survey, names: Iterable[str]) -> dict[str, float]:
@@ -191,21 +218,30 @@ def columns_of(
 
     Raises PBIO_CANNOT_MERGE for a variable that no column can hold.
     """
-    fields = []
-    for name in names:
-        type_: pa.DataType | None = None
-        for found in surveys:
-            for variable, dimensions in found.types.get(name, []):
+    types: dict[str, pa.DataType | None] = dict.fromkeys(names)
+    notes: dict[str, list[tuple[str, Any]]] = {name: [] for name in types}
+    for found in surveys:
+        known: dict[object, pa.DataType] = {}
+        for name in filter(types.__contains__, found.types):
+            for variable, dimensions in found.types[name]:
                 unit = scaled and name in found.units
-                own = _column_type(found.dataset, variable, dimensions, unsigned_long_as, scaled=unit)
-                merged = own if type_ is None else wider(type_, own)
-                if merged is None:
-                    hint = "name its type with .schema(...), or read runs by themselves with fromStep and toStep"
-                    reason = f"a variable is {type_} in some steps and {own} in others"
-                    raise PbioError("PBIO_CANNOT_MERGE", reason, file=found.dataset.path, field=name, hint=hint)
-                type_ = merged
-        fields.append(pa.field(valid_text(name), type_, metadata=_metadata(name, surveys)))
-    return fields
+                if (own := known.get(key := (variable[1:], dimensions, unit))) is None:
+                    own = known[key] = _column_type(found.dataset, variable, dimensions, unsigned_long_as, scaled=unit)
+                types[name] = merged_type(types[name], own, name, found.dataset.path)
+        for attribute in found.attributes.values():
+            if (owner := owner_of(attribute.name, found.types)) in notes:
+                notes[owner].append((attribute.name[len(owner) + 1 :], attribute.value))
+    return [pa.field(valid_text(name), type_, metadata=agreed(notes[name])) for name, type_ in types.items()]
+
+
+def merged_type(known: pa.DataType | None, own: pa.DataType, name: str, path: str) -> pa.DataType:
+    """The type of a column that also holds another type. Raises PBIO_CANNOT_MERGE."""
+    merged = own if known is None else wider(known, own)
+    if merged is None:
+        hint = "name its type with .schema(...), or read runs by themselves with fromStep and toStep"
+        reason = f"a variable is {known} in some steps and {own} in others"
+        raise PbioError("PBIO_CANNOT_MERGE", reason, file=path, field=name, hint=hint)
+    return merged
 
 
 def element_type(dataset: Dataset, variable: Variable, unsigned_long_as: str, *, scaled: bool) -> pa.DataType:
@@ -224,25 +260,37 @@ def _column_type(
     return type_
 
 
-def _metadata(name: str, surveys: Sequence[Survey]) -> dict[bytes, str] | None:
-    """The attributes of a variable, as a column's metadata, where all datasets that have them agree."""
-    found: dict[str, str] = {}
+def owner_of(attribute: str, variables: Container[str]) -> str | None:
+    """The variable that an attribute belongs to: the one with the longest name.
+
+    >>> owner_of("x/y/units", {"x", "x/y"}), owner_of("units", {"x"})
+    ('x/y', None)
+    """
+    while attribute := attribute.rpartition(SEPARATOR)[0]:
+        if attribute in variables:
+            return attribute
+    return None
+
+
+def agreed(notes: Iterable[tuple[str, Any]]) -> dict[bytes, str] | None:
+    """Names and values of attributes as a column's metadata, without those whose values differ."""
+    found: dict[str, Any] = {}
     differing: set[str] = set()
-    for one in surveys:
-        longer = tuple(other + SEPARATOR for other in one.types if other.startswith(name + SEPARATOR))
-        for attribute, value in one.attributes.items():
-            if attribute.startswith(name + SEPARATOR) and not attribute.startswith(longer):
-                key = valid_text(attribute[len(name) + 1 :])
-                shown = json.dumps(plain(value.value))
-                if found.setdefault(key, shown) != shown:
-                    differing.add(key)
-    agreed = {key: json.loads(value) for key, value in found.items() if key not in differing}
-    return {SPARK_KEY: json.dumps(agreed)} if agreed else None
+    for name, value in notes:
+        first = found.setdefault(name, value)
+        if first != value and plain(first) != plain(value):
+            differing.add(name)
+    kept = {valid_text(name): plain(value) for name, value in found.items() if name not in differing}
+    return {SPARK_KEY: json.dumps(kept)} if kept else None
 
 
 def plain(value: Any) -> Any:
     """A value as JSON; a value that JSON lacks becomes text."""
+    if type(value) is float and math.isfinite(value):
+        return value
     if isinstance(value, list):
+        if set(map(type, value)) == {float} and math.isfinite(sum(value)):
+            return value
         listed = [plain(one) for one in value]
         kinds = {type(one) for one in listed}
         if kinds == {int, float}:

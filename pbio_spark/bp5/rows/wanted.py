@@ -4,19 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import TYPE_CHECKING, Literal, TypeAlias
 
 import pyarrow as pa
 
 from pbio_spark.bp5.dataset import Dataset
 from pbio_spark.bp5.meta.index import Step
+from pbio_spark.bp5.trouble import DAMAGE, warn_once
+from pbio_spark.errors import PbioError
 
 if TYPE_CHECKING:
+    from pbio_spark.bp5.rows.openpmd.columns import Iteration
     from pbio_spark.bp5.rows.where import Bounds, Where
     from pbio_spark.pushdown.pruning import Pushdown
 
 Mode: TypeAlias = Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"]
-RowShape: TypeAlias = Literal["steps", "elements", "blocks", "variables", "attributes"]
+RowShape: TypeAlias = Literal["steps", "elements", "blocks", "variables", "attributes", "series"]
 
 CORRUPT_TYPE = pa.struct(
     [
@@ -48,7 +52,7 @@ class ColumnOf:
     Attributes:
         name: of the column.
         variable: the name of the variable; for `blocks` and the catalogues, what they call the column.
-        part: of an N x k table, which of the k.
+        part: of an array that is a table, the place in its rows.
     """
 
     name: str
@@ -56,7 +60,7 @@ class ColumnOf:
     part: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Wanted:
     """What a reader wants, the same for every dataset.
 
@@ -67,8 +71,10 @@ class Wanted:
         variables: for `elements`, those whose shape defines the rows, whether or not they are columns.
         index_names: of `elements`, the names of the index in each dimension.
         index_columns: those of them that the schema has, and their dimensions.
-        parts: the names of the columns of a table, wanted or not.
+        parts: the columns of a table, wanted or not, by name.
+        widths: of a table, the shape of a row of each array.
         partition_columns: whose values the `DatasetPart` gives.
+        ignore_corrupt: whether corrupt steps are left out under FAILFAST.
         uncovered: the value of an element that no block has.
         where: which steps or elements are wanted.
         trust_statistics: the variables whose least and greatest values are believed, so that blocks can be skipped.
@@ -85,9 +91,11 @@ class Wanted:
     variables: tuple[str, ...] = ()
     index_names: tuple[str, ...] = ()
     index_columns: Mapping[str, int] = field(default_factory=dict)
-    parts: tuple[str, ...] = ()
+    parts: Mapping[str, ColumnOf] = field(default_factory=dict)
+    widths: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
     partition_columns: tuple[str, ...] = ()
     mode: Mode = "FAILFAST"
+    ignore_corrupt: bool = False
     unsigned_long_as: str = "decimal"
     uncovered: Literal["zero", "null"] = "zero"
     records_per_batch: int = 32768
@@ -97,17 +105,39 @@ class Wanted:
     bounds: Bounds = ()
     pushdown: Pushdown | None = None
 
+    @cached_property
+    def by_variable(self) -> dict[str, list[ColumnOf]]:
+        """The columns of each variable."""
+        found: dict[str, list[ColumnOf]] = {}
+        for column in self.columns:
+            found.setdefault(column.variable, []).append(column)
+        return found
+
+    @cached_property
+    def places(self) -> dict[str, int]:
+        """The place of each column in the schema."""
+        return {name: place for place, name in enumerate(self.schema.names)}
+
     @property
     def is_table(self) -> bool:
         return bool(self.parts)
 
     def part_of(self, name: str) -> int | None:
         """The number of the column of the table with that name; None if there is none."""
-        return self.parts.index(name) if name in self.parts else None
+        return self.parts[name].part if name in self.parts else None
 
     def variable_of(self, name: str) -> str:
         """The variable that a name in a program means."""
-        return self.variables[0] if name in self.parts else name
+        return self.parts[name].variable if name in self.parts else name
+
+    def fails(self, error: PbioError) -> bool:
+        """Whether an error in a step fails the query. One that is ignored is logged."""
+        if self.mode != "FAILFAST":
+            return False
+        if self.ignore_corrupt and error.code in DAMAGE:
+            warn_once(f"left out: {error}")
+            return False
+        return True
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,6 +149,7 @@ class DatasetPart:
         partition: the values of the partition columns.
         scales: by variable, the factor of its values.
         share: the number of this share, and how many equal shares of each step's elements or blocks there are.
+        iteration: of a series, the one that the steps hold.
     """
 
     dataset: Dataset
@@ -126,6 +157,7 @@ class DatasetPart:
     partition: tuple[pa.Scalar, ...] = ()
     scales: Mapping[str, float] = field(default_factory=dict)
     share: tuple[int, int] = (0, 1)
+    iteration: Iteration | None = None
 
     @property
     def is_first_share(self) -> bool:

@@ -21,30 +21,39 @@ Folders: TypeAlias = Annotated[list[str], typer.Argument(metavar="FOLDER...", he
 Variables: TypeAlias = Annotated[
     str | None, typer.Option("--variables", "-v", metavar="NAMES", help="Only these, with commas between.")
 ]
+Species: TypeAlias = Annotated[
+    str | None, typer.Option("--species", metavar="NAME", help="A row for each particle of an openPMD series.")
+]
+Mesh: TypeAlias = Annotated[
+    str | None, typer.Option("--mesh", metavar="NAMES", help="A row for each cell of an openPMD series.")
+]
+Settings: TypeAlias = Annotated[
+    list[str] | None,
+    typer.Option("--option", "-o", metavar="NAME=VALUE", help="An option of the data source; may be repeated."),
+]
 
 
-def _scan(folders: list[str], **options: str) -> DatasetScan:
+def _scan(folders: list[str], settings: list[str] | None, **given: str | None) -> DatasetScan:
     from pbio_spark.options.options import Scope
     from pbio_spark.scan.bp5.options import parse_bp5_options
     from pbio_spark.scan.bp5.scan import scan_datasets
 
+    options = {name: value for name, value in given.items() if value is not None}
+    options |= assignments(settings or [], "mode=PERMISSIVE")
     return scan_datasets(folders, parse_bp5_options({"recursiveFileLookup": "true", **options}, Scope.READ))
 
 
 def _batches(scan: DatasetScan) -> Iterator[pa.RecordBatch]:
-    from pbio_spark.bp5.rows.read import read_part
-    from pbio_spark.scan.bp5.plan import plan_parts, scan_to_schema, scan_to_wanted
+    from pbio_spark.scan.bp5.tables import scan_to_batches
 
-    scan = scan.surveyed()
-    wanted = scan_to_wanted(scan, scan_to_schema(scan, checked=False))
     with progress_bar() as bar:
-        for parts in bar.track(plan_parts(scan, wanted), description="reading"):
-            for part in parts:
-                yield from read_part(part, wanted)
+        yield from scan_to_batches(scan, checked=False, each=lambda tasks: bar.track(tasks, description="reading"))
 
 
 @app.command()
-def ls(folders: Folders, attributes: Annotated[bool, typer.Option("--attributes", "-a")] = False) -> None:
+def ls(
+    folders: Folders, attributes: Annotated[bool, typer.Option("--attributes", "-a")] = False, option: Settings = None
+) -> None:
     """List the variables of BP5 folders, and with -a the attributes.
 
     \b
@@ -54,7 +63,7 @@ def ls(folders: Folders, attributes: Annotated[bool, typer.Option("--attributes"
     from pbio_spark.values.python_rows import sound_rows
 
     for name in ("variables", "attributes") if attributes else ("variables",):
-        batches = list(_batches(_scan(folders, rows=name)))
+        batches = list(_batches(_scan(folders, option, rows=name)))
         headers = tuple(batches[0].schema.names) if batches else ()
         rows = [
             tuple(printable(_shown(value)) for value in row.values()) for batch in batches for row in sound_rows(batch)
@@ -68,7 +77,7 @@ def _shown(value: Any) -> str:
 
 
 @app.command()
-def schema(folders: Folders) -> None:
+def schema(folders: Folders, species: Species = None, mesh: Mesh = None, option: Settings = None) -> None:
     """Print the columns that `spark.read.format("bp5")` gives, as .schema(...) takes them.
 
     \b
@@ -78,7 +87,7 @@ def schema(folders: Folders) -> None:
     from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
     from pbio_spark.scan.bp5.plan import scan_to_schema
 
-    print(printable(arrow_to_ddl(scan_to_schema(_scan(folders).surveyed()))))
+    print(printable(arrow_to_ddl(scan_to_schema(_scan(folders, option, species=species, mesh=mesh)))))
 
 
 @app.command()
@@ -87,10 +96,9 @@ def cat(
     rows: Annotated[str, typer.Option("--rows", help="steps, elements or blocks.")] = "steps",
     variables: Variables = None,
     number: Annotated[int | None, typer.Option("-n", min=0, help="Stop after N rows.")] = None,
-    option: Annotated[
-        list[str] | None,
-        typer.Option("--option", "-o", metavar="NAME=VALUE", help="An option of the data source; may be repeated."),
-    ] = None,
+    species: Species = None,
+    mesh: Mesh = None,
+    option: Settings = None,
 ) -> None:
     """Print rows as JSON lines.
 
@@ -102,9 +110,8 @@ def cat(
     """
     from pbio_spark.values.json_lines import row_to_line
 
-    options = {"rows": rows} if variables is None else {"rows": rows, "variables": variables}
-    options |= assignments(option or [], "mode=PERMISSIVE")
-    for row in _first(_batches(_scan(folders, **options)), number):
+    scan = _scan(folders, option, rows=rows, variables=variables, species=species, mesh=mesh)
+    for row in _first(_batches(scan), number):
         print(row_to_line(_plain(row)))
 
 
@@ -142,9 +149,10 @@ def verify(folders: Folders) -> None:
     from pbio_spark.bp5.trouble import VERIFY
     from pbio_spark.scan.bp5.check import problems
 
-    failed = False
+    scan = _scan(folders, None, mode="PERMISSIVE", ignoreCorruptFiles="true")
+    failed = bool(scan.skipped)  # the scan has said why
     with progress_bar() as bar:
-        for one in _scan(folders, mode="PERMISSIVE").found:
+        for one in scan.found:
             wrong = 0
             for problem in problems(one, lambda steps: bar.track(steps, description="checking")):
                 problem.hint = None if problem.hint == VERIFY else problem.hint

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 import numpy as np
 import pyarrow as pa
 
 from pbio_spark.bp5.dataset import Dataset
 from pbio_spark.bp5.folder import DatasetFolder
-from pbio_spark.bp5.meta.blocks import dimensions_of
+from pbio_spark.bp5.meta.stacks import with_dimensions
 from pbio_spark.bp5.meta.variables import STRING, Shape, Variable
 from pbio_spark.bp5.rows.arrow.leaves import kind_of_scaled, leaf_of
 from pbio_spark.bp5.rows.arrow.nested import list_levels
@@ -89,24 +89,26 @@ class _Owner:
             with DatasetFolder(self.dataset.path) as folder:
                 try:
                     for group in self.dataset.locate(folder, [step]).groups:
-                        for place in group.form.places.values():
-                            if place.array is not None and group.present(place).any():
-                                self._seen.setdefault(place.variable, dimensions_of(group, place))
+                        for place, dimensions in with_dimensions(group):
+                            self._seen.setdefault(place.variable, set(dimensions))
                 except PbioError:
                     continue  # reading the step reports what is wrong with it
         return self._seen[way]
 
 
-def _owners(scan: DatasetScan) -> list[_Owner]:
-    surveys = scan.surveys or [None] * len(scan.found)
-    return [
-        _Owner(one, survey, scaled=scan.options.apply_unit_si) for one, survey in zip(scan.found, surveys, strict=True)
-    ]
+def _owners(scan: DatasetScan) -> dict[str, list[_Owner]]:
+    """By variable, the datasets that have it."""
+    found: dict[str, list[_Owner]] = {}
+    for one, survey in zip(scan.found, scan.surveys or [None] * len(scan.found), strict=True):
+        owner = _Owner(one, survey, scaled=scan.options.apply_unit_si)
+        for name in one.dataset.formats.variables:
+            found.setdefault(name, []).append(owner)
+    return found
 
 
-def _check(column: ColumnOf, name: str, wanted: Wanted, owners: Sequence[_Owner]) -> None:
+def _check(column: ColumnOf, name: str, wanted: Wanted, owners: Mapping[str, Sequence[_Owner]]) -> None:
     error: PbioError | None = None
-    for owner in owners:
+    for owner in owners.get(name, ()):
         for way, dimensions in owner.ways(name, wanted.rows):
             try:
                 _fit(owner, way, dimensions, wanted, column)

@@ -16,12 +16,12 @@ from pbio_spark.bp5.meta.blocks import read_blocks
 from pbio_spark.bp5.meta.index import HEADER, NAME, Step, parse_index
 from pbio_spark.errors import PbioError
 from pbio_spark.scan.bp5.options import Bp5Options
+from pbio_spark.scan.bp5.paths import is_pattern, list_datasets
 from pbio_spark.scan.bp5.plan import looked_at, plan_parts, read_parts, scan_to_wanted
 from pbio_spark.scan.bp5.progress import FolderProgress, Progress, digest_of, json_to_progress, progress_to_json
-from pbio_spark.scan.bp5.scan import DatasetScan, Scanned, list_datasets, scan_dataset
+from pbio_spark.scan.bp5.scan import DatasetScan, Scanned, is_file, scan_dataset
 from pbio_spark.scan.follower import Follower, Offset, Task, TriggerLimits
 from pbio_spark.scan.listing import ListedFile
-from pbio_spark.storage.globs import is_glob
 
 PAUSE = 0.1
 """How long an idle stream waits between checks, since Spark asks all the time."""
@@ -75,7 +75,7 @@ class FolderFollower(Follower):
         found = self._scanned(json_to_progress(start), json_to_progress(end))
         if not found:
             return []
-        scan = looked_at(DatasetScan(self._options, tuple(found)), is_stream=True)
+        scan = looked_at(DatasetScan(self._options, tuple(found)), self._schema, is_stream=True)
         wanted = scan_to_wanted(scan, self._schema, is_stream=True)
         return [partial(read_parts, wanted, parts, self._options) for parts in plan_parts(scan, wanted)]
 
@@ -106,11 +106,12 @@ class FolderFollower(Follower):
     def _scanned(self, start: Progress, end: Progress) -> list[Scanned]:
         """The datasets with steps between two offsets, and these steps. Raises PBIO_ROWS_GONE."""
         found = []
+        files = {file.path: file for file in self._files(end)} if end != start else {}
         for path, place in end.items():
             first = start.get(path, FolderProgress(0)).steps
             if place.steps <= first:
                 continue
-            file = next((file for file in self._files(end) if file.path == path), None)
+            file = files.get(path)
             one = None if file is None else scan_dataset(file, self._options)
             if one is None or file is None or len(one.dataset.steps) < place.steps:
                 raise _gone(path, f"steps {first} to {place.steps - 1} are gone")
@@ -121,12 +122,12 @@ class FolderFollower(Follower):
         return found
 
     def _files(self, start: Progress) -> list[ListedFile]:
-        return list_datasets(self._paths, self._options, lambda path: bool(start) or is_glob(path))
+        return list_datasets(self._paths, self._options, lambda path: bool(start) or is_pattern(path))
 
     def _whole(self, file: ListedFile) -> tuple[Dataset, tuple[Step, ...]] | None:
         """A dataset and its complete steps; None if it has no header yet."""
         with DatasetFolder(file.path) as folder:
-            if (folder.size(NAME) or 0) < HEADER:
+            if not is_file(file.path) and (folder.size(NAME) or 0) < HEADER:
                 return None
         one = scan_dataset(file, self._options)
         if one is None:
@@ -165,8 +166,8 @@ def is_whole(dataset: Dataset, folder: DatasetFolder, step: Step) -> bool:
     try:
         located = dataset.locate(folder, [step])
         for group in located.groups:
-            for name, place in group.form.places.items():
-                blocks = read_blocks(located, name, None, column_major=False) if place.variable.is_array else None
+            for variable in (place.variable for place in group.places()):
+                blocks = read_blocks(located, variable.name, None, column_major=False) if variable.is_array else None
                 if blocks is None:
                     continue
                 stored = blocks.take(blocks.location >= 0)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from datetime import tzinfo
 from typing import Any, Literal
 
@@ -12,6 +12,8 @@ from pbio_spark.options import values
 from pbio_spark.options.options import READS, Options, Scope, option, option_name
 from pbio_spark.options.parse import parse_table
 from pbio_spark.pushdown.predicates import Predicate
+
+STEP, CORRUPT = "step", "_corrupt_record"
 
 _SHARED = {entry.name: entry for entry in fields(Options)}
 
@@ -26,7 +28,7 @@ def shared(name: str) -> Any:
 class Bp5Options:
     """All options, parsed. The name of an option is the attribute's name in camelCase."""
 
-    rows: Literal["steps", "elements", "blocks", "variables", "attributes"] = option(
+    rows: Literal["steps", "elements", "blocks", "variables", "attributes", "series"] = option(
         values.one_of("steps", "elements", "blocks", "variables", "attributes"),
         "steps",
         *READS,
@@ -37,14 +39,33 @@ class Bp5Options:
         values.names,
         (),
         *READS,
-        doc="The variables to read. For `elements`, arrays of equal shape, or one table of two dimensions; "
-        "otherwise the default is all.",
+        doc="The variables to read. For `elements`, arrays of equal shape, or arrays that share their first "
+        "dimension; otherwise the default is all.",
+    )
+    species: str | None = option(
+        values.text,
+        None,
+        *READS,
+        doc="The particle species of an openPMD series to read, with a row for each particle.",
+    )
+    mesh: tuple[str, ...] = option(
+        values.names,
+        (),
+        *READS,
+        doc="The meshes of an openPMD series to read, with a row for each cell: `E`, several on one grid as `E,B`, or "
+        "one component as `E/x`.",
+    )
+    apply_position_offset: bool = option(
+        values.boolean,
+        False,
+        *READS,
+        doc="For `species`, whether `positionOffset` is added to `position`, and left out as a column.",
     )
     columns: tuple[str, ...] = option(
         values.names,
         (),
         *READS,
-        doc="For `elements`, the names of the columns of one table of two dimensions. For other rows of a batch, the "
+        doc="For `elements`, the names of the columns that the rows of the arrays make. For other rows of a batch, the "
         "columns to read.",
     )
     predicate: Predicate | None = shared("predicate")  # noqa: RUF009 - a field
@@ -60,9 +81,15 @@ class Bp5Options:
         (),
         *READS,
         doc="For `elements`, the names of the columns with the index in each dimension; by default `index`, or "
-        "`index0`, `index1` and so on.",
+        "`index0`, `index1` and so on. With one name, arrays of several dimensions have a row for each first index.",
     )
-    step_column: str = option(values.text, "step", *READS, doc="The name of the column with the number of the step.")
+    step_column: str = option(
+        values.text,
+        STEP,
+        *READS,
+        doc="The name of the column with the number of the step. The default becomes `_step` if a "
+        "variable has that name.",
+    )
     where: str | None = option(
         values.text,
         None,
@@ -100,7 +127,8 @@ class Bp5Options:
         values.boolean,
         False,
         *READS,
-        doc="Whether values are multiplied by the attribute `unitSI` of their variable; they then become doubles.",
+        doc="Whether values are multiplied by the `unitSI` of their variable; they then become doubles. In a series, "
+        "times and coordinates are converted too, and integers with the unit 1 stay integers.",
     )
     mode: Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"] = option(
         values.one_of("FAILFAST", "PERMISSIVE", "DROPMALFORMED"),
@@ -110,7 +138,7 @@ class Bp5Options:
         "the reason in the corrupt-record column, or is left out.",
     )
     column_name_of_corrupt_record: str = option(
-        values.text, "_corrupt_record", *READS, doc="The column that describes the damage of a step under PERMISSIVE."
+        values.text, CORRUPT, *READS, doc="The column that describes the damage of a step under PERMISSIVE."
     )
     metadata_column: str | None = option(
         values.text, None, *READS, doc="The name of a column with the origin of each row: the folder, the step."
@@ -120,6 +148,19 @@ class Bp5Options:
     modified_before: float | None = shared("modified_before")
     modified_after: float | None = shared("modified_after")
     ignore_missing_files: bool = shared("ignore_missing_files")
+    ignore_corrupt_files: bool = option(
+        values.boolean,
+        False,
+        *READS,
+        doc="Whether datasets that cannot be opened (BP3, BP4, runs that died at once) and corrupt steps are skipped "
+        "with a warning, even under FAILFAST.",
+    )
+    base_path: str | None = option(
+        values.text,
+        None,
+        *READS,
+        doc="The folder below which `k=v` folders become columns, also those that a path or a glob names.",
+    )
     max_partition_bytes: int | None = shared("max_partition_bytes")
     records_per_batch: int = shared("records_per_batch")
     max_batch_bytes: int = shared("max_batch_bytes")
@@ -143,10 +184,16 @@ class Bp5Options:
     max_bytes_per_trigger: int | None = shared("max_bytes_per_trigger")
 
 
+def is_strict(options: Bp5Options) -> bool:
+    """Whether a corrupt step fails the query."""
+    return options.mode == "FAILFAST" and not options.ignore_corrupt_files
+
+
 def parse_bp5_options(given: Mapping[str, str], *scopes: Scope) -> Bp5Options:
     """The options as given. Raises PBIO_UNKNOWN_OPTION and PBIO_BAD_OPTION."""
     parsed = parse_table(Bp5Options, given, *scopes)
     options = Bp5Options(**parsed)  # type: ignore[arg-type]
+    options = _with_series(options)
     if options.to_step is not None and options.to_step < options.from_step:
         raise PbioError(
             "PBIO_BAD_OPTION",
@@ -174,12 +221,31 @@ def parse_bp5_options(given: Mapping[str, str], *scopes: Scope) -> Bp5Options:
             "option 'trustStatistics' needs rows=elements",
             hint="add it, or leave the option out",
         )
-    if options.apply_unit_si and options.rows not in ("steps", "elements"):
+    if options.apply_unit_si and options.rows not in ("steps", "elements", "series"):
         raise _other_rows("applyUnitSI", options, "leave it out; these rows show what writers put")
-    if options.where and options.rows not in ("steps", "elements"):
+    if options.where and options.rows not in ("steps", "elements", "series"):
         raise _other_rows("where", options, "leave it out, or filter the rows in Spark")
     return options
 
 
+def _with_series(options: Bp5Options) -> Bp5Options:
+    """The options, with the rows that `species` and `mesh` stand for."""
+    if options.apply_position_offset and options.species is None:
+        raise PbioError("PBIO_BAD_OPTION", "option 'applyPositionOffset' needs the option species", hint="add it")
+    if options.species is None and not options.mesh:
+        return options
+    if options.species is not None and options.mesh:
+        raise PbioError("PBIO_BAD_OPTION", "options species and mesh exclude each other", hint="read them one by one")
+    if options.rows not in ("steps", "elements"):
+        raise _other_rows("species" if options.species else "mesh", options, "leave the option rows out")
+    series = replace(options, rows="series")
+    if options.variables:
+        raise _other_rows("variables", series, "the option columns chooses among the records")
+    if options.step_column != STEP:
+        raise _other_rows("stepColumn", series, "rows have the column iteration; metadataColumn gives the step")
+    return series
+
+
 def _other_rows(name: str, options: Bp5Options, hint: str) -> PbioError:
-    return PbioError("PBIO_BAD_OPTION", f"option {name!r} does not apply to rows={options.rows}", hint=hint)
+    rows = "an openPMD series" if options.rows == "series" else f"rows={options.rows}"
+    return PbioError("PBIO_BAD_OPTION", f"option {name!r} does not apply to {rows}", hint=hint)

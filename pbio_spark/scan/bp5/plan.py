@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 import pyarrow as pa
@@ -13,18 +13,22 @@ from pbio_spark.bp5.meta.variables import Variable
 from pbio_spark.bp5.rows.arrow.leaves import wider
 from pbio_spark.bp5.rows.blocks import VALUES, block_fields
 from pbio_spark.bp5.rows.catalogue import ATTRIBUTES, VARIABLES
-from pbio_spark.bp5.rows.read import read_part
+from pbio_spark.bp5.rows.openpmd.columns import Iteration
+from pbio_spark.bp5.rows.openpmd.rows import may_be_wanted
+from pbio_spark.bp5.rows.read import read_all
 from pbio_spark.bp5.rows.survey import Survey, columns_of, element_type, scales_of
 from pbio_spark.bp5.rows.wanted import CORRUPT_TYPE, METADATA_TYPE, ColumnOf, DatasetPart, Wanted
 from pbio_spark.errors import PbioError
 from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.scan.bp5.elements import check_shapes, element_fields, plan_elements
 from pbio_spark.scan.bp5.fitting import check_blocks, check_fixed, check_variables
-from pbio_spark.scan.bp5.options import Bp5Options
+from pbio_spark.scan.bp5.names import free_name
+from pbio_spark.scan.bp5.options import CORRUPT, STEP, Bp5Options
 from pbio_spark.scan.bp5.pruning import pushed_down, wanted_steps
 from pbio_spark.scan.bp5.resolve import resolve
 from pbio_spark.scan.bp5.scan import DatasetScan, Scanned, is_ignored
 from pbio_spark.scan.bp5.selection import scan_to_where
+from pbio_spark.scan.bp5.series import check_records, series_fields, series_kinds, with_free_names
 from pbio_spark.scan.partitions import partition_schema, partition_values, with_tested_folders
 from pbio_spark.scan.query.plan import check_special, options_to_pushdown
 from pbio_spark.scan.query.schema import check_names
@@ -40,6 +44,7 @@ def scan_to_schema(scan: DatasetScan, *, checked: bool = True) -> pa.Schema:
     Args:
         checked: whether columns that differ only in case are an error, PBIO_NAME_COLLISION.
     """
+    scan = _named(scan.surveyed(), None, folds=checked)
     schema = _all_columns(scan)
     if checked:
         _check_columns(schema, scan.options)
@@ -48,12 +53,15 @@ def scan_to_schema(scan: DatasetScan, *, checked: bool = True) -> pa.Schema:
 
 def _all_columns(scan: DatasetScan) -> pa.Schema:
     options = scan.options
-    surveys = scan.surveyed().surveys
+    surveys = scan.surveys
+    if options.rows == "series":
+        path = scan.found[0].dataset.path if scan.found else ""
+        return with_special_columns(series_fields(scan.iterations, options, path), scan)
     if options.rows == "elements":
         fields = [pa.field(options.step_column, pa.int64()), *element_fields(surveys, options)]
         return with_special_columns(fields, scan)
     if options.rows != "steps":
-        return with_special_columns(_catalogue_fields(scan.surveyed()), scan)
+        return with_special_columns(_catalogue_fields(scan), scan)
     names = list(dict.fromkeys(name for found in surveys for name in found.types))
     if options.variables:
         names = list(dict.fromkeys(resolve(options.variables, names, options, is_stream=False).values()))
@@ -120,8 +128,9 @@ def scan_to_wanted(
     Raises PBIO_INCOMPATIBLE_TYPE for a special column of a wrong type, and what `resolve` and `options_to_pushdown`
     raise.
     """
+    scan = looked_at(scan, schema)
     table = with_tested_folders(schema, scan.files, scan.options.predicate)
-    wanted = _all_wanted(looked_at(scan), table, is_stream=is_stream)
+    wanted = _all_wanted(scan, table, is_stream=is_stream)
     wanted = replace(wanted, bounds=() if wanted.where is None else wanted.where.bounds)
     pushdown = options_to_pushdown(scan.options, table, pushdown or Pushdown(schema))
     return wanted if pushdown is None else pushed_down(wanted, pushdown)
@@ -135,7 +144,8 @@ def _all_wanted(scan: DatasetScan, schema: pa.Schema, *, is_stream: bool) -> Wan
     step = as_asked(options.step_column, schema, variables)
     check_special(schema, corrupt, CORRUPT_TYPE, "columnNameOfCorruptRecord")
     check_special(schema, metadata, METADATA_TYPE, "metadataColumn")
-    if step in schema.names:
+    has_step = step in schema.names and options.rows != "series"
+    if has_step:
         if step in variables:
             reason = f"the column {step!r} may be the number of the step or the variable"
             hint = "rename the step number with the option stepColumn"
@@ -143,42 +153,39 @@ def _all_wanted(scan: DatasetScan, schema: pa.Schema, *, is_stream: bool) -> Wan
         check_fixed(step, schema.field(step).type, pa.int64())
     folders = {name.lower() for file in scan.files[:1] for name, _ in file.partition}
     partition = tuple(name for name in schema.names if name.lower() in folders)
-    _check_folders(partition, [*variables, step])
-    special = {corrupt, metadata, step, *partition}
+    special = {corrupt, metadata, step if has_step else None, *partition}
     asked = [name for name in schema.names if name not in special]
     wanted = Wanted(
         schema,
         (),
         options.rows,
-        step_column=step if step in schema.names else None,
+        step_column=step if has_step else None,
         corrupt_column=corrupt if corrupt in schema.names else None,
         metadata_column=metadata if metadata in schema.names else None,
         partition_columns=partition,
         mode=options.mode,
+        ignore_corrupt=options.ignore_corrupt_files,
         unsigned_long_as=options.unsigned_long_as,
         uncovered=options.uncovered,
         records_per_batch=options.records_per_batch,
         max_batch_bytes=options.max_batch_bytes,
     )
+    if options.rows == "series":
+        variables = list(series_kinds(scan.iterations))
+    if not scan.found or (options.rows == "series" and not variables):
+        return wanted  # no rows, or only those of damage
     if options.rows in ("blocks", "variables", "attributes"):
         return _with_catalogue(wanted, scan, asked, is_stream=is_stream)
     if options.rows == "elements":
         return _with_elements(wanted, scan, asked, is_stream=is_stream)
     found = resolve(asked, variables, options, is_stream=is_stream, are_columns=True)
     columns = tuple(ColumnOf(name, variable) for name, variable in found.items())
-    wanted = replace(wanted, columns=columns, where=scan_to_where(scan, (), (), is_stream=is_stream))
-    check_variables(wanted, scan)
+    wanted = replace(wanted, columns=columns, where=scan_to_where(scan, (), {}, is_stream=is_stream))
+    if options.rows == "series":
+        check_records(wanted, scan.iterations)
+    else:
+        check_variables(wanted, scan)
     return wanted
-
-
-def _check_folders(partition: Sequence[str], names: Iterable[str]) -> None:
-    """Refuse columns that both `k=v` folders and variables could fill. Raises PBIO_AMBIGUOUS_NAME."""
-    others = {name.lower(): name for name in names}
-    for name in partition:
-        if name.lower() in others:
-            reason = f"the column {name!r} may come from the folders' names, or be {others[name.lower()]!r} in them"
-            hint = "recursiveFileLookup=true makes no columns from folders"
-            raise PbioError("PBIO_AMBIGUOUS_NAME", reason, field=name, hint=hint)
 
 
 def as_asked(name: str, schema: pa.Schema, variables: Sequence[str]) -> str:
@@ -192,7 +199,6 @@ def as_asked(name: str, schema: pa.Schema, variables: Sequence[str]) -> str:
 def _with_catalogue(wanted: Wanted, scan: DatasetScan, asked: Sequence[str], *, is_stream: bool) -> Wanted:
     options = scan.options
     known = {field.name: field for field in _catalogue_fields(replace(scan, surveys=()))}
-    _check_folders(wanted.partition_columns, known)
     columns = resolve(asked, known, options, is_stream=is_stream)
     arrays = [
         name
@@ -236,13 +242,17 @@ def _with_elements(wanted: Wanted, scan: DatasetScan, asked: Sequence[str], *, i
     plan = plan_elements(scan.surveys, scan.options, is_stream=is_stream)
     if not plan.variables:
         return wanted  # no rows
-    _check_folders(wanted.partition_columns, [*plan.index, *plan.parts])
-    folded = {name.lower(): i for i, name in enumerate(plan.parts)}
+    folded = {name.lower(): part for name, part in plan.parts.items()}
     index = {name.lower(): i for i, name in enumerate(plan.index)}
     others = [name for name in asked if name.lower() not in folded and name.lower() not in index]
     found = resolve(others, _variables(scan), scan.options, is_stream=is_stream, are_columns=True)
     columns = [ColumnOf(name, variable) for name, variable in found.items()]
-    columns += [ColumnOf(n, plan.variables[0], folded[n.lower()]) for n in asked if n.lower() in folded]
+    for column in columns:
+        if plan.widths.get(column.variable):
+            own = ", ".join(name for name, part in plan.parts.items() if part.variable == column.variable)
+            reason = f"the rows of {column.variable!r} are split into columns"
+            raise PbioError("PBIO_INCOMPATIBLE_TYPE", reason, field=column.name, hint=f"ask for {own}")
+    columns += [replace(folded[n.lower()], name=n) for n in asked if n.lower() in folded]
     for name in asked:
         if name.lower() in index:
             check_fixed(name, wanted.schema.field(name).type, pa.int64())
@@ -254,6 +264,7 @@ def _with_elements(wanted: Wanted, scan: DatasetScan, asked: Sequence[str], *, i
         index_names=plan.index,
         index_columns={name: index[name.lower()] for name in asked if name.lower() in index},
         parts=plan.parts,
+        widths=plan.widths,
         where=scan_to_where(scan, plan.index, plan.parts, is_stream=is_stream),
         trust_statistics=scan.options.trust_statistics,
     )
@@ -283,11 +294,16 @@ def plan_parts(scan: DatasetScan, wanted: Wanted) -> list[tuple[DatasetPart, ...
 
 
 def _parts(scan: DatasetScan, wanted: Wanted, most: int) -> Iterator[_Sized]:
-    scan, scaled = looked_at(scan), _scaled(wanted)
+    scan, scaled = looked_at(scan, wanted.schema), set(_scaled(wanted))
     for i, found in enumerate(scan.found):
         partition = partition_values(found.file, wanted.partition_columns, wanted.schema)
         one = replace(found, steps=wanted_steps(found, wanted, partition))
-        scales = scales_of(scan.surveys[i], scaled) if scan.options.apply_unit_si else {}
+        if wanted.rows == "series":
+            yield from _iterations(one, scan.iterations[i], wanted, partition, most) if one.steps else ()
+            continue
+        scales = {}
+        if scan.options.apply_unit_si:
+            scales = scales_of(scan.surveys[i], filter(scaled.__contains__, scan.surveys[i].units))
         for steps, size in _ranges(one, wanted, most):
             # A step that is too large for one task is divided, if it has more than one row.
             is_one = len(steps) == 1 or one.dataset.index.header.flatten
@@ -297,9 +313,61 @@ def _parts(scan: DatasetScan, wanted: Wanted, most: int) -> Iterator[_Sized]:
                 yield _Sized(part, size // shares)
 
 
-def looked_at(scan: DatasetScan, *, is_stream: bool = False) -> DatasetScan:
-    """The scan, surveyed if more than the types of columns is needed. Raises what `DatasetScan.surveyed` raises."""
-    return scan.surveyed(is_stream=is_stream) if scan.options.apply_unit_si or scan.options.rows == "elements" else scan
+def _iterations(
+    one: Scanned, iterations: Sequence[Iteration], wanted: Wanted, partition: tuple[pa.Scalar, ...], most: int
+) -> Iterator[_Sized]:
+    dataset, size = one.dataset.without_steps(), max(1, one.file.size // max(1, len(iterations)))
+    shares = -(-size // most)
+    for iteration in iterations:
+        for share in range(shares) if may_be_wanted(iteration, wanted.bounds) else ():
+            part = DatasetPart(dataset, iteration.steps, partition, {}, (share, shares), replace(iteration, notes={}))
+            yield _Sized(part, size // shares)
+
+
+def looked_at(scan: DatasetScan, schema: pa.Schema, *, is_stream: bool = False) -> DatasetScan:
+    """The scan for a schema, surveyed if more than the types of columns is needed.
+
+    Raises what `DatasetScan.surveyed` and `plan_elements` raise.
+    """
+    if scan.options.apply_unit_si or scan.options.rows in ("elements", "series"):
+        scan = scan.surveyed(is_stream=is_stream)
+    return _named(scan, schema, folds=False, is_stream=is_stream)
+
+
+def _named(scan: DatasetScan, schema: pa.Schema | None, *, folds: bool, is_stream: bool = False) -> DatasetScan:
+    """The scan, whose added columns have names that nothing else has, unless options chose them.
+
+    Args:
+        folds: whether the number of the step also gives way to a column that differs in case.
+    """
+    if scan.is_named:
+        return scan
+    options, asked = scan.options, {name.lower() for name in (() if schema is None else schema.names)}
+    variables = _variables(scan) if options.rows in ("steps", "elements") else []
+    own: list[str] = []
+    if options.rows == "series":
+        scan = replace(scan, iterations=with_free_names(scan.iterations, asked))
+        own = list(series_kinds(scan.iterations))
+    elif options.rows == "elements":
+        plan = plan_elements(scan.surveys, options, is_stream=is_stream)
+        own = [*plan.index, *plan.parts]
+    elif options.rows != "steps":
+        own = [
+            field.name for field in _catalogue_fields(replace(scan, surveys=())) if field.name != options.step_column
+        ]
+    columns = [*own, *((options.variables or variables) if folds else ())]
+    taken = {name.lower() for name in columns} | {name for name in variables if name == name.lower()}
+    if options.step_column == STEP and options.rows != "series":
+        options = replace(options, step_column=free_name(STEP, taken, asked))
+    if options.column_name_of_corrupt_record == CORRUPT:
+        options = replace(options, column_name_of_corrupt_record=free_name(CORRUPT, taken, asked))
+    added = [options.metadata_column or "", "" if options.rows == "series" else options.step_column]
+    taken = {name.lower() for name in (*own, *variables, *added)}
+    found = []
+    for one in scan.found:
+        partition = tuple((free_name(name, taken, asked), value) for name, value in one.file.partition)
+        found.append(replace(one, file=replace(one.file, partition=partition)))
+    return replace(scan, options=options, found=tuple(found), is_named=True)
 
 
 def _scaled(wanted: Wanted) -> list[str]:
@@ -323,6 +391,4 @@ def _ranges(one: Scanned, wanted: Wanted, most: int) -> Iterator[tuple[tuple[Ste
 
 def read_parts(wanted: Wanted, parts: tuple[DatasetPart, ...], options: Bp5Options) -> Iterator[pa.RecordBatch]:
     """The rows of parts, in order."""
-    for part in parts:
-        if not is_ignored(part.dataset.path, options):
-            yield from read_part(part, wanted)
+    return read_all((part for part in parts if not is_ignored(part.dataset.path, options)), wanted)

@@ -41,7 +41,12 @@ def _bounds(wanted: Wanted, predicate: Predicate) -> Iterator[tuple[Given, Condi
     names = {name: wanted.index_names[axis] for name, axis in wanted.index_columns.items()}
     for column in wanted.columns if wanted.rows == "elements" else ():
         if column.variable in wanted.variables:
-            names[column.name] = column.variable if column.part is None else wanted.parts[column.part]
+            own = (
+                name for name, one in wanted.parts.items() if (one.variable, one.part) == (column.variable, column.part)
+            )
+            names[column.name] = next(own, column.variable)
+    if wanted.rows == "series":  # a narrower type than the values have would round them
+        names = {one.name: one.variable for one in wanted.columns if wanted.schema.field(one.name).type != pa.float32()}
     for condition in required(predicate):
         type_ = wanted.schema.field(condition.path[0]).type
         if condition.path[0] in names and (pa.types.is_signed_integer(type_) or pa.types.is_floating(type_)):

@@ -11,11 +11,14 @@ from pbio_spark.bp5.dataset import Dataset, open_dataset
 from pbio_spark.bp5.folder import DatasetFolder
 from pbio_spark.bp5.meta.index import NAME, Step
 from pbio_spark.bp5.meta.metadata import NAME as METADATA
+from pbio_spark.bp5.rows.openpmd.columns import Iteration
 from pbio_spark.bp5.rows.survey import Survey, survey
+from pbio_spark.bp5.trouble import CONVERT, warn_once
 from pbio_spark.errors import PbioError
-from pbio_spark.scan.bp5.options import Bp5Options
-from pbio_spark.scan.listing import ListedFile, list_files
-from pbio_spark.storage.globs import is_glob
+from pbio_spark.scan.bp5.options import Bp5Options, is_strict
+from pbio_spark.scan.bp5.paths import is_pattern, list_datasets
+from pbio_spark.scan.bp5.series import scan_series
+from pbio_spark.scan.listing import ListedFile
 from pbio_spark.storage.locations import locate
 
 log = logging.getLogger("pbio_spark.source")
@@ -36,11 +39,21 @@ class Scanned:
 
 @dataclass(frozen=True, slots=True)
 class DatasetScan:
-    """All datasets found; and their content, once surveyed."""
+    """All datasets found.
+
+    Attributes:
+        surveys: the content of each, once surveyed.
+        iterations: instead, of a series, those of each.
+        skipped: why other datasets were left out.
+        is_named: whether added columns have their final names.
+    """
 
     options: Bp5Options
     found: tuple[Scanned, ...]
     surveys: tuple[Survey, ...] = ()
+    iterations: tuple[tuple[Iteration, ...], ...] = ()
+    skipped: tuple[PbioError, ...] = ()
+    is_named: bool = False
 
     @property
     def files(self) -> list[ListedFile]:
@@ -51,14 +64,17 @@ class DatasetScan:
 
         Raises what `survey` raises under FAILFAST.
         """
-        if self.surveys:
+        if self.surveys or self.iterations:
             return self
-        strict = self.options.mode == "FAILFAST"
+        if self.options.rows == "series":
+            datasets = [(one.dataset, one.steps) for one in self.found]
+            return replace(self, iterations=scan_series(datasets, self.options, is_stream=is_stream))
+        strict = is_strict(self.options)
         surveys = []
         for one in self.found:
             with DatasetFolder(one.file.path) as folder:
                 surveys.append(survey(one.dataset, folder, one.steps, strict=strict))
-        if not is_stream:
+        if not is_stream or self.options.rows == "elements":
             self._look_further(surveys)
         return replace(self, surveys=tuple(surveys))
 
@@ -75,13 +91,6 @@ class DatasetScan:
                     found.types[name], found.first[name] = everything.types[name], everything.first[name]
 
 
-def list_datasets(
-    paths: Sequence[str], options: Bp5Options, may_be_gone: Callable[[str], bool] = lambda path: False
-) -> list[ListedFile]:
-    """The BP5 folders at and below paths. Raises what `list_files` raises."""
-    return list_files(paths, options, may_be_gone, mark=NAME)
-
-
 def scan_datasets(paths: Sequence[str], options: Bp5Options) -> DatasetScan:
     """Find datasets and parse their indexes.
 
@@ -91,24 +100,28 @@ def scan_datasets(paths: Sequence[str], options: Bp5Options) -> DatasetScan:
     files = list_datasets(paths, options)
     if not files:
         raise _nothing(paths[0])
-    found = []
-    for file in files:
-        one = scan_dataset(file, options)
-        if one is not None:
-            found.append(one)
-    return DatasetScan(options, tuple(found))
+    skipped: list[PbioError] = []
+    found = [one for file in files if (one := scan_dataset(file, options, skipped.append)) is not None]
+    if skipped and not found and not options.ignore_corrupt_files:
+        raise skipped[0]
+    for error in skipped:
+        log.warning("left out: %s", error)
+    return DatasetScan(options, tuple(found), skipped=tuple(skipped))
 
 
 def _nothing(path: str) -> PbioError:
     """The error for a path without a BP5 folder."""
-    fs, plain = locate(path)
-    if is_glob(path) or not fs.isfile(plain):
+    if is_pattern(path) or not is_file(path):
         hint = "a BP5 folder holds the files md.idx, mmd.0, md.0 and data.0; recursiveFileLookup enters all folders"
         return PbioError("PBIO_NOT_BP5", "no BP5 folder found here", file=path, hint=hint)
     if _OF_FOLDER.fullmatch(path.rpartition("/")[2]):
         return PbioError("PBIO_NOT_BP5", "a file of a BP5 folder", file=path, hint="name the folder that holds it")
-    hint = "BP3 and HDF5 are files: read it with ADIOS2, or write it again as BP5"
-    return PbioError("PBIO_NOT_BP5", "a file, but BP5 is a folder", file=path, hint=hint)
+    return _a_file(path)
+
+
+def _a_file(path: str) -> PbioError:
+    hint = f"BP3 and HDF5 are files: {CONVERT}"
+    return PbioError("PBIO_NOT_BP5", "a file, but BP5 is a folder", file=path, offset=0, hint=hint)
 
 
 _OF_FOLDER = re.compile(r"md\.idx|mmd\.\d+|md\.\d+|data\.\d+")
@@ -123,19 +136,49 @@ def is_ignored(path: str, options: Bp5Options) -> bool:
     return True
 
 
-def scan_dataset(file: ListedFile, options: Bp5Options) -> Scanned | None:
-    """One dataset; None if it has vanished and that is allowed."""
+def _warn(error: PbioError) -> None:
+    warn_once(f"left out: {error}")
+
+
+def _is_skipped(error: PbioError, options: Bp5Options) -> bool:
+    """Whether a dataset that cannot be opened is left out. Lenient modes skip damage, but not other versions, whose
+    errors point at what tells the version."""
+    if options.ignore_corrupt_files and error.code in ("PBIO_NOT_BP5", "PBIO_BAD_BP5", "PBIO_UNSUPPORTED_BP5"):
+        return True
+    is_damage = error.code == "PBIO_BAD_BP5" or (error.code == "PBIO_NOT_BP5" and error.offset is None)
+    return is_damage and options.mode != "FAILFAST"
+
+
+def is_file(path: str) -> bool:
+    fs, plain = locate(path)
+    return bool(fs.isfile(plain))
+
+
+def _open(folder: DatasetFolder) -> Dataset:
+    try:
+        return open_dataset(folder)
+    except PbioError:
+        if is_file(folder.path):
+            raise _a_file(folder.path) from None
+        raise
+
+
+def scan_dataset(file: ListedFile, options: Bp5Options, skip: Callable[[PbioError], None] = _warn) -> Scanned | None:
+    """One dataset; None if it has vanished or cannot be opened, and that is allowed. `skip` is told of the latter."""
     with DatasetFolder(file.path) as folder:
         try:
-            dataset = open_dataset(folder)
+            dataset = _open(folder)
         except PbioError as error:
-            if error.code == "PBIO_NOT_BP5" and is_ignored(file.path, options):
+            if _is_skipped(error, options):
+                skip(error)
+                return None
+            if error.code == "PBIO_NOT_BP5" and error.offset is None and is_ignored(file.path, options):
                 return None
             raise
         end = options.to_step
         damage = dataset.index.damage
         if damage is not None and (end is None or end > len(dataset.steps)):
-            if options.mode == "FAILFAST":
+            if is_strict(options):
                 raise damage
             log.warning("%s", damage)
         return Scanned(file, dataset, _wanted_steps(dataset, folder, options))

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from ecode.suggest import did_you_mean
 from pbio_spark.bp5.meta.variables import STRING, STRUCTURE, Shape
+from pbio_spark.bp5.rows.wanted import ColumnOf
 from pbio_spark.errors import PbioError
 from pbio_spark.scan.bp5.scan import DatasetScan
+from pbio_spark.scan.bp5.series import series_kinds
 
 if TYPE_CHECKING:
     from pbio_spark.bp5.rows.where import Given, Where
@@ -21,7 +23,9 @@ log = logging.getLogger("pbio_spark.source")
 _NO_NUMBERS = (11, 12, 13, STRUCTURE)
 
 
-def scan_to_where(scan: DatasetScan, index: Sequence[str], parts: Sequence[str], *, is_stream: bool) -> Where | None:
+def scan_to_where(
+    scan: DatasetScan, index: Sequence[str], parts: Mapping[str, ColumnOf], *, is_stream: bool
+) -> Where | None:
     """The program, if any. Raises PBIO_BAD_PROGRAM.
 
     A name that no dataset has is absent if `onUnfilled` allows it. Streams allow it by default, since they know only
@@ -55,6 +59,8 @@ def _refuse(name: str, known: Sequence[str], scan: DatasetScan, *, is_stream: bo
         shown = f"a {variable.shape} of {variable.type_name}"
         reason = f"where: {name!r} is {shown}, which a program for rows={options.rows} cannot ask about"
         hint = "it sees scalars that are numbers or strings; for rows=elements also the named variables"
+        if variable.is_array and options.rows == "elements" and name in options.variables:
+            hint = f"name one of its columns: {', '.join(one for one in known if one.startswith(name))}"
         if variable.is_array and options.rows == "steps":
             hint = (
                 f"with the options rows=elements and variables={name} rows are its elements, and the program sees them"
@@ -70,9 +76,14 @@ def _refuse(name: str, known: Sequence[str], scan: DatasetScan, *, is_stream: bo
         log.warning("where: no dataset has a variable %r yet", name)
 
 
-def _given(scan: DatasetScan, index: Sequence[str], parts: Sequence[str]) -> Iterator[Given]:
+def _given(scan: DatasetScan, index: Sequence[str], parts: Mapping[str, ColumnOf]) -> Iterator[Given]:
     from pbio_spark.bp5.rows.where import Given, common_kind
 
+    if scan.options.rows == "series":
+        for name, own in series_kinds(scan.iterations).items():
+            if all(kind.kind in "iuf" for kind in own):
+                yield Given(name, common_kind(own))
+        return
     kinds = _kinds(scan)
     scaled = {name for one in scan.surveys for name in one.units} if scan.options.apply_unit_si else set()
 
@@ -86,11 +97,9 @@ def _given(scan: DatasetScan, index: Sequence[str], parts: Sequence[str]) -> Ite
         return len({kind is None for kind in kinds[variable]}) > 1
 
     yield from (Given(name, "i8") for name in index)
-    for name in parts:
-        if (table := scan.options.variables[0]) in kinds:
-            yield Given(name, kind_of(table))
-    for name in kinds:
-        yield Given(name, kind_of(name), is_mixed=is_mixed(name))
+    yield from (Given(name, kind_of(part.variable)) for name, part in parts.items() if part.variable in kinds)
+    split = {part.variable for part in parts.values() if part.part is not None}
+    yield from (Given(name, kind_of(name), is_mixed=is_mixed(name)) for name in kinds if name not in split)
 
 
 def _kinds(scan: DatasetScan) -> dict[str, list[np.dtype[Any] | None]]:

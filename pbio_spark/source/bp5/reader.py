@@ -30,7 +30,7 @@ class Bp5Reader(DataSourceReader):
 
     def __init__(self, scan: DatasetScan, schema: pa.Schema, pushdown: Pushdown | None = None) -> None:
         """Plan. Raises what `scan_to_wanted` and `plan_parts` raise."""
-        scan = looked_at(scan)
+        scan = looked_at(scan, schema)
         self._options = scan.options
         self._wanted = scan_to_wanted(scan, schema, pushdown=pushdown)
         self._partitions = plan_parts(scan, self._wanted)

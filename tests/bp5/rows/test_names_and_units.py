@@ -49,15 +49,36 @@ def test_programs_reach_every_name(named: Path, where: str, found: list[int]) ->
     [
         ({"stepColumn": "s", "where": "{ return input.a_b == 1; }"}, "PBIO_BAD_PROGRAM.*may be 'a b' or 'a-b'"),
         ({"stepColumn": "t", "where": "{ return input.s == 1; }"}, "PBIO_BAD_PROGRAM.*no dataset has a variable 's'"),
-        ({"where": "{ return input.step == 1; }"}, "the number of the step or the variable 'step'"),
-        ({}, "PBIO_AMBIGUOUS_NAME.*the number of the step or the variable"),
+        ({"stepColumn": "c_d", "where": "{ return input.c_d == 1; }"}, "the number of the step or the variable 'c_d'"),
+        ({"stepColumn": "x"}, "PBIO_AMBIGUOUS_NAME.*the number of the step or the variable"),
     ],
 )
 def test_names_of_several_meanings_are_errors(named: Path, options: dict[str, str], said: str) -> None:
-    name = "step" if "stepColumn" not in options and "where" not in options else "x"
-    schema = pa.schema([(name, pa.int64() if name == "step" else pa.list_(pa.int64()))])
+    schema = pa.schema([("x", pa.list_(pa.int64()))])
     with pytest.raises(PbioError, match=said):
         read(named, schema=schema, **options)
+
+
+def test_added_columns_give_way_to_variables(named: Path, tmp_path: Path) -> None:
+    assert read(named).select(["_step", "step"]).to_pydict() == {"_step": [0, 1], "step": [7, 8]}
+    assert read(named, schema=pa.schema([("step", pa.int64())]))["step"].to_pylist() == [7, 8]
+    where = "{ return input.step == 8 && input._step == 1; }"
+    assert read(named, rows="elements", variables="x", where=where, predicate="_step = 1")["x"].to_pylist() == [1, 2]
+    run = make(tmp_path / "run.bp", [{"Step": 5, "_step": 6, "index": np.arange(2) + 3, "_corrupt_record": 1}])
+    names = ["__step", "Step", "_step", "index", "_corrupt_record", "__corrupt_record"]
+    assert read(run, mode="PERMISSIVE").column_names == names
+    found = read(run, rows="elements", variables="index").to_pydict()
+    assert found == {"step": [0, 0], "_index": [0, 1], "index": [3, 4]}
+
+
+@pytest.mark.parametrize("name", ["E/x", "E/x/__data__"])
+def test_a_unit_may_be_a_variable(tmp_path: Path, name: str) -> None:
+    x = {name: np.array([1.0, 2.0])}
+    run = make(tmp_path / "run.bp", [{**x, "E/x/unitSI": 1e3}, x, {**x, "E/x/unitSI": 2.0}])
+    assert read(run, applyUnitSI=True, fromStep=1, toStep=2)[name].to_pylist() == [[1e3, 2e3]]
+    assert read(run, applyUnitSI=True, fromStep=2, rows="elements", variables=name)[name].to_pylist() == [2.0, 4.0]
+    with pytest.raises(PbioError, match=r"unitSI changes from 1000.0 to 2.0 in step 2"):
+        read(run, applyUnitSI=True)
 
 
 def units(path: Path, *runs: tuple[dict[str, Any], dict[int, Any]]) -> Path:
@@ -165,8 +186,8 @@ def test_attributes_belong_to_the_variable_with_the_longest_name(tmp_path: Path)
 
 def test_the_hint_for_columns_that_are_one_to_spark_says_what_helps(tmp_path: Path) -> None:
     run = make(tmp_path / "run.bp", [{"Step": 1, "Temp": 1.0, "temp": 2.0}])
-    with pytest.raises(PbioError, match=r"(?s)PBIO_NAME_COLLISION.*'step'.*'Step'.*[$].Step.*stepColumn"):
-        read(run)
+    with pytest.raises(PbioError, match=r"(?s)PBIO_NAME_COLLISION.*'STEP'.*'Step'.*[$].Step.*stepColumn"):
+        read(run, stepColumn="STEP")
     with pytest.raises(PbioError, match=r"(?s)PBIO_NAME_COLLISION.*'Temp'.*'temp'.*[$].temp.*variables"):
         read(run, stepColumn="n")
     assert read(run, stepColumn="n", variables="Step,temp").to_pylist() == [{"n": 0, "Step": 1, "temp": 2.0}]

@@ -141,7 +141,7 @@ def test_columns_that_cannot_be_are_errors(tmp_path: Path, column: pa.Field, cod
     ("options", "code"),
     [
         ({"rows": "elements"}, "PBIO_BAD_OPTION.*needs the option variables"),
-        ({"rows": "elements", "variables": "x,k"}, "PBIO_INCOMPATIBLE_TYPE"),
+        ({"rows": "elements", "variables": "x,y", "columns": "a,b"}, "PBIO_BAD_OPTION.*two dimensions"),
         ({"rows": "elements", "variables": "t"}, "PBIO_INCOMPATIBLE_TYPE.*has no elements"),
         ({"rows": "elements", "variables": "z"}, "PBIO_UNFILLED"),
         ({"where": "{ return input.nothing; }"}, "PBIO_BAD_PROGRAM"),

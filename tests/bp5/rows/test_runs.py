@@ -94,10 +94,9 @@ def test_the_name_of_a_run_is_not_a_column_and_columns_of_folders_are_not_mistak
         make(tmp_path / "folders" / f"index={temperature}" / "run.bp", [{"a": 1, "x": np.arange(2)}])
     assert read(tmp_path / "named").to_pylist() == [{"step": 0, "a": 1}, {"step": 0, "a": 2}]
     assert read(tmp_path / "folders", variables="a")["index"].to_pylist() == [1, 2]
-    index = pa.schema([("index", pa.int64())])
-    with pytest.raises(PbioError, match=r"PBIO_AMBIGUOUS_NAME.*'index'.*folders"):
-        read(tmp_path / "folders", rows="elements", variables="x", schema=index)
+    found = read(tmp_path / "folders", rows="elements", variables="x")
+    assert (found["index"].to_pylist(), found["_index"].to_pylist()) == ([0, 1, 0, 1], [1, 1, 2, 2])
     make(tmp_path / "both" / "a=5" / "run.bp", [{"a": 1}])
-    with pytest.raises(PbioError, match=r"PBIO_AMBIGUOUS_NAME.*\n.*\n.*recursiveFileLookup"):
-        read(tmp_path / "both", schema=pa.schema([("a", pa.int64())]))
+    assert read(tmp_path / "both", predicate="_a = 5").to_pylist() == [{"step": 0, "a": 1, "_a": 5}]
+    assert read(tmp_path / "both", schema=pa.schema([("a", pa.int64())])).to_pylist() == [{"a": 1}]
     assert read(tmp_path / "both", recursiveFileLookup="true")["a"].to_pylist() == [1]

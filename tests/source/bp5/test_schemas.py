@@ -104,10 +104,10 @@ def test_columns_are_found_without_regard_to_case_and_may_be_of_other_sizes(
     ("options", "said"),
     [
         ({"variables": "i2_2", "columns": "a,A"}, "PBIO_NAME_COLLISION"),
-        ({"variables": "i2_2", "columns": "index,b"}, "PBIO_NAME_COLLISION"),
-        ({"variables": "i2_2", "columns": "a,Step"}, "PBIO_NAME_COLLISION"),
+        ({"variables": "i2_2", "columns": "i,b", "indexColumns": "i"}, "PBIO_NAME_COLLISION"),
+        ({"variables": "i2_2", "columns": "a,S", "stepColumn": "s"}, "PBIO_NAME_COLLISION"),
         ({"variables": "cube", "indexColumns": "a,b,cube"}, "PBIO_NAME_COLLISION.*\n.*\n.*indexColumns"),
-        ({"variables": "cube", "indexColumns": "a,b,step"}, "PBIO_NAME_COLLISION"),
+        ({"variables": "cube", "indexColumns": "a,b,s", "stepColumn": "s"}, "PBIO_NAME_COLLISION"),
         (
             {"variables": "i2_2", "columns": "a"},
             r"PBIO_BAD_OPTION.*the table has 2 columns, but 1 are named(.|\n)*hint: name 2 ",

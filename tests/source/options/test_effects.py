@@ -16,6 +16,7 @@ from pbio_spark.options.options import Options, option_name
 from pbio_spark.scan.bp5.options import Bp5Options
 from pbio_spark.source.bp5.datasource import Bp5DataSource
 from tests.bp5.made import Maker, make
+from tests.bp5.series import write_series
 from tests.buckets.webhdfs import serving
 
 SEEN = {Options: set(), Bp5Options: set()}
@@ -391,6 +392,19 @@ def test_choosing_datasets(spark, tmp_path):
     frame = spark.read.format("bp5").load(str(tmp_path), **options, recursiveFileLookup=True, ignoreMissingFiles=True)
     shutil.rmtree(tmp_path / "below" / "a3.bp")
     assert [row.year for row in frame.collect()] == [2011]
+
+
+@sees("species mesh applyPositionOffset basePath ignoreCorruptFiles", Bp5Options)
+def test_a_series(spark, tmp_path):
+    series = write_series(tmp_path / "seed=3", "file")
+    (tmp_path / "seed=3" / "openpmd_000020.bp" / "md.idx").write_bytes(b"")
+    options = {"basePath": str(tmp_path), "ignoreCorruptFiles": True}
+    frame = spark.read.format("bp5").load(series, **options, species="electrons", applyPositionOffset=True)
+    assert "positionOffset_x" not in frame.columns
+    counted = frame.groupBy("seed", "iteration").count().collect()
+    assert sorted(map(tuple, counted)) == [(3, 5, 7), (3, 100, 102)]
+    cells = spark.read.format("bp5").load(series, **options, mesh="rho").where("iteration = 5 AND index2 = 1")
+    assert [row.rho for row in cells.collect()] == [1.0, 5.0, 9.0, 13.0, 17.0, 21.0]
 
 
 @sees("storage")

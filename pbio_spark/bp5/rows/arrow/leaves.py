@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import lru_cache
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -45,18 +46,20 @@ def natural_type(kind: np.dtype[Any], variable: Variable, unsigned_long_as: str)
     """
     if variable.type == STRING:
         return pa.string()
-    return _natural(kind, unsigned_long_as)
+    return kind_to_type(kind, unsigned_long_as)
 
 
-def _natural(kind: np.dtype[Any], unsigned_long_as: str) -> pa.DataType:
+@lru_cache(256)
+def kind_to_type(kind: np.dtype[Any], unsigned_long_as: str) -> pa.DataType:
+    """`natural_type` for anything but strings."""
     if kind.subdtype is not None:
         inner, shape = kind.subdtype
-        found = _natural(inner, unsigned_long_as)
+        found = kind_to_type(inner, unsigned_long_as)
         for _ in shape:
             found = pa.list_(found)
         return found
     if kind.names is not None:
-        return pa.struct([(valid_text(name), _natural(kind[name], unsigned_long_as)) for name in kind.names])
+        return pa.struct([(valid_text(name), kind_to_type(kind[name], unsigned_long_as)) for name in kind.names])
     if kind.kind == "c":
         part = pa.float32() if kind.itemsize == 8 else pa.float64()
         return pa.struct([("re", part), ("im", part)])
@@ -80,7 +83,7 @@ def leaf_of(kind: np.dtype[Any], variable: Variable, want: pa.DataType, unsigned
     try:
         if variable.type == STRING:
             return _strings(want)
-        return _leaf(kind, want, unsigned_long_as)
+        return kind_to_leaf(kind, want, unsigned_long_as)
     except PbioError as error:
         raise error.at(field=variable.name) from None
 
@@ -96,7 +99,9 @@ def _cannot(what: object, want: pa.DataType) -> PbioError:
     )
 
 
-def _leaf(kind: np.dtype[Any], want: pa.DataType, unsigned_long_as: str) -> Leaf:
+@lru_cache(256)
+def kind_to_leaf(kind: np.dtype[Any], want: pa.DataType, unsigned_long_as: str) -> Leaf:
+    """`leaf_of` for anything but strings."""
     if kind.subdtype is not None:
         return _static_array(*kind.subdtype, want, unsigned_long_as)
     if kind.names is not None:
@@ -118,7 +123,7 @@ def _leaf(kind: np.dtype[Any], want: pa.DataType, unsigned_long_as: str) -> Leaf
             return pa.array([value.tobytes() for value in values.astype(">u8")], pa.binary())
         array, wrong = made.to_array(values, validity)
         if wrong is not None:
-            own = _natural(kind, "decimal")
+            own = kind_to_type(kind, "decimal")
             raise PbioError(
                 "PBIO_VALUE_BEYOND_TYPE",
                 f"{values[wrong][0]} is not a value of type {want}",
@@ -161,7 +166,7 @@ def _complex(kind: np.dtype[Any], want: pa.DataType, unsigned_long_as: str) -> L
     if not pa.types.is_struct(want) or [part.name for part in want] != ["re", "im"]:
         raise _cannot("a complex number", want)
     part = np.dtype(f"f{kind.itemsize // 2}")
-    real, imaginary = (_leaf(part, field.type, unsigned_long_as) for field in want)
+    real, imaginary = (kind_to_leaf(part, field.type, unsigned_long_as) for field in want)
 
     def convert(values: Array, validity: pa.Buffer | None) -> pa.Array:
         children = [real(np.ascontiguousarray(values.real), None), imaginary(np.ascontiguousarray(values.imag), None)]
@@ -174,7 +179,9 @@ def _structure(kind: np.dtype[Any], want: pa.DataType, unsigned_long_as: str) ->
     names = {valid_text(name): name for name in kind.names or ()}
     if not pa.types.is_struct(want) or not {part.name for part in want} <= names.keys():
         raise _cannot(f"a structure of {', '.join(names)}", want)
-    leaves = [(names[field.name], _leaf(kind[names[field.name]], field.type, unsigned_long_as)) for field in want]
+    leaves = [
+        (names[field.name], kind_to_leaf(kind[names[field.name]], field.type, unsigned_long_as)) for field in want
+    ]
 
     def convert(values: Array, validity: pa.Buffer | None) -> pa.Array:
         children = [leaf(values[name], None) for name, leaf in leaves]
@@ -189,7 +196,7 @@ def _static_array(inner: np.dtype[Any], shape: Sequence[int], want: pa.DataType,
         if not pa.types.is_list(types[-1]):
             raise _cannot(f"an array of {len(shape)} dimensions", want)
         types.append(types[-1].value_type)
-    leaf = _leaf(inner, types[-1], unsigned_long_as)
+    leaf = kind_to_leaf(inner, types[-1], unsigned_long_as)
 
     def convert(values: Array, validity: pa.Buffer | None) -> pa.Array:
         found = leaf(np.ascontiguousarray(values).reshape(-1), None)

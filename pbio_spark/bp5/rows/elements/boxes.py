@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import product
 from math import prod
-from typing import TypeAlias
+from typing import TypeAlias, TypeVar
 
 import numpy as np
 import numpy.typing as npt
@@ -21,6 +21,7 @@ from pbio_spark.pushdown.predicates import Condition
 from pbio_spark.pushdown.statistics import Statistics, may_hold
 
 Bools: TypeAlias = npt.NDArray[np.bool_]
+_T = TypeVar("_T")
 
 SMALL = 8192
 """Reading this many unwanted elements takes less time than skipping them and starting again."""
@@ -28,7 +29,7 @@ SMALL = 8192
 
 @dataclass(frozen=True, slots=True)
 class Box:
-    """A part of an array: one index in the first dimensions, a range in the next, everything in the others."""
+    """A part of an array: a range of indexes in each dimension."""
 
     low: tuple[int, ...]
     high: tuple[int, ...]
@@ -55,6 +56,19 @@ class Box:
             first = (box.low[along] - self.low[along]) * rest
             begin, end = np.searchsorted(chosen, (first, first + prod(box.shape)))
             yield box, chosen[begin:end] - first
+
+    def keeping(self, dimension: int, wanted: Bools) -> Box | None:
+        """The box from the first to the last wanted index of a dimension; None if there is none.
+
+        >>> Box((0, 0), (2, 4)).keeping(1, np.array([False, True, True, False]))
+        Box(low=(0, 1), high=(2, 3))
+        """
+        if not wanted.any():
+            return None
+        low, high = list(self.low), list(self.high)
+        low[dimension] += int(wanted.argmax())
+        high[dimension] -= int(wanted[::-1].argmax())
+        return Box(tuple(low), tuple(high))
 
     def holds(self, other: Box) -> bool:
         """Whether this box contains another one."""
@@ -100,10 +114,17 @@ def cut(shape: Sequence[int], most: int) -> Iterator[Box]:
             yield Box((*first, begin, *(0 for _ in rest)), (*(i + 1 for i in first), end, *rest))
 
 
-def clip(blocks: Blocks, box: Box) -> Blocks:
-    """The parts of a box in the blocks of a single array. Their elements are contiguous in the blocks, too.
+def share_of(boxes: Sequence[_T], share: tuple[int, int]) -> Sequence[_T]:
+    """The boxes that one of several tasks reads."""
+    number, shares = share
+    return boxes[len(boxes) * number // shares : len(boxes) * (number + 1) // shares]
 
-    Blocks made by an operator cannot be cut, so there must be none.
+
+def clip(blocks: Blocks, box: Box) -> Blocks:
+    """The parts of a box in the blocks of a single array.
+
+    Their places in the files are valid if the box cuts no block in the dimensions after `along`, and no operator made
+    them.
     """
     low, high = np.array(box.low), np.array(box.high)
     start = np.maximum(blocks.start, low)

@@ -9,30 +9,30 @@ from typing import Any, TypeAlias
 import numpy as np
 import pyarrow as pa
 
-from pbio_spark.bp5.data.arrays import EXPANSION, ROOM, Elements, read_arrays
-from pbio_spark.bp5.data.flat import flat_array
+from pbio_spark.bp5.data.arrays import Elements
 from pbio_spark.bp5.folder import DatasetFolder
 from pbio_spark.bp5.meta.blocks import Blocks
 from pbio_spark.bp5.meta.index import Int64s, Step
 from pbio_spark.bp5.meta.metadata import Array
-from pbio_spark.bp5.meta.variables import Shape
+from pbio_spark.bp5.meta.variables import CHAR, Shape
 from pbio_spark.bp5.rows.arrow.leaves import kind_of_scaled, leaf_of, scaled
 from pbio_spark.bp5.rows.arrow.nested import validity_of
 from pbio_spark.bp5.rows.contents import Content, content_to_column, read_content
 from pbio_spark.bp5.rows.elements.boxes import (
     Bools,
     Box,
-    around_blocks,
     blocks_allow,
     blocks_may_hold,
     clip,
     cut,
     gaps_may_hold,
     ranges_may_hold,
+    share_of,
     touching,
 )
 from pbio_spark.bp5.rows.elements.counted import CountedColumns
-from pbio_spark.bp5.rows.elements.units import Undone, Unit, as_array, part_of, slice_of
+from pbio_spark.bp5.rows.elements.reader import ArrayReader
+from pbio_spark.bp5.rows.elements.units import Unit, as_array, part_of
 from pbio_spark.bp5.rows.finish import finish, narrowed
 from pbio_spark.bp5.rows.survey import chunks, halves
 from pbio_spark.bp5.rows.wanted import ColumnOf, DatasetPart, Wanted
@@ -64,7 +64,7 @@ def _tolerant(
         rows = _Rows(part, wanted, folder, steps, counted)
     except PbioError as error:
         parts = halves(error, steps, flatten=part.dataset.index.header.flatten)
-        if wanted.mode == "FAILFAST" and not parts:
+        if not parts and wanted.fails(error):
             raise
         if parts:
             for some in parts:
@@ -112,14 +112,13 @@ class _Rows:
             try:
                 units = list(self._units(row))
             except PbioError as error:
-                if self.wanted.mode == "FAILFAST":
+                if self.wanted.fails(error):
                     raise
                 if self.wanted.mode == "PERMISSIVE" and self.part.is_first_share:
                     yield _damage(self.part, self.wanted, self.steps[row], error)
                 continue
             boxes = [(unit, box) for unit in units for box in cut(unit.shape, self._most(unit))]
-            share, shares = self.part.share
-            for unit, box in boxes[len(boxes) * share // shares : len(boxes) * (share + 1) // shares]:
+            for unit, box in share_of(boxes, self.part.share):
                 for some in self._narrowed(unit, box):
                     yield from self._box(unit, some)
 
@@ -129,6 +128,13 @@ class _Rows:
             yield box
             return
         along = box.along
+        for given, bound in self.wanted.bounds:
+            dimension = along if given.is_step else self._dimension(given.name, along)
+            if dimension != along:
+                index = np.arange(box.low[dimension], box.high[dimension])
+                if (kept_box := box.keeping(dimension, ranges_may_hold(bound, index, index))) is None:
+                    return
+                box = kept_box
         may_pass = np.ones(box.shape[along], np.bool_)
         for given, bound in self.wanted.bounds:
             if given.name in self.wanted.index_names and not given.is_step:
@@ -155,6 +161,9 @@ class _Rows:
             if not ranges_may_hold(bound, one.data, one.data).all():
                 return
         yield from box.runs(may_pass)
+
+    def _dimension(self, name: str, otherwise: int) -> int:
+        return self.wanted.index_names.index(name) if name in self.wanted.index_names else otherwise
 
     def _allowed(self, unit: Unit, given: Given, bound: Condition, blocks: Blocks) -> tuple[Bools | None, bool]:
         """In which blocks of an array a bound can hold, and whether it can between them."""
@@ -185,28 +194,34 @@ class _Rows:
 
     def _unit(self, row: int, arrays: dict[str, Blocks]) -> Unit:
         shapes = {name: tuple(blocks.shape[0].tolist()) for name, blocks in arrays.items()}
+        if self.is_table:
+            for name, shape in shapes.items():
+                if shape[:1] != (0,):
+                    self._check_width(row, name, shape[1:])
+            shapes = {name: shape[:1] for name, shape in shapes.items()}
         self._same(row, shapes)
         shape = next(iter(shapes.values()))
-        if self.is_table and len(shape) != 2:
-            raise self._fail(row, f"a table has two dimensions, not {len(shape)}")
-        if self.is_table and shape[1] != len(self.wanted.parts):
-            reason = f"the table has {shape[1]} columns, but {len(self.wanted.parts)} are named"
-            error = self._fail(row, reason).at(field=next(iter(arrays)))
-            error.hint = f"steps differ: with {shape[1]} names in the option columns this one can be read"
-            raise error
-        for blocks in arrays.values():
-            claimed = float(np.prod(np.array(shape, np.float64))) * blocks.variable.size
-            if claimed > max(ROOM, EXPANSION * int(blocks.elements.sum()) * blocks.variable.size):
-                error = self._fail(
-                    row, f"an array of {list(shape)} elements is nearly empty: blocks cover little of it"
-                )
-                error.code, error.hint = "PBIO_ARRAY_TOO_LARGE", "read it with rows=blocks"
-                raise error.at(field=blocks.variable.name)
-        dimensions = 1 if self.is_table else len(shape)
-        if dimensions != len(self.wanted.index_names):
-            reason = f"arrays have {dimensions} dimensions, but {len(self.wanted.index_names)} index columns"
+        if len(shape) != len(self.wanted.index_names):
+            reason = f"arrays have {len(shape)} dimensions, but {len(self.wanted.index_names)} index columns"
             raise self._fail(row, reason)
-        return Unit(row, shape[:1] if self.is_table else shape, arrays)
+        dataset, marks = self.part.dataset, self.wanted.uncovered == "null"
+        try:
+            readers = {n: ArrayReader(dataset, self.folder, self.steps, one, marks=marks) for n, one in arrays.items()}
+        except PbioError as error:
+            error.reason = placed(error.reason, self.steps[row].number, None)
+            raise
+        return Unit(row, shape, arrays, readers)
+
+    def _check_width(self, row: int, name: str, width: tuple[int, ...]) -> None:
+        """Refuse an array whose rows do not have the columns that the table gives it."""
+        known = self.wanted.widths.get(name, ())
+        if len(width) != len(known):
+            raise self._fail(row, f"{name!r} has {len(width) + 1} dimensions, not {len(known) + 1}")
+        if width != known:
+            reason = f"the table has {math.prod(width)} columns, but {math.prod(known)} are named"
+            error = self._fail(row, reason).at(field=name)
+            error.hint = f"steps differ: with {math.prod(width)} names in the option columns this one can be read"
+            raise error
 
     def _same(self, row: int, facts: Mapping[str, object]) -> None:
         (first, fact), *others = facts.items()
@@ -221,7 +236,7 @@ class _Rows:
 
     def _most(self, unit: Unit) -> int:
         """The most rows of one box."""
-        wide = [blocks.variable.size * (blocks.shape[0, 1] if self.is_table else 1) for blocks in unit.arrays.values()]
+        wide = [blocks.variable.size * blocks.shape[0, len(unit.shape) :].prod() for blocks in unit.arrays.values()]
         most = self.wanted.max_batch_bytes // max(1, int(sum(wide)))
         return max(1, min(most, -(-math.prod(unit.shape) // self.part.share[1])))
 
@@ -231,7 +246,7 @@ class _Rows:
         except PbioError as error:
             if not error.reason.startswith("step "):
                 error.reason = placed(error.reason, self.steps[unit.row].number, None)
-            if self.wanted.mode == "FAILFAST":
+            if self.wanted.fails(error):
                 raise error.at(file=self.folder.path) from None
             if self.wanted.mode == "PERMISSIVE":
                 yield _damage(self.part, self.wanted, self.steps[unit.row], error)
@@ -250,8 +265,11 @@ class _Rows:
     def _trusts(self, blocks: Blocks) -> bool:
         """Whether rows may be skipped by the statistics of an array's blocks.
 
-        After a NaN, ADIOS2 starts again: for 2.5, NaN, 0 it stores 0 as the greatest value.
+        After a NaN, ADIOS2 starts again: for 2.5, NaN, 0 it stores 0 as the greatest value. Those of `char` depend on
+        its release, and on whether the writer's `char` has a sign.
         """
+        if blocks.variable.type == CHAR:
+            return False
         if self.wanted.trust_statistics == "integers":
             return self.part.dataset.kind(blocks.variable).kind in "iu"
         return self.wanted.trust_statistics == "all"
@@ -305,40 +323,13 @@ class _Rows:
 
     def _whole(self, box: Box, blocks: Blocks) -> Box:
         """The box in the array itself, which has the columns of a table as well."""
-        return Box((*box.low, 0), (*box.high, int(blocks.shape[0, 1]))) if self.is_table else box
+        width = blocks.shape[0, len(box.low) :].tolist()
+        return Box((*box.low, *(0 for _ in width)), (*box.high, *width))
 
     def _elements(self, variable: str, unit: Unit, box: Box, read: dict[str, Elements]) -> Elements:
         if variable not in read:
-            blocks = unit.arrays[variable]
-            kind, marks = self.part.dataset.kind(blocks.variable), self.wanted.uncovered == "null"
-            order = self.part.dataset.order
-            whole = self._whole(box, blocks)
-            if blocks.has_operator.any():
-                touch = touching(blocks, whole)
-                undone = unit.undone.get(variable)
-                if undone is None or not undone.box.holds(whole) or not np.isin(touch, undone.blocks).all():
-                    around, some = around_blocks(blocks, touch, whole)
-                    elements = read_arrays(self.folder, some, self.steps, kind, order, marks=marks)
-                    undone = unit.undone[variable] = Undone(around, touch, elements)
-                read[variable] = slice_of(undone.elements, undone.box, whole)
-            else:
-                read[variable] = self._range(variable, unit, whole, kind) or read_arrays(
-                    self.folder, clip(blocks, whole), self.steps, kind, order, marks=marks
-                )
+            read[variable] = unit.readers[variable].read(self._whole(box, unit.arrays[variable]))
         return read[variable]
-
-    def _range(self, variable: str, unit: Unit, box: Box, kind: np.dtype[Any]) -> Elements | None:
-        """The elements of a box that are read as one range; None if that is not possible, or something is wrong."""
-        if variable not in unit.flat:
-            unit.flat[variable] = flat_array(unit.arrays[variable], self.steps, self.folder, kind)
-        flat = unit.flat[variable]
-        if flat is None:
-            return None
-        first = 0
-        for low, length in zip(box.low, unit.arrays[variable].shape[0].tolist(), strict=True):
-            first = first * length + low
-        found = flat.read(self.folder, first, first + math.prod(box.shape))
-        return None if found is None else Elements(found, np.zeros(1, np.int64))
 
     def _column(
         self,
@@ -389,6 +380,7 @@ class _Rows:
         if chosen is None:
             return parts[0][0]
         values = np.concatenate([values[wanted] for (values, _), wanted in parts])
-        if parts[0][0][1] is None:
+        if all(covered is None for (_, covered), _ in parts):
             return values, None
-        return values, np.concatenate([covered[wanted] for (_, covered), wanted in parts if covered is not None])
+        marks = [(np.ones(len(own), np.uint8) if has is None else has)[some] for (own, has), some in parts]
+        return values, np.concatenate(marks)

@@ -1,29 +1,26 @@
-"""The dataset that docs/bp5.md makes, and the statements of the page."""
+"""The examples of docs/bp5.md run, and print what the page says."""
 
 from __future__ import annotations
 
 import re
+import shlex
 from pathlib import Path
 
 import pytest
-from pyspark.sql.pandas.types import from_arrow_schema
+from typer.testing import CliRunner
 
-from tests.bp5.values import read
+from pbio_spark.cli.bp5 import app
 from tests.test_layers import ROOT
 
 
-def test_the_ten_lines_make_the_dataset_that_the_page_reads(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    page = (ROOT / "docs" / "bp5.md").read_text(encoding="utf-8")
-    first, *others = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
-    monkeypatch.chdir(tmp_path)
-    (tmp_path / "build").mkdir()
-    exec(first, {})
-    steps = read("build/run.bp")
-    assert from_arrow_schema(steps.schema)["x"].metadata == {"unitSI": 0.001, "units": "mm"}
-    assert "{'unitSI': 0.001, 'units': 'mm'}" in others[0]
-    assert steps.num_rows == 3
-    where = re.search(r'"where", "(.*?)"', others[1])
-    assert where is not None
-    found = read("build/run.bp", rows="elements", variables="x,id", applyUnitSI="true", where=where[1]).to_pylist()
-    assert [(row["step"], row["index"]) for row in found] == [(1, 3), (2, 2), (2, 3)]
-    assert read("build/run.bp", rows="blocks", variables="x").num_rows == 3
+@pytest.mark.spark
+@pytest.mark.usefixtures("spark")
+def test_the_examples_run(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    page = (ROOT / "docs" / "bp5.md").read_text(encoding="utf-8").replace("build/", f"{tmp_path}/")
+    code = "".join(re.findall(r"```python\n(.*?)```", page, re.DOTALL))
+    exec(code, {})
+    printed = [line for line in capsys.readouterr().out.splitlines() if line and line[0] not in "+|"]
+    assert printed == re.findall(r"^print.*  # (.*)$", code, re.MULTILINE)
+    for command in re.findall(r"^pbio bp5 (.*)$", page, re.MULTILINE):
+        ran = CliRunner().invoke(app, shlex.split(command, comments=True))
+        assert (ran.exit_code, bool(ran.stdout)) == (0, True), command

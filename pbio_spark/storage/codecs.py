@@ -161,6 +161,16 @@ SKIPPABLE = re.compile(rb"[\x50-\x5f]\x2a\x4d\x18")
 """The start of a frame without data, which zstd and LZ4 share; its length follows."""
 
 
+def zstd_at_once(stored: bytes, size: int) -> memoryview | None:
+    """The data of whole frames of zstd, in half the time of their pieces; None unless they are valid and of a size."""
+    import pyarrow as pa
+
+    try:
+        return memoryview(pa.Codec("zstd").decompress(stored, size)).cast("B")
+    except OSError:
+        return None
+
+
 def codec_of_name(path: str) -> Codec | None:
     """
     >>> codec_of_name("logs/a.ffs.gz").name, codec_of_name("logs/a.ffs")

@@ -14,7 +14,16 @@ from dataclasses import dataclass
 from typing import Any, BinaryIO, cast
 
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.codecs import PIECE, SKIPPABLE, Codec, CorruptFrameError, codec_of_frame, codec_of_name
+from pbio_spark.storage.codecs import (
+    CODECS,
+    PIECE,
+    SKIPPABLE,
+    Codec,
+    CorruptFrameError,
+    codec_of_frame,
+    codec_of_name,
+    zstd_at_once,
+)
 
 FRAME = 4 << 20
 """The plain bytes after which a writer ends a frame."""
@@ -114,9 +123,9 @@ class Decompressed(io.BufferedIOBase):
             yield view
 
     def _restart(self, frame: tuple[int, int]) -> None:
-        self._kept: deque[tuple[int, bytes]] = deque()
+        self._kept: deque[tuple[int, bytes | memoryview]] = deque()
         self._start = self._end = frame[0]
-        self._blocks: Iterator[bytes] | None = None
+        self._blocks: Iterator[bytes | memoryview] | None = None
         self._from = frame
 
     def _advance(self) -> None:
@@ -137,13 +146,17 @@ class Decompressed(io.BufferedIOBase):
         while self._end - self._start - len(self._kept[0][1]) > KEPT + self._longest:
             self._start += len(self._kept.popleft()[1])
 
-    def _blocks_from(self, plain: int, offset: int) -> Iterator[bytes]:
+    def _blocks_from(self, plain: int, offset: int) -> Iterator[bytes | memoryview]:
         """The data from a frame on. The last block of a frame comes only after the codec has checked the frame."""
         stored, known, is_truncated = self.stored, self._frames, False
         end = stored.seek(0, os.SEEK_END) if known is None else known.stored
         while offset < end and not is_truncated:
             if known is None and plain >= self._starts[-1][0] + APART:
                 self._starts.append((plain, offset))
+            if known is not None and (found := self._at_once(known, plain, offset)) is not None:
+                yield found[0]
+                plain, offset = plain + len(found[0]), found[1]
+                continue
             pieces: list[bytes] = []
             before = plain
             try:
@@ -161,6 +174,19 @@ class Decompressed(io.BufferedIOBase):
             if plain > before:
                 yield b"".join(pieces)
         self._frames = self._frames or FrameIndex(plain, end, tuple(self._starts), is_truncated)
+
+    def _at_once(self, known: FrameIndex, plain: int, offset: int) -> tuple[memoryview, int] | None:
+        """The data up to the next known frame, and its stored offset, if that is near and the codec is zstd."""
+        number = bisect_right(known.starts, (plain, offset))
+        until, end = known.starts[number] if number < len(known.starts) else (known.size, known.stored)
+        if not (0 < until - plain <= 2 * FRAME and 0 < end - offset <= 2 * FRAME):
+            return None
+        self.stored.seek(offset)
+        if self.stored.read(4) != CODECS["zstd"].magic:
+            return None
+        self.stored.seek(offset)
+        data = zstd_at_once(self.stored.read(end - offset), until - plain)
+        return None if data is None else (data, end)
 
     def _frame(self, offset: int, end: int) -> Iterator[bytes]:
         self.stored.seek(offset)

@@ -78,11 +78,10 @@ def large(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def frames_read(monkeypatch: pytest.MonkeyPatch) -> list[int]:
-    """The stored offsets of the frames that are decompressed."""
-    found, frame = [], compressed.Decompressed._frame
-    monkeypatch.setattr(
-        compressed.Decompressed, "_frame", lambda self, at, end: (found.append(at), frame(self, at, end))[1]
-    )
+    """The sizes of the frames of zstd that are decompressed; 0 for one that is not taken at once."""
+    found, at_once, frame = [], compressed.zstd_at_once, compressed.Decompressed._frame
+    monkeypatch.setattr(compressed, "zstd_at_once", lambda data, size: found.append(size) or at_once(data, size))
+    monkeypatch.setattr(compressed.Decompressed, "_frame", lambda *given: found.append(0) or frame(*given))
     return found
 
 
@@ -209,6 +208,17 @@ def test_frames_are_found_again_without_a_sidecar(large, tmp_path, pbio) -> None
         found[key] for key in ("frames", "points", "samples")
     ]
     assert ours["version"] == 3
+
+
+def test_a_corrupt_frame_that_the_sidecar_locates(large, tmp_path) -> None:
+    (path,) = Path(shutil.copytree(large, tmp_path / "copy")).glob("part-*")
+    before, starts = path.stat(), json.loads(next(large.glob(".*.outline")).read_text())["frames"]["starts"]
+    with path.open("r+b") as file:
+        file.seek(starts[2][1] - 3000)
+        file.write(bytes(3000))
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+    assert code_of(path) == "PBIO_BAD_COMPRESSION"
+    assert numbers(path, predicate="n < 2") == [0, 1]
 
 
 def test_the_sidecar_of_a_plain_file_stays_as_it_was(tmp_path, pbio) -> None:

@@ -9,6 +9,7 @@ from contextlib import contextmanager
 
 import fsspec
 import numpy as np
+import pyarrow as pa
 import pytest
 from pyspark.sql import functions as sql
 
@@ -19,6 +20,7 @@ from pbio_spark.storage.settings import with_options
 from tests.bp5.made import make
 from tests.buckets.conftest import connection, on_azure, on_s3
 from tests.selection import sample
+from tests.source import by_hand
 
 N = pb.Format.of(pb.parse_record({"r": {"n": "long"}}))
 
@@ -79,6 +81,15 @@ def test_files_without_spark(store):
         )
         == 0
     )
+
+
+def test_compressed_files(store):
+    by_hand.save(store.root, pa.record_batch({"n": np.arange(400_000)}), compression="zstd", **store.options)
+    save(store, "a.ffs.gz", -1, -2, -3)
+    options = {"maxPartitionBytes": "3m", **store.options}
+    assert len(pb.read_arrow(f"{store.root}/part-*", **options)) == 400_000
+    assert list(pb.read(f"{store.root}/part-*", predicate="n = 399999", **options)) == [{"n": 399_999}]
+    assert pb.read_arrow(f"{store.root}/a.ffs.gz", **options)["n"].to_pylist() == [-1, -2, -3]
 
 
 def test_format_store(store, tmp_path):

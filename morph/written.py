@@ -53,10 +53,10 @@ def unwritten_fields(steps: Iterable[tuple[ecode.Program, Record]]) -> tuple[Pat
     return tuple(lacking)
 
 
-def copied_fields(program: ecode.Program) -> dict[Path, Path]:
+def copied_fields(program: ecode.Program, *, converted: bool = False) -> dict[Path, Path]:
     """The fields of a transform's output that always end with the value of a field of its input, and that field.
 
-    A null may become zero.
+    A null may become zero. With `converted`, also those that get it converted to their type.
     """
     body = program.typed.body
     writes = [node for node in walk(body) if isinstance(node, Assign | CompoundAssign | CopyRecord | AddressOf)]
@@ -66,8 +66,10 @@ def copied_fields(program: ecode.Program) -> dict[Path, Path]:
         if any(isinstance(node, Return | Goto | StateMachine) for node in walk(statement)):
             break
         match statement:
-            case Evaluate(expression=Assign(place=place, value=Read(place=source))):
-                to, from_ = _path(place, ecode.Mode.OUT), _path(source, ecode.Mode.IN)
+            case Evaluate(expression=Assign(place=place, value=value) as assign) if converted or isinstance(
+                value, Read
+            ):
+                to, from_ = _path(place, ecode.Mode.OUT), _copied(assign)
                 is_plain = not any(isinstance(node, Element) for node in walk(statement))
                 if to and from_ and is_plain and sum(path == to[: len(path)] for path in written) == 1:
                     copied[to] = from_

@@ -12,9 +12,9 @@ MaxMatch never guesses: a renamed field is missing. This module suggests the ear
 from __future__ import annotations
 
 import difflib
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 
-from ecode.types import Record, Struct
+from ecode.types import Field, Record, Struct
 from morph.comparison.convertible import shape
 from morph.field_map import can_fill
 
@@ -36,7 +36,7 @@ def suspected_renames(source: Record, wanted: Record) -> dict[str, str]:
             return
         met.add((one, other))
         mine, theirs = source.struct(one), wanted.struct(other)
-        found.update({path + new: old for new, old in _pairs(mine, theirs).items()})
+        found.update({path + new: old for new, old in renamed_fields(mine, theirs).items()})
         for want in theirs.fields:
             have = mine.find(want.name)
             inner = [shape(f.type).core for f in (have, want) if f is not None]
@@ -67,14 +67,15 @@ def _similarity(one: str, other: str) -> float:
     return max(ratio, SIMILAR + ratio / 10) if is_part else ratio
 
 
-def _pairs(mine: Struct, theirs: Struct) -> Mapping[str, str]:
+def renamed_fields(mine: Struct, theirs: Struct, fits: Callable[[Field, Field], bool] = can_fill) -> Mapping[str, str]:
+    """`suspected_renames` for the fields of one pair of structures."""
     names, wanted = {f.name for f in mine.fields}, {f.name for f in theirs.fields}
     free = {f.name: f for f in mine.fields if f.name not in wanted and not f.notes.hidden}
     pairs: dict[str, str] = {}
     for number, want in enumerate(theirs.fields):
         if want.name in names or want.notes.hidden:
             continue
-        fitting = [name for name, have in free.items() if name not in pairs.values() and can_fill(have, want)]
+        fitting = [name for name, have in free.items() if name not in pairs.values() and fits(have, want)]
         likely = similar_name(want.name, fitting)
         if likely is None and number < len(mine.fields) and mine.fields[number].name in fitting:
             likely = mine.fields[number].name if _neighbours(mine, number) == _neighbours(theirs, number) else None

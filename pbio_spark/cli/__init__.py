@@ -31,6 +31,7 @@ from morph import MorphError
 from pbio_spark.cli import (
     bp5,
     cat,
+    check,
     console,
     convert,
     doctor,
@@ -63,6 +64,7 @@ for verb in (
     matching.diff,
     matching.match,
     matching.lineage,
+    check.check,
     verify.verify,
     index.index,
     convert.convert,

@@ -7,12 +7,11 @@ from typing import Annotated
 
 import typer
 
-from pbio_spark.cli.console import printable, said_text, said_type
-from pbio_spark.cli.matching import formats_beside, one_format
+from pbio_spark.cli.console import printable, said_text
+from pbio_spark.cli.matching import declared_format, formats_beside, one_format
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.chosen import split_choice
-from pbio_spark.formats.layout import record_to_format
 
 app = typer.Typer(help="Generate code for other languages.", no_args_is_help=True, rich_markup_mode=None)
 
@@ -70,12 +69,8 @@ def c_sender(
 
 def _formats(said: str, machine: str) -> list[Format]:
     """The format of a TYPE, and those that its transforms lead to, as far as its file describes them."""
-    path, struct = split_choice(said, os.path.exists)
-    if said.lstrip().startswith(("{", "@")) or said.endswith(".json"):
-        is_file = not said.lstrip().startswith(("{", "@"))
-        return [record_to_format(said_type("@" + said if is_file else said), machine)]
-    if path.endswith(".h"):
-        return [Format.from_c(path, struct or None, machine=machine)]
+    if (declared := declared_format(said, machine)) is not None:
+        return [declared]
     found, known = [one_format(said)], {form.id: form for form in formats_beside(said)}
     for form in found:  # grows during the loop
         priors = [known[one.prior] for one in form.transforms if one.prior in known]

@@ -11,7 +11,7 @@ import os
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import cache
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
 
@@ -23,7 +23,7 @@ from morph.evolution.edits import Edit, Move, Remove
 from morph.evolution.renames import suspected_renames
 from morph.explain import describe
 from morph.transforms import record_to_meaning
-from pbio_spark.cli.console import Files, each_file, printable, printable_lines, table
+from pbio_spark.cli.console import Files, each_file, printable, printable_lines, said_type, table
 from pbio_spark.cli.formats import FoundFormats, logical
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -81,7 +81,7 @@ def match(
     Example:
       pbio match old.ffs readings.ffs
     """
-    paths = [_split(spec)[0] for spec in (incoming, *wanted)]
+    paths = [split_spec(spec)[0] for spec in (incoming, *wanted)]
     graph = formats_to_graph({f.id: f for path in paths for f in _formats(path)}.values())
     types = {f.id.hex(): f.record for spec in wanted for f in _chosen(spec)}
     resolver = Resolver(types, graph, Policy(diff_threshold, mismatch_threshold, same_name=not any_name))
@@ -172,7 +172,7 @@ def one_format(spec: str) -> Format:
         raise PbioError(
             "PBIO_SEVERAL_FORMATS",
             f"the name fits {len(chosen)} record types",
-            file=_split(spec)[0],
+            file=split_spec(spec)[0],
             hint="name one after the path: " + " ".join(f"#{f.id.hex()}" for f in chosen),
         )
     return chosen[0]
@@ -180,13 +180,26 @@ def one_format(spec: str) -> Format:
 
 def formats_beside(spec: str) -> tuple[Format, ...]:
     """All formats of the file in a name."""
-    return _formats(_split(spec)[0])
+    return _formats(split_spec(spec)[0])
+
+
+def declared_format(said: str, machine: str, struct: str | None = None, **of_c: Any) -> Format | None:
+    """The format of JSON, a file of JSON or a C header; None for another name. `of_c` is for `Format.from_c`."""
+    if said.lstrip().startswith(("{", "@")):
+        return Format.of(said_type(said), machine)
+    if said.endswith(".json"):
+        return Format.of(said_type(f"@{said}"), machine)
+    path, which = split_spec(said)
+    return Format.from_c(path, which or struct, machine=machine, **of_c) if path.endswith((".h", ".c")) else None
 
 
 def _chosen(spec: str) -> list[Format]:
+    return chosen_among(formats_beside(spec), spec)
+
+
+def chosen_among(formats: tuple[Format, ...], spec: str) -> list[Format]:
     """The first formats of the record types that the name fits, at least one. Raises PBIO_UNKNOWN_FORMAT."""
-    path, which = _split(spec)
-    formats = _formats(path)
+    path, which = split_spec(spec)
     chosen = [f for f in formats if not which or f.is_called((which,)) or f.id.hex().startswith(which.lower())]
     types = versions(formats)
     if not chosen:
@@ -200,7 +213,7 @@ def _chosen(spec: str) -> list[Format]:
     return list({record_to_meaning(f.record): f for f in reversed(chosen)}.values())[::-1]
 
 
-def _split(spec: str) -> tuple[str, str]:
+def split_spec(spec: str) -> tuple[str, str]:
     return split_choice(spec, lambda path: os.path.exists(path.replace("\0", "/")))
 
 

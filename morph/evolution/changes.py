@@ -1,0 +1,175 @@
+"""`field_changes`: what changes from one record type to another, and what readers of the old one lose by it.
+
+>>> from ecode.types import FLOAT64, INT32, INT64, Field, Notes, record
+>>> old = record("reading", [Field("id", INT32), Field("temp", FLOAT64, Notes(units="C"))])
+>>> new = record("reading", [Field("id", INT64), Field("temp_k", FLOAT64, Notes(units="K")), Field("rh", INT32)])
+>>> print(*field_changes(old, new), sep="\\n")
+id: int32 -> int64; narrowed for old readers, for whom not every value fits
+temp: renamed to temp_k, it seems; old readers get no value
+temp: unit C -> K; old readers would take the numbers for C
+rh: added
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from enum import StrEnum
+
+from ecode.types import CHAR, Basic, Field, Kind, Record, Struct, references
+from morph.comparison.convertible import DECIMAL, field_to_look, shape
+from morph.errors import check_pairs
+from morph.evolution.renames import renamed_fields
+from morph.field_map import can_fill
+from morph.units import Path
+
+NO_VALUE = "old readers get no value"
+TOO_WIDE = "narrowed for old readers, for whom not every value fits"
+_DIGITS = {4: 24, 8: 53}
+
+
+class ChangeKind(StrEnum):
+    ADDED = "added"
+    REMOVED = "removed"
+    RENAMED = "renamed"
+    RETYPED = "retyped"
+    UNIT = "other unit"
+    UNWRITTEN = "unwritten"
+    """A transform does not fill the field."""
+
+
+@dataclass(frozen=True, slots=True)
+class FieldChange:
+    """One change of a field; a field may have several.
+
+    Attributes:
+        path: in the old type; of an added field, in the new one.
+        old, new: the field in each type, if it is there.
+        loss: what readers of the old type lose; empty if nothing.
+    """
+
+    kind: ChangeKind
+    path: Path
+    old: Field | None
+    new: Field | None
+    loss: str = ""
+
+    def __str__(self) -> str:
+        old, new, what = self.old, self.new, str(self.kind)
+        if old is not None and new is not None:
+            what = {
+                ChangeKind.RENAMED: f"renamed to {new.name}, it seems",
+                ChangeKind.RETYPED: f"{_type_text(old)} -> {_type_text(new)}",
+                ChangeKind.UNIT: f"unit {old.notes.units or 'none'} -> {new.notes.units or 'none'}",
+            }[self.kind]
+        return f"{'.'.join(self.path)}: {what}{'; ' * bool(self.loss)}{self.loss}"
+
+
+def field_changes(old: Record, new: Record) -> tuple[FieldChange, ...]:
+    """The changes, in the order of the old fields and then of the added ones. Transforms are not considered.
+
+    The order of fields, their layout and hidden fields do not count. A rename is a guess. Raises MORPH_TOO_COMPLEX.
+    """
+    changes: list[FieldChange] = []
+    waiting: list[tuple[Struct, Struct, Path, frozenset[tuple[str, str]]]] = [
+        (old.structs[0], new.structs[0], (), frozenset({(old.name, new.name)}))
+    ]
+    for before, after, above, around in waiting:  # grows while it is walked
+        check_pairs(len(waiting))
+        partners = partners_of(before, after)
+        for field in (field for field in before.fields if not field.notes.hidden):
+            path, partner = (*above, field.name), partners.get(field.name)
+            if partner is None:
+                loss = NO_VALUE if field.notes.default is None else ""
+                changes.append(FieldChange(ChangeKind.REMOVED, path, field, None, loss))
+                continue
+            if partner.name != field.name:
+                changes.append(FieldChange(ChangeKind.RENAMED, path, field, partner, NO_VALUE))
+            changes += value_changes(path, field, partner)
+            for pair in set(zip(references(field.type), references(partner.type), strict=False)) - around:
+                waiting.append((old.struct(pair[0]), new.struct(pair[1]), path, around | {pair}))
+        added = (field for field in after.fields if not field.notes.hidden and field not in partners.values())
+        changes += (FieldChange(ChangeKind.ADDED, (*above, field.name), None, field) for field in added)
+    return tuple(changes)
+
+
+def partners_of(old: Struct, new: Struct) -> dict[str, Field]:
+    """By the name of an old field, the new field of that name, or the one that it seems to be renamed to."""
+    by_name = {field.name: field for field in new.fields}
+    renamed = renamed_fields(new, old, _is_alike)
+    return {f.name: by_name[name] for f in old.fields if (name := renamed.get(f.name, f.name)) in by_name}
+
+
+def _is_alike(one: Field, other: Field) -> bool:
+    """A rename often comes with another unit or width."""
+    one, other = _without_unit(one), _without_unit(other)
+    return can_fill(one, other) or can_fill(other, one)
+
+
+def _without_unit(field: Field) -> Field:
+    return replace(field, notes=replace(field.notes, units=None))
+
+
+def value_changes(path: Path, old: Field, new: Field) -> Iterator[FieldChange]:
+    """How the type and the unit of one field change; not the fields inside it."""
+    loss = _type_loss(_without_unit(old), _without_unit(new))
+    if loss or _type_text(old) != _type_text(new):
+        yield FieldChange(ChangeKind.RETYPED, path, old, new, loss)
+    if old.notes.units != new.notes.units:
+        loss = f"old readers would take the numbers for {old.notes.units}"
+        yield FieldChange(ChangeKind.UNIT, path, old, new, loss if old.notes.units and new.notes.units else "")
+
+
+def _type_text(field: Field) -> str:
+    """Without the names of counts and structures, which mean nothing to readers."""
+    looks, notes = shape(field.type), field.notes
+    core = "structure" if isinstance(looks.core, str) else str(looks.core)
+    text = "*" * str(field.type).startswith("*") + core + "".join(f"[{dim or ''}]" for dim in looks.dims)
+    said = notes.logical or ", ".join(f"{name}={number}" for name, number in notes.symbols)
+    return f"{text} ({said})" if said else text
+
+
+def _type_loss(old: Field, new: Field) -> str:
+    if not can_fill(new, old):
+        is_longer = can_fill(old, new) and shape(old.type).dims != shape(new.type).dims
+        return TOO_WIDE if is_longer else "old readers cannot convert the values"
+    if isinstance(shape(old.type).core, str):
+        return ""
+    if old.notes.symbols and new.notes.symbols:  # which are read by their names
+        gone = [name for name, _ in old.notes.symbols if name not in dict(new.notes.symbols)]
+        return f"narrowed: old readers no longer get {', '.join(gone)}" if gone else ""
+    if old.notes.symbols:
+        return "old readers lose the names of the values"
+    if not _holds(old, new):
+        return TOO_WIDE
+    return "" if _holds(new, old) else "narrowed: old readers lose range or precision"
+
+
+def _holds(one: Field, other: Field) -> bool:
+    """Whether a basic field has all values of another."""
+    mine, theirs = field_to_look(one).shape, field_to_look(other).shape
+    assert isinstance(mine.core, Basic)
+    assert isinstance(theirs.core, Basic)
+    if Kind.STRING in (mine.core.kind, theirs.core.kind) or (mine.core == CHAR == theirs.core and mine.dims):
+        return can_fill(other, one) or mine.core.kind is Kind.STRING
+    if theirs.core.kind is Kind.FLOAT:
+        return mine.core.kind is Kind.FLOAT and mine.core.size >= theirs.core.size
+    least, most, scale = _range(other, theirs.core)
+    if mine.core.kind is Kind.FLOAT:
+        return not scale and max(-least, most) <= 1 << _DIGITS.get(mine.core.size, 64)
+    own_least, own_most, own_scale = _range(one, mine.core)
+    return own_least <= least and most <= own_most and scale <= own_scale
+
+
+def _range(field: Field, core: Basic) -> tuple[int, int, int]:
+    """The least and the greatest whole number of a field that is exact, and its digits after the point."""
+    logical, bits = field.notes.logical or "", 8 * core.size
+    if logical.startswith(DECIMAL):
+        digits = [int(part) for part in logical.removeprefix(DECIMAL).rstrip(")").split(",") if part.isdecimal()]
+        if len(digits) == 2 and digits[0] <= 38 >= digits[1]:
+            most = math.floor(10 ** (digits[0] - digits[1])) - 1
+            return -most, most, digits[1]
+    if core.kind is Kind.BOOLEAN:
+        return 0, 1, 0
+    return (-(1 << bits - 1), (1 << bits - 1) - 1, 0) if core.kind is Kind.INTEGER else (0, (1 << bits) - 1, 0)

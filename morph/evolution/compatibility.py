@@ -1,0 +1,84 @@
+"""`compatibility`: what readers of one format lose of records of another, after the transforms that MaxMatch chooses.
+
+>>> from ecode.types import INT32, Field, record
+>>> from morph.transforms import Transform
+>>> types = {"v1": record("r", [Field("a", INT32), Field("b", INT32)]), "v2": record("r", [Field("c", INT32)])}
+>>> found = compatibility("v1", "v2", TransformGraph(types, [Transform("v2", "v1", "{ old.a = new.c; }")]))
+>>> print(*found.changes)
+b: unwritten; the transform gives it no value
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from ecode.types import Field, Record, references
+from morph.errors import Problem
+from morph.evolution.changes import TOO_WIDE, ChangeKind, FieldChange, field_changes, value_changes
+from morph.policy import Policy
+from morph.resolution import Rejection, Resolution
+from morph.resolver import resolve
+from morph.transforms import Key, Route, TransformGraph
+from morph.units import Path
+from morph.written import copied_fields, unwritten_fields
+
+_ANY = Policy(mismatch_threshold=1, same_name=False, unwritten_is_missing=False)
+"""Finds the best route even if a reader would reject its result."""
+
+
+@dataclass(frozen=True, slots=True)
+class Compatibility:
+    """
+    Attributes:
+        route: the transforms that records go through.
+        changes: those that remain after them.
+        rejection: why old readers get no records at all; empty if they do.
+        problems: of transforms that were not used.
+    """
+
+    route: Route
+    changes: tuple[FieldChange, ...]
+    rejection: str
+    problems: tuple[Problem, ...]
+
+
+def compatibility(old: Key, new: Key, graph: TransformGraph) -> Compatibility:
+    """Raises MORPH_UNKNOWN_FORMAT, MORPH_TOO_COMPLEX."""
+    wanted = graph.known(old)
+    real = resolve(new, {old: wanted}, graph)
+    best = real if isinstance(real, Resolution) else resolve(new, {old: wanted}, graph, _ANY)
+    route = best.route if isinstance(best, Resolution) else ()
+    reached = graph.known(route[-1].target if route else new)
+    changes = [*field_changes(wanted, reached), *_of_route(route, wanted, graph)]
+    rejection = real.reason if isinstance(real, Rejection) else ""
+    if reached.name != wanted.name:
+        rejection = f"the record is called {reached.name}, not {wanted.name}"
+    return Compatibility(route, tuple(changes), rejection, best.problems)
+
+
+def _of_route(route: Route, wanted: Record, graph: TransformGraph) -> Iterator[FieldChange]:
+    """The fields that transforms never write, or copy although they need converting."""
+    if not route:
+        return
+    for path in unwritten_fields((graph.program(hop), graph.known(hop.target)) for hop in route):
+        if (field := _field_at(wanted, path)) is not None:
+            yield FieldChange(ChangeKind.UNWRITTEN, path, field, None, "the transform gives it no value")
+    copies = copied_fields(graph.program(route[0]), converted=True)
+    for hop in route[1:]:
+        later = copied_fields(graph.program(hop), converted=True)
+        copies = {to: copies[source] for to, source in later.items() if source in copies}
+    for path, source in copies.items():
+        old, new = _field_at(wanted, path), _field_at(graph.known(route[0].source), source)
+        for change in value_changes(path, old, new) if old is not None and new is not None else ():
+            if change.loss == TOO_WIDE or (change.loss and change.kind is ChangeKind.UNIT):
+                yield replace(change, loss=f"{change.loss}: the transform only copies it")
+
+
+def _field_at(record: Record, path: Path) -> Field | None:
+    field, inner = None, record.name
+    for name in path:
+        if not inner or (field := record.struct(inner).find(name)) is None:
+            return None
+        inner = next(references(field.type), "")
+    return field

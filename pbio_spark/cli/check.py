@@ -1,0 +1,162 @@
+"""`pbio check`: whether readers of an old record type lose anything of records of a new one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Annotated, Any
+
+import typer
+
+from morph import MorphError, Transform
+from morph.evolution.compatibility import compatibility
+from morph.evolution.draft import draft_transform
+from morph.transforms import record_to_meaning
+from morph.units import record_to_paths
+from pbio_spark.cli.console import printable, printable_lines, report, said_text
+from pbio_spark.cli.matching import chosen_among, declared_format, formats_beside, split_spec
+from pbio_spark.cli.query import TableFlags, with_query
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.formats_to_graph import formats_to_graph
+from pbio_spark.storage.listing import find_entry
+from pbio_spark.storage.locations import locate
+
+BREAKING, MISUSE = 1, 2
+_LISTS = ("c_include_path", "c_union_members", "c_skip_fields")
+
+
+@with_query("columns", "predicate", "c_header", "skip_bytes", "truncated_tail", "reader_format", "transforms")
+def check(
+    old: Annotated[str, typer.Argument(metavar="OLD", help="What readers know.")],
+    new: Annotated[str, typer.Argument(metavar="NEW", help="What will be written.")],
+    suggest: Annotated[bool, typer.Option("--suggest", help="Print a transform to start from.")] = False,
+    transform: Annotated[
+        str | None, typer.Option("--transform", metavar="ECODE", help="Fills `old` from `new`; or @FILE.")
+    ] = None,
+    allow: Annotated[str, typer.Option("--allow", metavar="A,B", help="Old fields whose losses are accepted.")] = "",
+    *,
+    query: TableFlags,
+) -> None:
+    """Say whether readers of OLD lose anything of records of NEW: a field that is removed, renamed, narrowed or not
+    written by a transform, or another unit. Transforms that NEW carries count.
+
+    Each is a C header (FILE.h or FILE.h#STRUCT), JSON or a file of JSON, a file or folder of records, or a format
+    store; #NAME, #NAME@VERSION or #ID chooses among several types.
+
+    Exit code 0: compatible; 1: breaking; 2: wrong usage, or OLD or NEW cannot be read.
+
+    \b
+    Examples:
+      pbio check old.ffs readings.ffs
+      pbio check '{"T": {"s": "long"}}' '{"T": {"ms": "long"}}' --transform '{ old.s = new.ms / 1000; }'
+    """
+    machine = query.pop("machine", "native")
+    of_c = {name.removeprefix("c_"): _names(text) if name in _LISTS else text for name, text in query.items()}
+    try:
+        gate = _Gate(_formats(old, machine, of_c), _formats(new, machine, of_c), _names(allow))
+        if transform is not None:
+            gate.add_transform(said_text(transform))
+        lines = list(gate.lines(suggest=suggest))
+    except (PbioError, MorphError, OSError, typer.Exit) as error:
+        if not isinstance(error, typer.Exit):  # which follows a report
+            report(error)
+        raise typer.Exit(MISUSE) from None
+    print("\n".join(lines))
+    if gate.losses:
+        raise typer.Exit(BREAKING)
+
+
+def _names(text: str) -> list[str]:
+    return [name.strip() for name in text.split(",") if name.strip()]
+
+
+_Side = tuple[Sequence[Format], Sequence[Format]]
+"""The chosen formats of an argument, and all that it has."""
+
+
+def _formats(said: str, machine: str, of_c: dict[str, Any]) -> _Side:
+    from pbio_spark.kafka.address import is_kafka
+    from pbio_spark.kafka.stores import open_store
+
+    if (declared := declared_format(said, machine, **of_c)) is not None:
+        return [declared], [declared]
+    path = split_spec(said)[0].rstrip("/").removesuffix("/_formats")
+    is_store = is_kafka(path)
+    if not is_store and path != "-":
+        fs, plain = locate(path)
+        found = find_entry(fs, plain)
+        is_store = found is not None and found.kind == "folder" and find_entry(fs, f"{plain}/_formats") is not None
+    formats = tuple(open_store(path)) if is_store else formats_beside(said)
+    return chosen_among(formats, said), formats
+
+
+class _Gate:
+    """Each old record type against each new one that its readers would get.
+
+    Attributes:
+        losses: how many were reported.
+    """
+
+    def __init__(self, old: _Side, new: _Side, allowed: Sequence[str]) -> None:
+        formats = tuple(dict.fromkeys((*new[1], *old[1])))
+        self._graph = formats_to_graph(formats)
+        self._old, self._new, self._allowed = old[0], new[0], allowed
+        self.losses = 0
+        known = {".".join(path) for form in self._old for path in record_to_paths(form.record)} if allowed else set()
+        for name in sorted(set(allowed) - known):
+            raise PbioError("PBIO_BAD_OPTION", f"OLD has no field {name!r}", hint="--allow takes paths: gps.lat")
+
+    def add_transform(self, ecode: str) -> None:
+        """Raises PBIO_SEVERAL_FORMATS, MORPH_BAD_TRANSFORM."""
+        new = self._written()
+        if len(self._old) != 1 or len(new) > 1:
+            hint = "choose them with #NAME@VERSION or #ID; `pbio formats` lists them"
+            raise PbioError("PBIO_SEVERAL_FORMATS", "--transform needs one old and one new record type", hint=hint)
+        transform = Transform((new or self._new)[0].id.hex(), self._old[0].id.hex(), ecode, is_own=True)
+        self._graph.add_transform(transform)
+        self._graph.program(transform)
+
+    def _written(self) -> list[Format]:
+        """The new types, without those that OLD has too, or that are described only as the targets of transforms."""
+        known = {record_to_meaning(form.record) for form in self._old}
+        fresh = [form for form in self._new if record_to_meaning(form.record) not in known]
+        graph = self._graph
+        reached = {form: {graph.type_of(key) for key in graph.routes(form.id.hex())} for form in fresh}
+        return [form for form in fresh if not any(reached[form] < others for others in reached.values())]
+
+    def lines(self, *, suggest: bool) -> Iterator[str]:
+        """The report; with `suggest` as comments of E-code, before each transform."""
+        start, written = "// " * suggest, self._written()
+        names = {form: self._names_of(form) for form in self._new}
+        for old in self._old:
+            is_only = len(self._old) == len(written) == 1 == len({form.name for form in self._new})
+            if not is_only and not any(old.name in reached for reached in names.values()):
+                self.losses += 1
+                yield printable(f"{start}{self._label(old)}: breaking: NEW has no records of this name")
+            for new in (new for new in written if is_only or old.name in names[new]):
+                before = self.losses
+                yield from (start + printable(line) for line in self._report(old, new))
+                if suggest and self.losses > before:
+                    yield printable_lines(draft_transform(old.record, new.record))
+        count = f"{self.losses} loss{'es' * (self.losses > 1)}"
+        yield start + (f"breaking: {count} for old readers" if self.losses else "compatible: old readers lose nothing")
+
+    def _names_of(self, form: Format) -> set[str]:
+        return {self._graph.known(key).name for key in self._graph.routes(form.id.hex())}
+
+    def _label(self, form: Format) -> str:
+        return f"{form.name} ({form.id.hex()})"
+
+    def _report(self, old: Format, new: Format) -> Iterator[str]:
+        found = compatibility(old.id.hex(), new.id.hex(), self._graph)
+        through = f", through {len(found.route)} transform{'s' * (len(found.route) > 1)}" if found.route else ""
+        yield f"readers of {self._label(old)}, records of {self._label(new)}{through}"
+        before = self.losses
+        for change in found.changes:
+            is_allowed = any(".".join(change.path[:n]) in self._allowed for n in range(1, len(change.path) + 1))
+            self.losses += bool(change.loss) and not is_allowed
+            yield f"  {'ok' if not change.loss else 'allowed' if is_allowed else 'LOSS':8}{change}"
+        if found.rejection and (self.losses == before or old.name != new.name):
+            self.losses += 1
+            yield f"  {'LOSS':8}old readers reject the records: {found.rejection}"
+        yield from (f"  {'unused':8}{problem}" for problem in found.problems)

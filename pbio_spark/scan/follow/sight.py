@@ -113,8 +113,10 @@ def _with_frames(sight: Sight) -> Sight:
         return sight
     try:
         frames = (_find_frames if sight.is_fresh else _settled_frames)(file, sight.stamp)
-    except PbioError:  # which reading the file raises again
-        return sight
+    except PbioError:
+        if codec_of_name(file.path) is not None:  # with its stored size it would seem to be another file
+            raise
+        return sight  # reading it raises the error again
     return sight if frames is None else replace(sight, file=replace(file, frames=frames))
 
 
@@ -123,10 +125,13 @@ def _find_frames(file: ListedFile, stamp: str) -> FrameIndex | None:
         if not isinstance(source, Decompressed):
             return None
         outline = read_sidecar(*locate(file.path), file.version) if file.has_sidecar else None
-        if outline is None or outline.frames is None:
+        known, stored = None if outline is None else outline.frames, source.stored
+        if outline is not None and known is not None and outline.fits(decompressed(stored, file.path, known), ()):
+            return known
+        try:
             return source.frames
-        is_right = outline.fits(decompressed(source.stored, file.path, outline.frames), ())
-        return outline.frames if is_right else source.frames
+        except PbioError:  # it is corrupt, which reading it reports
+            return None
 
 
 _settled_frames = cached(LRUCache(1 << 17), key=lambda file, stamp: stamp, lock=Lock())(_find_frames)

@@ -285,8 +285,8 @@ def test_any_bytes_by_position(tmp_path, monkeypatch, suffix) -> None:
 class Stream:
     """The batches of a stream, as Spark's reader plans and reads them."""
 
-    def __init__(self, folder: Path | str) -> None:
-        self.follower = FileStream([str(folder)], Options(), SCHEMA)
+    def __init__(self, folder: Path | str, **options: bool) -> None:
+        self.follower = FileStream([str(folder)], Options(**options), SCHEMA)
         self.offset = self.follower.initial_offset()
 
     def batch(self) -> list[int]:
@@ -306,6 +306,14 @@ def test_a_stream_follows_a_growing_archive(tmp_path, suffix) -> None:
         found += stream.batch()
     write(tmp_path / "b.ffs", 2, 20, compression="zstd")
     assert (found + stream.batch(), stream.batch()) == (list(range(22)), [])
+
+
+def test_a_stream_meets_a_corrupt_archive(tmp_path) -> None:
+    (tmp_path / "a.ffs.gz").write_bytes(gzip.compress(plain(tmp_path, 20)) + b"more")
+    write(tmp_path / "b.ffs", 2)
+    with pytest.raises(PbioError, match="PBIO_BAD_COMPRESSION"):
+        Stream(tmp_path).batch()
+    assert Stream(tmp_path, ignore_corrupt_files=True).batch() == [0, 1]
 
 
 def test_a_stream_knows_a_file_that_rotation_has_compressed(tmp_path) -> None:

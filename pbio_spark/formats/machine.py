@@ -46,7 +46,7 @@ MACHINES: dict[str, Machine] = {
     "sparc": Machine("big", 4, flags=("--target=sparc-linux-gnu",)),
     "cortex-m": Machine("little", 4, flags=("--target=thumbv7em-none-eabi", "-fshort-enums")),
     "riscv32": Machine("little", 4, flags=("--target=riscv32-none-elf",)),
-    "win64": Machine("little", 8, flags=("--target=x86_64-windows-msvc",)),
+    "win64": Machine("little", 8, flags=("--target=x86_64-windows-msvc", "-fgnuc-version=0")),
 }
 """Machines by name. `le32` is 32-bit x86, which aligns nothing beyond 4 bytes, unlike 32-bit ARM and SPARC.
 `cortex-m` has the small enums of arm-none-eabi-gcc; with `-fno-short-enums`, it is `arm`."""

@@ -295,6 +295,7 @@ class Scanner:
 _BP_FILES = frozenset({"md.idx", "md.0", "mmd.0", "data.0"})
 _BP_HINT = 'read its folder with spark.read.format("bp5"), or look into it with `pbio bp5 ls`'
 _FFS_HEAD = "an FFS file starts with 43 56 ff a9"
+_RAW = f"{_FFS_HEAD}; for C structs as fwrite stores them, give their header with cHeader"
 _COMPRESSED = {
     b"\x1f\x8b": "gzip",
     b"\x28\xb5\x2f\xfd": "zstd",
@@ -339,7 +340,7 @@ def _what_it_is(head: bytes, name: str) -> tuple[str, str]:
     for start, (what, hint) in _OTHERS.items():
         if head.startswith(start):
             return f"this is {what} file", hint
-    return _what_text_it_is(head, base) or (f"the file starts with {head[:4].hex(' ')}", _FFS_HEAD)
+    return _what_text_it_is(head, base) or (f"the file starts with {head[:4].hex(' ')}", _RAW)
 
 
 def _what_text_it_is(head: bytes, base: str) -> tuple[str, str] | None:

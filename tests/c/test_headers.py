@@ -34,6 +34,7 @@ typedef struct {
 } frame_t;
 #pragma pack(pop)
 _Static_assert(sizeof(vector_t) == 8, "two floats");
+extern UART_HandleTypeDef uart;
 HAL_StatusTypeDef frame_send(UART_HandleTypeDef *port, const frame_t *frame, FILE *log);
 static inline int frame_is_armed(const frame_t *frame) { return HAL_READ(frame->armed); }
 #ifdef __cplusplus
@@ -98,6 +99,27 @@ def test_the_types_of_stdint_need_no_include_and_may_be_the_header_s_own() -> No
     assert fields(Format.from_c("typedef short bool; struct a { bool b; };")) == ["b: int16"]
 
 
+@pytest.mark.parametrize(
+    ("comment", "unit"),
+    [
+        ("// unit: 0.1 K", "0.1 K"),
+        ("/** Speed. Unit = m/s^2. */", "m/s^2"),
+        ("// of the board (units: deg C)", "deg C"),
+        ("/* @unit W/(m*K), raw */", "W/(m*K)"),
+        ("/*unit:%*/", "%"),
+        ("// the unit: it sent this", None),
+    ],
+)
+def test_a_comment_names_the_unit(comment, unit) -> None:
+    form = Format.from_c(f"struct a {{\nint x; {comment}\nint y;\n}};")
+    assert [field.notes.units for field in form.record.fields] == [unit, None]
+
+
+def test_a_header_sees_gcc() -> None:
+    header = "#if __GNUC__ >= 5 && !defined __clang__\n#pragma pack(1)\n#endif\nstruct a { char c; int x; };"
+    assert [Format.from_c(header, machine=name).base_length for name in ("cortex-m", "win64")] == [5, 8]
+
+
 def test_members_of_unions_are_chosen_or_skipped() -> None:
     chosen = Format.from_c(TAGGED, union_members=["load.gps", "f"])
     assert (chosen.offsets()["a"], chosen.offsets()["load"]) == ({"kind": 0, "load": 4, "f": 8}, {"gps": 0})
@@ -144,6 +166,9 @@ def test_what_a_record_cannot_hold_is_refused_by_name(header, reason, hint) -> N
         ("#pragma scalar_storage_order big-endian\nstruct a { int x; };", {}, "scalar_storage_order"),
         ('struct __attribute__((scalar_storage_order("big-endian"))) a { int x; };', {}, "scalar_storage_order"),
         ('struct a { long x; }; _Static_assert(sizeof(struct a) == 4, "");', {"machine": "ppc64"}, "name the machine"),
+        ("struct a { char c;\n#pragma pack(1)\nint x; };", {}, "disagree on #pragma pack inside a struct"),
+        ("struct a { char c; int x : 4 __attribute__((aligned(8))); };", {}, "aligned bit field x"),
+        ("typedef int wide __attribute__((aligned(8))); struct a { wide x : 4; };", {}, "aligned bit field x"),
         (b"struct a { int x; };", {}, "cannot be of type bytes"),
     ],
 )

@@ -18,6 +18,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.extras import require
 from pbio_spark.formats.c.header import CHeader
 from pbio_spark.formats.c.standard import IMPLIED, STANDARD_HEADERS
+from pbio_spark.formats.c.units import unit_at
 from pbio_spark.formats.machine import compiler_flags
 
 if TYPE_CHECKING:
@@ -28,12 +29,13 @@ CType: TypeAlias = Any
 
 _MAIN, _STANDARD = "/<pbio>/main/<header>", "/<pbio>/include"
 _FLAGS = (
-    *("-xc", "-std=gnu17", "-nostdinc", "-isystem", _STANDARD, "-fparse-all-comments", "-ferror-limit=0"),
+    *("-xc", "-std=gnu17", "-nostdinc", "-isystem", _STANDARD, "-ferror-limit=0"),
     *("-Wunknown-pragmas", "-Werror=ignored-pragmas", "-Wno-error=implicit-int"),
+    *("-fgnuc-version=12", "-U__clang__"),  # headers choose their attributes by the compiler
     *("-Xclang", "-disable-pragma-debug-crash"),
 )
 _OWN_BYTE_ORDER = re.compile(rb"#\s*pragma\s+scalar_storage_order")
-_UNIT = re.compile(r"(?:\bunits?\s*[:=]|[@\\]units?\s)\s*([^\s,;]+?)(?=\*/|[,;]|\.?(?:\s|$))", re.IGNORECASE)
+_PACK = re.compile(rb"^\s*#\s*pragma\s+pack\b", re.MULTILINE)
 _ERROR, _FATAL = 3, 4
 _SHOWN = 12
 
@@ -74,17 +76,24 @@ def place_of(node: Cursor | Diagnostic, header: CHeader) -> str:
 
 
 def unit_of(field: Cursor, header: CHeader) -> str | None:
-    """The unit in the comment above or after a member, `// unit: kPa`; after a line, of its last declaration only."""
-    try:
-        comment = field.raw_comment or ""
-    except UnicodeDecodeError as error:  # in an included file
-        comment = error.object.decode("latin-1")
-    if (found := _UNIT.search(comment)) is None:
-        return None
-    end = field.extent.end
-    rest = _text_of(end.file.name, header)[end.offset :].partition(b"\n")[0]
-    code, *after = re.split(rb"/[/*]", rest, maxsplit=1)
-    return None if after and code.count(b";") > 1 else found[1]
+    """The unit in the comment of a member. Clang's own rules would give some comments to its neighbours."""
+    start, end = field.extent.start, field.extent.end
+    return unit_at(_text_of(end.file.name, header), start.offset, end.offset)
+
+
+def check_portable(declared: CType, header: CHeader) -> None:
+    """Raise PBIO_BAD_HEADER for a struct that gcc and clang lay out differently: a log does not say who wrote it."""
+    struct = declared.get_declaration()
+    start, end = struct.extent.start, struct.extent.end
+    if start.line < end.line and _PACK.search(_text_of(start.file.name, header)[start.offset : end.offset]):
+        reason, hint = "compilers disagree on #pragma pack inside a struct", "move it before the struct"
+        raise PbioError("PBIO_BAD_HEADER", reason, file=place_of(struct, header), hint=hint)
+    for field in (one for one in declared.get_fields() if one.is_bitfield()):
+        attributes = map(kind_of, field.get_children())
+        if "ALIGNED_ATTR" in attributes or field.type.get_align() > field.type.get_size():
+            reason = f"compilers disagree on the place of the aligned bit field {field.spelling}".strip()
+            hint = "state the padding instead of the alignment"
+            raise PbioError("PBIO_BAD_HEADER", reason, file=place_of(field, header), hint=hint)
 
 
 def _parse(header: CHeader, flags: Sequence[str]) -> TranslationUnit:
@@ -111,16 +120,22 @@ def _parse(header: CHeader, flags: Sequence[str]) -> TranslationUnit:
 
 
 def _errors(unit: TranslationUnit) -> Iterator[Diagnostic]:
-    """The errors that may change a layout: those outside prototypes, which often name types from elsewhere."""
+    """The errors that may change a layout: not those of prototypes and externs, which name types from elsewhere."""
     errors = [one for one in unit.diagnostics if one.severity >= _ERROR]
-    functions = [one.extent for one in unit.cursor.get_children() if kind_of(one) == "FUNCTION_DECL"] if errors else []
+    aside = [one.extent for one in unit.cursor.get_children() if _is_aside(one)] if errors else []
     for error in errors:
         at = error.location
         is_inside = (
-            str(one.start.file) == str(at.file) and one.start.offset <= at.offset <= one.end.offset for one in functions
+            str(one.start.file) == str(at.file) and one.start.offset <= at.offset <= one.end.offset for one in aside
         )
         if error.severity == _FATAL or error.category_name != "Semantic Issue" or not any(is_inside):
             yield error
+
+
+def _is_aside(one: Cursor) -> bool:
+    is_extern = kind_of(one) == "VAR_DECL" and one.storage_class.name == "EXTERN"
+    defines_types = (kind_of(part) in ("STRUCT_DECL", "UNION_DECL", "ENUM_DECL") for part in one.get_children())
+    return (is_extern or kind_of(one) == "FUNCTION_DECL") and not any(defines_types)
 
 
 def _refused(error: Diagnostic, header: CHeader) -> PbioError:
@@ -146,6 +161,8 @@ def _check_byte_order(unit: TranslationUnit, header: CHeader) -> None:
 def _text_of(name: str, header: CHeader) -> bytes:
     if name == _MAIN:
         return header.text.encode("utf-8", "replace")
+    if name.startswith(_STANDARD):
+        return STANDARD_HEADERS[name.removeprefix(_STANDARD + "/")].encode()
     with open(name, "rb") as file:
         return file.read()
 

@@ -93,4 +93,7 @@ def said_header(said: str | os.PathLike[str]) -> CHeader:
         raise PbioError("PBIO_PATH_NOT_FOUND", "the header does not exist", file=path, hint=hint) from None
     if len(data) > LARGEST_HEADER or b"\0" in data:
         raise PbioError("PBIO_BAD_HEADER", "the file is not a C header", file=path, hint="name a text file in UTF-8")
-    return CHeader(data.decode("utf-8", "replace"), str(path))  # other encodings occur in comments
+    try:
+        return CHeader(data.decode(), str(path))
+    except UnicodeDecodeError:  # in a comment, as a rule
+        return CHeader(data.decode("latin-1"), str(path))

@@ -18,7 +18,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.opt_info import notes_to_opt_info
 from pbio_spark.formats.body.struct_layout import FieldLayout, StructLayout
 from pbio_spark.formats.body.type_string import BASE_TYPES, type_to_type_string
-from pbio_spark.formats.c.front_end import CType, find_struct, kind_of, place_of, unit_of
+from pbio_spark.formats.c.front_end import CType, check_portable, find_struct, kind_of, place_of, unit_of
 from pbio_spark.formats.c.header import CHeader, CStruct
 from pbio_spark.formats.c.unpacking import BitField, Copy, Nested, Step, Unpacking
 from pbio_spark.formats.format import Format
@@ -138,6 +138,7 @@ class _Walk:
         return self._laid[key]
 
     def _members(self, declared: CType, prefix: str, base: int, *, is_named: bool = False) -> Iterator[_Member]:
+        check_portable(declared, self._header)
         fields = list(declared.get_fields())
         if kind_of(declared.get_declaration()) == "UNION_DECL":
             fields = self._of_union(declared, prefix, is_named)

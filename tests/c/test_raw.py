@@ -260,3 +260,13 @@ def test_from_pbio_decodes_a_struct_in_each_value(spark) -> None:
     assert "the value has 5 bytes, but the record has 12 after the 3 of skipBytes" in short._corrupt_record.reason
     with pytest.raises(PbioError, match="values have no paths"):
         from_pbio("value", schema, options={"cHeader": VERSIONS})
+
+
+def test_a_file_may_grow_but_not_shrink_after_planning(tmp_path) -> None:
+    path = save(tmp_path / "a", v1(range(3)))
+    growing, shrinking = (pb.read_batches(path, **SPARC) for _ in range(2))
+    save(path, v1(range(5))[:-1])
+    assert growing.read_all()["seq"].to_pylist() == [0, 1, 2]
+    save(path, v1(range(2)))
+    with pytest.raises(PbioError, match="PBIO_ROWS_GONE"):
+        shrinking.read_all()

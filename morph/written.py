@@ -53,10 +53,10 @@ def unwritten_fields(steps: Iterable[tuple[ecode.Program, Record]]) -> tuple[Pat
     return tuple(lacking)
 
 
-def copied_fields(program: ecode.Program, *, converted: bool = False) -> dict[Path, Path]:
+def copied_fields(program: ecode.Program) -> dict[Path, Path]:
     """The fields of a transform's output that always end with the value of a field of its input, and that field.
 
-    A null may become zero. With `converted`, also those that get it converted to their type.
+    A null may become zero.
     """
     body = program.typed.body
     writes = [node for node in walk(body) if isinstance(node, Assign | CompoundAssign | CopyRecord | AddressOf)]
@@ -66,14 +66,21 @@ def copied_fields(program: ecode.Program, *, converted: bool = False) -> dict[Pa
         if any(isinstance(node, Return | Goto | StateMachine) for node in walk(statement)):
             break
         match statement:
-            case Evaluate(expression=Assign(place=place, value=value) as assign) if converted or isinstance(
-                value, Read
-            ):
-                to, from_ = _path(place, ecode.Mode.OUT), _copied(assign)
+            case Evaluate(expression=Assign(place=place, value=Read(place=source))):
+                to, from_ = _path(place, ecode.Mode.OUT), _path(source, ecode.Mode.IN)
                 is_plain = not any(isinstance(node, Element) for node in walk(statement))
                 if to and from_ and is_plain and sum(path == to[: len(path)] for path in written) == 1:
                     copied[to] = from_
     return copied
+
+
+def assigned_fields(program: ecode.Program) -> dict[Path, Path]:
+    """The fields of a transform's output that only one statement writes, by assigning a field of the input or an
+    element of it; and that field. The statement may convert the value, and may not run."""
+    writes = [n for n in walk(program.typed.body) if isinstance(n, Assign | CompoundAssign | CopyRecord | AddressOf)]
+    paths = [_path(node.place, ecode.Mode.OUT) for node in writes]
+    pairs = ((path, _copied(node)) for path, node in zip(paths, writes, strict=True) if paths.count(path) == 1)
+    return {path: source for path, source in pairs if path and source}
 
 
 def _written(program: ecode.Program, lacking: Collection[Path]) -> tuple[set[Path], set[Path], set[Path]]:

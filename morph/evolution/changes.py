@@ -97,7 +97,12 @@ def field_changes(old: Record, new: Record) -> tuple[FieldChange, ...]:
 def partners_of(old: Struct, new: Struct) -> dict[str, Field]:
     """By the name of an old field, the new field of that name, or the one that it seems to be renamed to."""
     by_name = {field.name: field for field in new.fields}
-    renamed = renamed_fields(new, old, _is_alike)
+    renamed = dict(renamed_fields(new, old, _is_alike))
+    visible = ([field for field in struct.fields if not field.notes.hidden] for struct in (old, new))
+    for one, other in zip(*visible, strict=False):  # in the same place, although its neighbours are renamed too
+        is_free = one.name not in by_name and old.find(other.name) is None and other.name not in renamed.values()
+        if is_free and _is_alike(one, other):
+            renamed.setdefault(one.name, other.name)
     return {f.name: by_name[name] for f in old.fields if (name := renamed.get(f.name, f.name)) in by_name}
 
 

@@ -21,7 +21,7 @@ from morph.resolution import Rejection, Resolution
 from morph.resolver import resolve
 from morph.transforms import Key, Route, TransformGraph
 from morph.units import Path
-from morph.written import copied_fields, unwritten_fields
+from morph.written import assigned_fields, unwritten_fields
 
 _ANY = Policy(mismatch_threshold=1, same_name=False, unwritten_is_missing=False)
 """Finds the best route even if a reader would reject its result."""
@@ -64,9 +64,9 @@ def _of_route(route: Route, wanted: Record, graph: TransformGraph) -> Iterator[F
     for path in unwritten_fields((graph.program(hop), graph.known(hop.target)) for hop in route):
         if (field := _field_at(wanted, path)) is not None:
             yield FieldChange(ChangeKind.UNWRITTEN, path, field, None, "the transform gives it no value")
-    copies = copied_fields(graph.program(route[0]), converted=True)
+    copies = assigned_fields(graph.program(route[0]))
     for hop in route[1:]:
-        later = copied_fields(graph.program(hop), converted=True)
+        later = assigned_fields(graph.program(hop))
         copies = {to: copies[source] for to, source in later.items() if source in copies}
     for path, source in copies.items():
         old, new = _field_at(wanted, path), _field_at(graph.known(route[0].source), source)

@@ -83,6 +83,14 @@ def test_what_is_a_loss(pbio, old, new, said) -> None:
         compile_transform(ran.out, form(**new).record, form(**old).record)
 
 
+def test_renamed_neighbours_and_an_unfinished_suggestion(pbio) -> None:
+    old, new = typed(a="int", v=unit("V", "int[2]")), typed(b="int", w=unit("mV", "int[2]"))
+    code = pbio("check", old, new, "--suggest").out
+    assert ("old.a = new.b;" in code, "old.v[i0] = new.w[i0];  // to do: convert mV to V" in code) == (True, True)
+    assert "only copies it" in pbio("check", old, new, "--transform", code).out
+    assert pbio("check", old, new, "--transform", code.replace("w[i0]", "w[i0] / 1000")).code == 0
+
+
 def test_changes_are_data() -> None:
     old, new = form(temp=unit("C"), n="int", gone="string"), form(temp_k=unit("K"), n="long", more="int[]")
     assert [(one.kind, one.path, bool(one.loss)) for one in field_changes(old.record, new.record)] == [

@@ -28,7 +28,7 @@ All of it uses `semantics` (what C does), `outcome` (what a call leaves), `limit
 reads JSON, `exports` imports a package's names at their first use, and `pipe` serves commands whose reader may go away.
 
 Record types (`types`) and kernels (`native`) live here although they are not E-code: `morph` and `pbio_spark` use both,
-and this package is the one below them (docs/decisions/0013).
+and this package is the one below them (DESIGN section 3).
 """
 
 from typing import TYPE_CHECKING

@@ -20,7 +20,7 @@ The size of a basic type is the width of its *values* (an `int32` wraps at 32 bi
 order and the width of a pointer belong to a layout (`pbio_spark.formats`), never to a record type.
 
 This module is not about E-code. It lives in `ecode` because every package uses record types and `ecode` is the lowest
-(docs/decisions/0013).
+(DESIGN section 3).
 """
 
 from __future__ import annotations

@@ -94,7 +94,7 @@ def test_a_misspelled_name_of_the_module_is_suggested(name: str, meant: str) -> 
 
 @pytest.mark.parametrize("room", ["ecode.types", "ecode.native"])
 def test_record_types_and_kernels_know_nothing_of_the_language(room: str) -> None:
-    """They live in `ecode` and could live elsewhere (docs/decisions/0013)."""
+    """They live in `ecode` and could live elsewhere (DESIGN section 3)."""
     modules = [module for module in SOURCES if is_in(module, room)]
     wrong = {(module, name) for module in modules for name in imports(module) if is_in(name, "ecode")}
     assert {(module, name) for module, name in wrong if not is_in(name, room)} == set()

@@ -1,4 +1,4 @@
-"""Writes the pages of docs/reference that say what the code says: options.md, types.md, errors.md, api.md.
+"""Writes the pages of docs/reference that say what the code says: options.md, types.md, errors.md, api.md, cli.md.
 
     python docs/reference/generate.py
 
@@ -14,6 +14,7 @@ from pathlib import Path
 import pyarrow as pa
 
 from docs.reference.generate_api import api
+from docs.reference.generate_cli import cli
 from ecode.errors import CODES as ECODE_CODES
 from ecode.json_text import DEEPEST
 from ecode.text import LONGEST
@@ -47,27 +48,52 @@ from pbio_spark.formats.arrow.schema import DEFAULT, MAX_NESTING, TABLE, Present
 from pbio_spark.formats.body.type_string import type_to_type_string
 from pbio_spark.formats.layout import LARGEST_STRUCT, record_to_format
 from pbio_spark.formats.spark_names import BINARY, SPARK_NAMES
-from pbio_spark.options.options import READS, Options, Scope, option_name
+from pbio_spark.options.options import READS, Options, option_name
 from pbio_spark.scan.bp5.options import Bp5Options
 from pbio_spark.values.inference import MOST_FIELDS
 
 REFERENCE = Path(__file__).parent
 
 
+TOPICS = {
+    "format_store": "Formats and stores",
+    "c_header": "Raw C structs",
+    "mode": "Columns, rows and bad records",
+    "path_glob_filter": "Reading files",
+    "recursive_field_max_depth": "Types",
+    "field_aliases": "Schema evolution and E-code",
+    "schema_inference": "Streams",
+    "channel": "Channels",
+    "channel_column": "Publishing",
+    "machine": "Layouts and writing",
+    "rows": "BP5 folders",
+}
+"""The headings of options.md, by the first option below each."""
+
+
 def options() -> str:
-    """Every option, by where it is understood."""
+    """Every option once, with the calls that understand it."""
     lines = [
         "# Options",
         "",
         "Names and words may be in any case. An unknown option, or a value that an option cannot have, is an error.",
+        'The calls after "bp5" are those of `format("bp5")`; the others are those of `format("pbio")`.',
     ]
-    for table, scope in [*((Options, scope) for scope in Scope), *((Bp5Options, scope) for scope in READS)]:
-        heading = f"{scope} of BP5 folders, format `bp5`" if table is Bp5Options else scope
-        lines += ["", f"## {heading}", "", "| option | default | value | meaning |", "| --- | --- | --- | --- |"]
-        for entry in fields(table):
-            if scope in entry.metadata["scopes"]:
-                cells = (f"`{option_name(entry.name)}`", _default(entry.default), entry.metadata["parse"].__doc__)
-                lines.append(f"| {' | '.join(cells)} | {entry.metadata['doc']} |")
+    of_pbio, of_bp5 = ({entry.name: entry for entry in fields(table)} for table in (Options, Bp5Options))
+    for name in of_pbio | of_bp5:
+        if name in TOPICS:
+            lines += ["", f"## {TOPICS[name]}", "", "| option | default | value | applies to | meaning |"]
+            lines.append("| --- | --- | --- | --- | --- |")
+        pbio, bp5 = of_pbio.get(name), of_bp5.get(name)
+        entry = pbio or bp5
+        scopes = [", ".join(pbio.metadata["scopes"])] if pbio else []
+        meaning = entry.metadata["doc"]
+        if bp5:
+            assert (bp5.default, bp5.metadata["parse"].__doc__) == (entry.default, entry.metadata["parse"].__doc__)
+            scopes.append("bp5: " + ", ".join(scope for scope in READS if scope in bp5.metadata["scopes"]))
+            meaning += "" if bp5.metadata["doc"] == meaning else f" **BP5:** {bp5.metadata['doc']}"
+        cells = (f"`{option_name(name)}`", _default(entry.default), entry.metadata["parse"].__doc__, "; ".join(scopes))
+        lines.append(f"| {' | '.join(cells)} | {meaning} |")
     return "\n".join(lines) + "\n"
 
 
@@ -256,7 +282,7 @@ null. It then continues in new files, in the format with masks, and the write wa
 
 A channel that was created from a schema has masks, so a DataFrame with nulls can be published unchanged.
 A channel from a record type or a file represents nulls as that type does. In
-E-code a null reads as zero, and `present(input.x)` tells the difference. [Nulls](../decisions/0011-nulls.md) gives
+E-code a null reads as zero, and `present(input.x)` tells the difference. [Nulls](../decisions/nulls.md) gives
 the reasons.
 
 ## Writing in an existing format
@@ -383,7 +409,13 @@ def _write_line(arrow: pa.DataType) -> str:
     return f"| `{ddl}` | {'; '.join(shown)} | {', '.join(said)} |"
 
 
-PAGES: dict[str, Callable[[], str]] = {"options.md": options, "types.md": types, "errors.md": errors, "api.md": api}
+PAGES: dict[str, Callable[[], str]] = {
+    "options.md": options,
+    "types.md": types,
+    "errors.md": errors,
+    "api.md": api,
+    "cli.md": cli,
+}
 """What this script writes, by the name of the page."""
 
 

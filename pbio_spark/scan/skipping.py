@@ -1,7 +1,7 @@
 """Skips blocks in which, by the outline of a file, no record passes the filter or the predicate; and counts.
 
-Outlines are believed as far as docs/decisions/0017 says: a task skips only what the driver planned, and only if the
-file is still the one that the outline describes.
+Outlines are believed as far as docs/decisions/statistics.md says: a task skips only what the driver planned, and only
+if the file is still the one that the outline describes.
 """
 
 from __future__ import annotations

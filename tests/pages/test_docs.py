@@ -29,7 +29,7 @@ CITATION = re.compile(
 )
 
 CODE = [*(ROOT / "tests").rglob("*.py"), *(ROOT / "benchmarks").rglob("*.py"), *SOURCES.values()]
-PROSE = [ROOT / "README.md", *sorted(DOCS.rglob("*.md"))]
+PROSE = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted(DOCS.rglob("*.md"))]
 
 
 @pytest.mark.parametrize("name", PAGES)
@@ -69,7 +69,7 @@ def named_paths() -> Iterator[tuple[str, str]]:
 def test_paths_that_are_named_are_there() -> None:
     found = list(named_paths())
     assert {where for where, _ in found} >= {"Makefile", "README.md"}
-    assert [(where, path) for where, path in found if not [*ROOT.glob(f"{path}*")]] == []  # `0017` is enough
+    assert [(where, path) for where, path in found if not [*ROOT.glob(f"{path}*")]] == []
 
 
 def numbers(page: Path) -> tuple[set[str], set[str]]:
@@ -113,7 +113,6 @@ def test_decisions_are_numbered_without_gaps() -> None:
     assert items == {str(number) for number in range(1, len(items) + 1)}
 
 
-def test_the_index_of_decisions_lists_them_all() -> None:
-    folder = DOCS / "decisions"
-    listed = set(re.findall(r"\]\((\d{4}-[^)]*)\)", (folder / "README.md").read_text(encoding="utf-8")))
-    assert listed == {page.name for page in folder.glob("[0-9]*.md")}
+def test_the_design_leads_to_every_longer_argument() -> None:
+    linked = set(re.findall(r"\]\(decisions/([^)#]*)", CITED["DESIGN"].read_text(encoding="utf-8")))
+    assert linked == {page.name for page in (DOCS / "decisions").iterdir()}

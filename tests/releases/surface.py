@@ -82,12 +82,14 @@ def option_facts():
     """From the generated page, since the table in the code moves between releases."""
     (page,) = TREE.glob("docs/**/options.md")
     for line in page.read_text("utf-8").splitlines():
-        if line.startswith("## "):
-            scope = line[3:]
-        elif line.startswith("| `"):
-            name, default, values = (cell.strip() for cell in line.split("|")[1:4])
+        if line.startswith("| `"):
+            name, default, values, applies = (cell.strip() for cell in line.split("|")[1:5])
             words = re.findall(r"`(\w+)`", values) if values.startswith("`") else []
-            yield f"option {name.strip('`')} ({scope})", words + [f"default {default.strip('`')}"] * bool(default)
+            facts = words + [f"default {default.strip('`')}"] * bool(default)
+            of_pbio, _, of_bp5 = applies.partition("bp5: ")
+            for scopes, which in ((of_pbio, ""), (of_bp5, " of BP5 folders, format `bp5`")):
+                for scope in re.findall(r"\w+", scopes):
+                    yield f"option {name.strip('`')} ({scope}{which})", facts
 
 
 def surface(names):

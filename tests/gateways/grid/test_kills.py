@@ -1,4 +1,4 @@
-"""Gateways that are killed at any moment: nothing is lost or duplicated (grid-events 7).
+"""Gateways that are killed at any moment: nothing is lost or duplicated.
 
 PBIO_LONG=1 kills them 100 times, PBIO_KILLS=N so many times; without them, a few times.
 """

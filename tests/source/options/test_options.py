@@ -196,7 +196,7 @@ def test_no_path_names_the_trap_of_tables() -> None:
 def test_the_page_has_every_option_with_its_meaning() -> None:
     page = PAGES["options.md"]()
     for entry in fields(Options):
-        assert f"| `{option_name(entry.name)}` |" in page
+        assert page.count(f"\n| `{option_name(entry.name)}` |") == 1
         assert entry.metadata["doc"] in page
 
 

@@ -1,4 +1,4 @@
-"""Events and channels: what peers of a gateway get from a space and send to it (grid-events 7).
+"""Events and channels: what peers of a gateway get from a space and send to it.
 
 settings   (in `grid`) the settings of a gateway
 catalog    names of events -> channels; a type for an undescribed event

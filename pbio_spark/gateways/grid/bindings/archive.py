@@ -1,4 +1,4 @@
-"""Events of producers -> channels, in commits of many (grid-events 7).
+"""Events of producers -> channels, in commits of many.
 
 The protocol does not acknowledge events. A producer can rely on the answer to an `UnsubscribeRequest`: with `Success`,
 all events that it sent before are durable.

@@ -1,4 +1,4 @@
-"""Names of events -> channels, and how the events of a channel are written (grid-events 7)."""
+"""Names of events -> channels, and how the events of a channel are written."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The directory of gateways: a channel of the space in which each gateway registers (grid-events 7).
+"""The directory of gateways: a channel of the space in which each gateway registers.
 
 In the paper, consumers ask an LDAP server which producer offers which events. Here they ask the space.
 """

@@ -1,4 +1,4 @@
-"""`Session`: one connection and its state, the same for both roles (grid-events 5)."""
+"""`Session`: one connection and its state, the same for both roles."""
 
 from __future__ import annotations
 

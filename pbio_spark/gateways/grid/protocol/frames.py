@@ -1,4 +1,4 @@
-"""Framing: 4 bytes, most significant first, that say how many bytes of XML follow (grid-events 3)."""
+"""Framing: 4 bytes, most significant first, that say how many bytes of XML follow."""
 
 from __future__ import annotations
 

@@ -1,5 +1,4 @@
-"""The messages, and `MESSAGES`: the one table of their parts, by which they are written, read, documented and tested
-(grid-events 4)."""
+"""The messages, and `MESSAGES`: the table of their parts, by which they are written, read, documented and tested."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""XML -> `XmlElement`s, by expat, and back. What a Grid message may not hold is refused here (grid-events 3)."""
+"""XML -> `XmlElement`s, by expat, and back. What a Grid message may not hold is refused here."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Record types as elements (grid-events 6).
+"""Record types as elements.
 
 plan      a record type as a tree of elements
 scalars   values in one element: numbers, text, times, and so on

@@ -1,4 +1,4 @@
-"""A record type as a tree of elements: what both directions, careful and compiled, follow (grid-events 6).
+"""A record type as a tree of elements: what both directions, careful and compiled, follow.
 
 Structures are nested elements, arrays repeated ones; in an array of arrays, the inner ones are repeated elements
 `item`. What only serves other fields, such as counts, has no element; a null has none either.

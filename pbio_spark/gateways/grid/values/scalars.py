@@ -1,4 +1,4 @@
-"""Values of basic fields <-> text, as XML Schema writes them (grid-events 6).
+"""Values of basic fields <-> text, as XML Schema writes them.
 
 Each `ValueSyntax` reads and writes one kind of value with all checks. It also has expressions for generated code, which
 take the common case only: anything else makes them raise, and the careful functions decide.

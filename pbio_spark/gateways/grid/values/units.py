@@ -1,4 +1,4 @@
-"""Units of one dimension, and exact conversion between them (grid-events 6)."""
+"""Units of one dimension, and exact conversion between them."""
 
 from __future__ import annotations
 

@@ -1,0 +1,85 @@
+"""docs/reference/cli.md: the commands `pbio` and `ecode`, from their help."""
+
+from __future__ import annotations
+
+import inspect
+import re
+from collections.abc import Iterator
+from enum import EnumType
+from typing import Any, Literal, get_args, get_origin, get_type_hints
+
+import typer
+
+from ecode.cli import app as ecode_app
+from pbio_spark.cli import app as pbio_app
+
+INTRODUCTION = """\
+# Command line
+
+`pbio` inspects, checks and converts files, and manages channels and gateways. `ecode` checks and runs E-code. Neither
+starts Spark. Each command shows the text below with `--help`.
+
+A `FILE` may be a folder, a URL such as `s3://bucket/loads` ([storage](../spark/storage.md)), or `-` for standard input.
+An option that takes a program or a type also takes `@FILE`.
+
+| exit code | meaning |
+| --- | --- |
+| 0 | done |
+| 1 | an [error](errors.md), on standard error; or a check that failed |
+| 2 | wrong usage |
+| 141 | the reader of the output has closed it |"""
+
+
+def cli() -> str:
+    """The page."""
+    lines = [INTRODUCTION]
+    for name, app in (("pbio", pbio_app), ("ecode", ecode_app)):
+        lines += _sections(name, typer.main.get_command(app))
+    return "\n\n".join(lines) + "\n"
+
+
+def _sections(words: str, command: Any) -> Iterator[str]:
+    """The paragraphs about a command, and about the commands below it."""
+    below = getattr(command, "commands", {})
+    yield f"{'##' if below else '###'} `{words}`"
+    for paragraph in inspect.cleandoc(command.help).split("\n\n"):
+        if paragraph.startswith("\b"):  # lines that the help does not wrap
+            yield f"```text\n{paragraph[2:]}\n```"
+        else:
+            yield _text(paragraph)
+    hints = get_type_hints(inspect.unwrap(command.callback)) if command.callback else {}
+    if rows := [_row(one, hints.get(one.name)) for one in command.params if one.help]:
+        yield "\n".join(["| argument | meaning |", "| --- | --- |", *rows])
+    for verb, one in sorted(below.items(), key=lambda item: hasattr(item[1], "commands")):
+        yield from _sections(f"{words} {verb}", one)
+
+
+def _row(parameter: Any, hint: Any) -> str:
+    if parameter.param_type_name == "argument":
+        names = [parameter.metavar or parameter.name.upper()]
+    else:
+        names = [*parameter.opts, *parameter.secondary_opts]
+    meaning = _text(parameter.help)
+    if choices := _choices(hint):
+        meaning += f" One of {', '.join(f'`{choice}`' for choice in choices)}."
+    if parameter.required:
+        meaning += " Required."
+    elif parameter.show_default and parameter.default not in (None, False, "", [], ()):
+        meaning += f" Default: `{parameter.default}`."
+    return f"| {', '.join(f'`{name}`' for name in names)} | {meaning} |"
+
+
+def _choices(hint: Any) -> list[str]:
+    """The words that a parameter with this annotation takes; none if it takes any text."""
+    if isinstance(hint, EnumType):
+        return [member.value for member in hint.__members__.values()]
+    if get_origin(hint) is Literal:
+        return list(get_args(hint))
+    return [choice for inner in get_args(hint) for choice in _choices(inner)]
+
+
+def _text(help_: str) -> str:
+    """Help as one line of Markdown, in which only backticks have a meaning."""
+    parts = re.split(r"(`[^`]*`)", " ".join(help_.split()))
+    parts[::2] = [re.sub(r"[*|\[\]\\]", r"\\\g<0>", part).replace("<", "&lt;") for part in parts[::2]]
+    return "".join(parts)

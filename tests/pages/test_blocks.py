@@ -1,0 +1,1 @@
+"""Every code block of the manual is run by a test."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import cached_property
 from itertools import pairwise
+from typing import Any
 
 from morph.units import Path
 from pbio_spark.columns.encode.encoder import Encoded
@@ -29,13 +30,17 @@ class RowWriter:
 
     def items(self, rows: Rows) -> Encoded:
         """Rows as the data items of a file. Raises what `rows_to_batch`, `Encoders.find` and `Encoder.encode` raise."""
-        is_few = isinstance(rows, list) and len(rows) <= FEW_ROWS and self._null_value is None
+        is_few = isinstance(rows, list) and len(rows) <= FEW_ROWS
         if is_few and self._of_few is not None and (encoded := self._of_few.encode(rows)) is not None:
             return encoded
         batch = rows_to_batch(rows, self.format)
         if not isinstance(rows, list):
             check_written_units(batch.schema, self.format.record, self._units)
         return self._encoders.find(self.format, batch.schema, self._null_value).encode(batch)
+
+    def item(self, row: Any) -> bytes | bytearray:
+        """One row as a data item. Raises what `items` raises."""
+        return (self._of_few is not None and self._of_few.item(row)) or bytes(self.items([row]).buffer)
 
     def records(self, rows: Rows) -> list[bytes]:
         """Rows as records with their headers. Raises what `items` raises."""
@@ -45,4 +50,6 @@ class RowWriter:
 
     @cached_property
     def _of_few(self) -> RowEncoder | None:
+        if self._null_value is not None:
+            return None
         return format_to_row_encoder(self.format, record_to_arrow(self.format.record))

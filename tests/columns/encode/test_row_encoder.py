@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import pickle
+from datetime import date, datetime, timedelta, timezone
 from typing import Any, cast
 
+import numpy as np
 import pyarrow as pa
 import pytest
 from hypothesis import given
@@ -13,7 +15,6 @@ from hypothesis import strategies as st
 from ecode.native import Kernel
 from ecode.types import (
     BOOLEAN,
-    CHAR,
     ENUMERATION,
     FLOAT32,
     FLOAT64,
@@ -26,13 +27,10 @@ from ecode.types import (
     UINT16,
     UINT32,
     UINT64,
-    Array,
     Basic,
     Field,
     Kind,
     Notes,
-    Ref,
-    Struct,
     record,
 )
 from pbio_spark.columns import Encoded, RowEncoder, format_to_row_encoder, rows_to_batch
@@ -44,7 +42,9 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.wire import encode
+from tests.columns import arrow_rows
 from tests.columns.arrow_rows import TEXTS
 from tests.columns.checked import CheckedKernel
 from tests.columns.encode.test_generate import MANY
@@ -154,20 +154,67 @@ def test_what_is_encoded_of_odd_rows_is_what_columns_make_of_them(data: st.DataO
         assert encoded is None or is_same(encoded, expected)
 
 
-NOT_FLAT = {
-    "array": [Field("f", Array(INT32, (3,)))],
-    "characters": [Field("f", Array(CHAR, (4,)))],
-    "symbols": [Field("f", ENUMERATION, Notes(symbols=(("a", 1),)))],
-    "date": [Field("f", INT32, Notes(logical="date"))],
-    "time": [Field("f", INT64, Notes(logical="timestamp"))],
-    "structure": [Field("f", Ref("s"))],
+def spoilt(data: st.DataObject, value: Any) -> Any:
+    """The value with an odd one somewhere inside, or without a part."""
+    keys = list(value) if isinstance(value, dict) else range(len(value)) if isinstance(value, list) else ()
+    if not keys or data.draw(st.integers(0, 4)) == 0:
+        return data.draw(st.sampled_from(ODD))
+    key, made = data.draw(st.sampled_from(keys)), value.copy()
+    made[key] = spoilt(data, value[key])
+    if data.draw(st.integers(0, 4)) == 0:
+        del made[key]
+    return made
+
+
+NESTED = {
+    "array": ("int32[3]", [1, -2, 3]),
+    "list": ("float32[]", [0.1, 2]),
+    "numpy": ("float64[]", np.arange(3.0)),
+    "empty": ("int16[]", []),
+    "texts": ("string[]", ["a", "", "é"]),
+    "characters": ("char[4]", "éa"),
+    "bytes": ("binary", b"\0\1\2"),
+    "date": ("date", date(1969, 1, 2)),
+    "time": ("timestamp", datetime(2026, 1, 2, 3, 4, 5, 6, timezone(timedelta(hours=2)))),
+    "pointer": ("*float64", 1.5),
+    "null": ("*float64", None),
+    "structure": ("s", {"k": 1, "name": "x"}),
+    "structures": ("s[]", [{"k": 1, "name": "x"}, {"k": 2, "name": None}]),
 }
 
 
-@pytest.mark.parametrize("what", NOT_FLAT)
-def test_other_fields_are_left_to_columns(what: str) -> None:
-    form = record_to_format(record("r", [Field("x", INT32), *NOT_FLAT[what]], [Struct("s", (Field("k", INT32),))]))
-    assert made(form) is None
+def nested_format(what: str, machine: str) -> Format:
+    type_ = {"r": {"before": "string", "f": NESTED[what][0], "x": "int8", "after": "string"}}
+    type_ |= {"s": {"k": "int8", "name": "string"}} if what.startswith("structure") else {}
+    return record_to_format(json_to_record(type_), machine)
+
+
+@pytest.mark.parametrize("what", NESTED)
+def test_lists_structures_and_times_have_the_bytes_of_columns(what: str) -> None:
+    form, rows = nested_format(what, "le64"), [{"before": "ab", "f": NESTED[what][1], "x": 7, "after": "c"}]
+    assert is_same(made(form).encode(rows), by_columns(form, rows))
+
+
+@MANY
+@given(st.data())
+def test_what_is_encoded_of_any_schema_is_what_columns_make_of_it(data: st.DataObject) -> None:
+    schema, rows = data.draw(arrow_rows.rows(nulls=True))
+    machine, what = data.draw(st.sampled_from(MACHINES)), data.draw(st.sampled_from(sorted(NESTED)))
+    cases = [(nested_format(what, machine), {"before": "", "f": NESTED[what][1], "x": 7, "after": "c"})]
+    for field in schema:
+        own = columns_to_record(pa.schema([field]), "r", "mask")
+        cases += [(record_to_format(own, machine), {field.name: row[field.name]}) for row in rows]
+    for form, row in cases:
+        encoder = made(form)
+        for tried in (row, spoilt(data, row)) if encoder is not None else ():
+            encoded = encoder.encode([tried])
+            assert encoded is None or is_same(encoded, by_columns(form, [tried]))
+
+
+def test_a_symbol_is_written_as_its_number() -> None:
+    form = record_to_format(record("r", [Field("f", ENUMERATION, Notes(symbols=(("a", 5),)))]))
+    assert records_of(made(form).encode([{"f": "a"}])) == [encode(form, {"f": 5})]
+    assert made(form).encode([{"f": "b"}]) is None
 
 
 def test_columns_that_do_not_fill_the_format_are_left_to_arrow() -> None:

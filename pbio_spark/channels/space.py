@@ -308,11 +308,17 @@ class ChannelSpace:
         return self._control.derivation(parent, modulator)[0]
 
     def attach(
-        self, parent: ChannelInfo, modulator: Modulator, subscriber: str | None, expire_after: Duration
+        self,
+        parent: ChannelInfo,
+        modulator: Modulator,
+        subscriber: str | None,
+        expire_after: Duration,
+        *,
+        is_moving: bool = False,
     ) -> tuple[ChannelInfo, str, bool]:
         """The channel that sources derive for a subscriber, the name that marks the subscriber as present, and whether
         that name is new; see `Channel.subscribe`."""
-        return self._control.attach(self.folder, parent, modulator, subscriber, expire_after)
+        return self._control.attach(self.folder, parent, modulator, subscriber, expire_after, is_moving)
 
     def parameters(self, name: AnyChannel) -> dict[str, Any]:
         """The values of the parameters of a derived channel, or of a block that channels share."""

@@ -195,13 +195,20 @@ class Control:
             return self._derivation(info).parameters.values
 
     def attach(
-        self, folder: Folder, parent: ChannelInfo, modulator: Modulator, subscriber: str | None, expire_after: Duration
+        self,
+        folder: Folder,
+        parent: ChannelInfo,
+        modulator: Modulator,
+        subscriber: str | None,
+        expire_after: Duration,
+        is_moving: bool = False,
     ) -> tuple[ChannelInfo, str, bool]:
         """A channel derived for one subscriber, or shared by several that want the same; the name that marks this
         subscriber as present; and whether that name is new.
 
         Args:
             subscriber: its name; None for one that is forgotten when it leaves.
+            is_moving: whether it will leave its present code by itself.
         """
         own, checked = self.derivation(parent, modulator, is_temporary=True)
         derivation = checked.derivation
@@ -210,6 +217,8 @@ class Control:
         # Static variables of its programs are state, too.
         is_shared = modulator.is_shared and not derivation.is_ordered
         name = _own_name(parent, own, derivation, presence, is_shared=is_shared)
+        if is_shared and self._is_replaced(folder, name, derivation, presence):
+            name = _own_name(parent, own, derivation, presence, is_shared=False)
 
         def create(state: State) -> Create | None:
             if derivation.parent not in state.channels:
@@ -224,7 +233,7 @@ class Control:
             if info is not None and watch(self.history, folder, info, presence, expire_after):
                 if not is_new and self._derivation(info).parameters != derivation.parameters:
                     log.warning("%r keeps the parameters that were set: set_parameters changes them", presence)
-                if is_new and subscriber is not None and self._has_other_code(folder, parent, info, subscriber):
+                if is_new and subscriber and not is_moving and self._has_other_code(folder, parent, info, subscriber):
                     log.warning(
                         "%r has other code at the sources of %r, which stays until it expires; that channel's "
                         "unsubscribe(%r) ends all of it",
@@ -233,6 +242,13 @@ class Control:
                         subscriber,
                     )
                 return info, presence, is_new
+
+    def _is_replaced(self, folder: Folder, name: str, wanted: Derivation, presence: str) -> bool:
+        """Whether another subscriber has replaced the code of the channel that would be shared."""
+        with self.history.lock:
+            info = self.history.catch_up().channels.get(self.history.state.names.get(name, 0))
+        is_other = info is not None and making(info.derivation) != making(wanted)
+        return info is not None and is_other and subscribers.read(folder, info.id, presence) is None
 
     def _has_other_code(self, folder: Folder, parent: ChannelInfo, own: ChannelInfo, subscriber: str) -> bool:
         """Whether a subscriber has already given code to a channel's sources under the same name."""

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
-from pbio_spark.channels.commits.commit import Held, Made
+from pbio_spark.channels.commits.commit import Data, Held, Made
 from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.step import Tally
@@ -25,6 +25,7 @@ class Derivatives:
         traps: the reason of the first trap of a program.
         states: by channel and producer, the states after deriving in order.
         basis: the states before, on which the result depends.
+        due: by channel and producer, when `period` is to run next, in microseconds since 1970 UTC.
     """
 
     events: list[Prepared] = field(default_factory=list)
@@ -33,6 +34,7 @@ class Derivatives:
     traps: dict[int, str] = field(default_factory=dict)
     states: list[tuple[int, str, Held]] = field(default_factory=list)
     basis: list[tuple[int, str, Held]] = field(default_factory=list)
+    due: dict[tuple[int, str], int] = field(default_factory=dict)
 
     def is_current(self, state: State, now: int) -> bool:
         """Whether the parameters and states that were used still apply, at a time in microseconds since 1970 UTC."""
@@ -62,6 +64,15 @@ class Derivatives:
         self.states += other.states
         for one in other.made.values():
             self._plus(one)
+
+    def to_data(self, state: State, source: str) -> Data:
+        """A commit with the reports and the states, but without events."""
+        suspended = tuple(
+            (channel, f"{count} events in a row ended in a trap; the first: {self.traps.get(channel, '')}")
+            for channel, count in state.derived.exhausted(self.made.values(), source, state.channels)
+        )
+        data = Data(state.control, (), Groups(), refused=tuple(self.refused.items()), suspended=suspended)
+        return replace(data, source=source, made=tuple(self.made.values()), states=tuple(self.states))
 
     def _plus(self, one: Made) -> None:
         known = self.made.get(one.channel)

@@ -14,6 +14,7 @@ from typing import Any, TypeAlias
 import numpy as np
 from cachetools import LRUCache
 
+import ecode
 from ecode.columns import loop_kernels
 from ecode.native import Kernel, adopt
 from pbio_spark.channels.commits.derivation import NO_BLOCK, Derivation
@@ -21,7 +22,8 @@ from pbio_spark.channels.commits.groups import NO_NUMBER, Groups, Int64s
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.check import Checked, alters, check_derivation, normal_form, with_copy
 from pbio_spark.channels.derive.derivatives import Derivatives
-from pbio_spark.channels.derive.source import Source
+from pbio_spark.channels.derive.services import as_first_derived, has_effect
+from pbio_spark.channels.derive.source import Source, declared
 from pbio_spark.channels.derive.step import Came, Lying, NativeStep, Stage, StageStep, Statics, Tally, compiled, select
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.types import channel_format
@@ -108,7 +110,7 @@ class Deriver:
                     step = self.step(self.enqueue(parent, child), events.format)
                     shared[key] = _Shared(may_refer=key[-1])
                     new.append((shared[key], step))
-            except PbioError as error:
+            except (PbioError, ecode.EcodeError) as error:
                 refused[child.id] = str(error)
                 continue
             shared[key].channels.append(child)
@@ -124,25 +126,31 @@ class Deriver:
         """Derive the events of channels, once for all that are derived alike; filters run in one pass."""
         lying = Lying(events.encoded, events.groups.ordinals)
         filters = [(one, step) for one, step in new if isinstance(step, NativeStep) and step.selects]
-        if filters:
-            given = [(step, one.values) for one, step in filters]
-            for (one, _), (came, tally) in zip(filters, select(given, lying), strict=True):
-                one.tally = tally
-                one.made = came_to_events([came], events, one.channels[0], events.format, lying, one.may_refer)
-        for one, step in new:
-            if not (isinstance(step, NativeStep) and step.selects):
-                child = one.channels[0]
-                try:
-                    one.made = run_step(step, events, child, None, one.tally, self.format_of(child), lying)
-                except PbioError as error:
-                    one.error = str(error)
+        alone = [(one, step) for one, step in new if not (isinstance(step, NativeStep) and step.selects)]
+        try:
+            selected = select([(step, one.values) for one, step in filters], lying) if filters else []
+        except Exception:  # the service of one of them has failed
+            alone, filters, selected = list(new), [], []
+        for (one, _), (came, tally) in zip(filters, selected, strict=True):
+            one.tally = tally
+            one.made = came_to_events([came], events, one.channels[0], events.format, lying, one.may_refer)
+        for one, step in alone:
+            child = one.channels[0]
+            try:
+                one.made = run_step(step, events, child, None, one.tally, self.format_of(child), lying)
+            except Exception as error:  # a subscriber's code never fails the publisher
+                one.error = str(error) or repr(error)
 
     def children(self, channel: int, state: State) -> list[ChannelInfo]:
         """The channels that this source derives from one."""
         name = self.source.name
-        return [
-            child for child in state.made_of(channel) if not state.derived.is_suspended(child.id, name, child.version)
-        ]
+        found = (one for one in state.made_of(channel) if not state.derived.is_suspended(one.id, name, one.version))
+        return [as_first_derived(child) if self._has_effects(child) else child for child in found]
+
+    def _has_effects(self, child: ChannelInfo) -> bool:
+        assert child.derivation is not None
+        granted = (self.source.grants.get(declared(prototype).name) for prototype in child.derivation.services)
+        return any(map(has_effect, filter(None, granted)))
 
     def warm(self, channel: int, form: Format, state: State) -> None:
         """Compile the derivations for events of a channel and a format. Those that fail are reported by `derive`."""

@@ -13,7 +13,7 @@ The resulting state is committed with the events. Channels derived from these fo
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -32,6 +32,7 @@ from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.deriver import Deriver, came_to_events, run_step
 from pbio_spark.channels.derive.period import due, run_period
 from pbio_spark.channels.derive.step import Lying, NativeStep, Stage, Statics, Tally
+from pbio_spark.channels.derive.timer import Period
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.columns import STATE, Encoded
 from pbio_spark.errors import PbioError
@@ -54,15 +55,19 @@ class Arrived:
     task: int | None = None
 
 
-def derive_in_order(deriver: Deriver, arrived: Sequence[Arrived], state: State, now: int) -> Derivatives:
+def derive_in_order(
+    deriver: Deriver, arrived: Sequence[Arrived], state: State, now: int, quiet: Collection[Period] = ()
+) -> Derivatives:
     """The events of all channels that must be derived in order from some, and of those derived from them.
 
     Args:
         arrived: all events of a commit, including those derived without order.
         now: in microseconds since 1970 UTC.
+        quiet: periods that run, if they are due, although their producers have no events.
     """
     made = Derivatives()
-    of_channels: dict[int, list[Arrived]] = {}
+    timed = (state.channels[channel].derivation for channel, _ in quiet if channel in state.channels)
+    of_channels: dict[int, list[Arrived]] = {how.parent: [] for how in timed if how and how.period}
 
     def arrive(some: Iterable[Arrived]) -> None:
         for one in some:
@@ -75,12 +80,13 @@ def derive_in_order(deriver: Deriver, arrived: Sequence[Arrived], state: State, 
         parent = state.channels[min(of_channels)]
         events = of_channels.pop(parent.id)
         for child in deriver.children(parent.id, state):
-            if not child.is_ordered:
+            idle = [producer for channel, producer in quiet if channel == child.id]
+            if not (child.is_ordered and (events or idle)):
                 continue
             try:
-                found = _Ordered(deriver, state, now, parent, child).run(events, made)
-            except PbioError as error:
-                made.refused[child.id] = str(error)
+                found = _Ordered(deriver, state, now, parent, child).run(events, idle, made)
+            except Exception as error:  # a subscriber's code never fails the publisher
+                made.refused[child.id] = str(error) or repr(error)
                 continue
             further = deriver.derive(found, state)
             made.events += found
@@ -96,7 +102,7 @@ class _Ordered:
         assert child.derivation is not None
         self.deriver, self.state, self.now = deriver, state, now
         self.child, self.how = child, child.derivation
-        self.own = deriver.format_of(child)
+        self.own, self.holder = deriver.format_of(child), deriver.source.holder
         self.enqueue, self.dequeue = deriver.enqueue(parent, child), deriver.dequeue(child)
 
     @cached_property
@@ -107,16 +113,17 @@ class _Ordered:
         functions, limits = self.deriver.source.granted(self.how.services), ecode.Limits(budget=self.how.max_cost)
         return ecode.compile(self.how.period, params, functions=functions, limits=limits)
 
-    def run(self, arrived: Sequence[Arrived], whole: Derivatives) -> list[Prepared]:
-        """The channel's events; its states and its report go to `whole`."""
+    def run(self, arrived: Sequence[Arrived], idle: Iterable[str], whole: Derivatives) -> list[Prepared]:
+        """The channel's events, also for `idle` producers without any; its states and its report go to `whole`."""
         made: list[Prepared] = []
         states: list[tuple[int, str, Held]] = []
         known = self.state.derived
         tally = Tally()
-        of_producers = dict(_by_producer(arrived, self.child))
-        before = {producer: known.held(self.child.id, producer) for producer in of_producers}
+        of_producers: dict[str, list[Prepared]] = {producer: [] for producer in idle}
+        of_producers |= {producer or self.holder: events for producer, events in _by_producer(arrived, self.child)}
+        before = {producer: self._held(producer) for producer in of_producers}
         # A refusal depends on these, too.
-        whole.basis += [(self.child.id, producer, held) for producer, held in before.items()]
+        whole.basis += [(self.child.id, producer, known.held(self.child.id, producer)) for producer in before]
         steps = self._steps_apart(arrived)
         if steps is not None:
             made, afterwards = self._apart(arrived, steps, before, tally)
@@ -127,13 +134,24 @@ class _Ordered:
                 made += found
         for producer, held in before.items():
             after = afterwards[producer]
-            if after != held:
+            if self.how.period is not None:
+                whole.due[self.child.id, producer] = after.ran + self.how.every
+            # A period that has had nothing to do is worth no commit.
+            if after != known.held(self.child.id, producer) and (arrived or made or after.text != held.text):
                 self._check_size(after)
                 states.append((self.child.id, producer, after))
         self._check_sizes(states)
         whole.states += states
         whole.report(self.child, [one.events for one in arrived], made, tally)
         return made
+
+    def _held(self, producer: str) -> Held:
+        """The state of a producer. Up to release 0.9.0, named sources shared that of events without a producer."""
+        known, channel = self.state.derived, self.child.id
+        if producer == self.holder and producer not in known.states.get(channel, ()):
+            report = known.reports.get(channel, {}).get(self.deriver.source.name)
+            producer = "" if report is not None and report.seen else producer
+        return known.held(channel, producer)
 
     def _steps_apart(self, arrived: Sequence[Arrived]) -> list[NativeStep] | None:
         """The steps, if all programs can process the events of all producers in one call."""
@@ -156,7 +174,7 @@ class _Ordered:
             sorted_ = groups.take(np.argsort(numbers, kind="stable"))  # each producer's events stay in their order
             who, firsts = np.unique(sorted_.rows["producer"], return_index=True)
             stops = np.cumsum(sorted_.rows["count"])[np.append(firsts[1:], len(groups)) - 1]
-            producers = ["" if number == NO_NUMBER else groups.producers[number] for number in who.tolist()]
+            producers = [self.holder if number == NO_NUMBER else groups.producers[number] for number in who.tolist()]
             lying, initial = Lying(one.events.encoded, sorted_.ordinals), step.statics
             with ExitStack() as all_:
                 states = [all_.enter_context(kept[producer].of(ENQUEUE, initial)) for producer in producers]
@@ -196,7 +214,7 @@ class _Ordered:
         with kept.of(PERIOD, program.statics) as statics:
             try:
                 events = run_period(program, self.how.parameters.values, statics)
-            except (ecode.EcodeError, PbioError) as error:
+            except Exception as error:  # a service may return anything
                 tally.add(1, f"period: {error}")
                 tally.runs += 1
                 return []
@@ -213,7 +231,7 @@ class _Ordered:
             0,
             len(items),
             own.id.hex(),
-            producer or None,
+            None if producer == self.holder else producer or None,
             derivation=self.child.version,
         )
         return [Prepared(own, Encoded(pa.py_buffer(b"".join(items)), offsets), Groups.of([group]))]

@@ -1,4 +1,4 @@
-"""`period`: a program that may make events of its own, at the first commit after its time has passed.
+"""`period`: a program that may make events of its own, once its time has passed: at a commit, or by a `timer`.
 
 The interpreter runs it once per producer, at most once per commit. It returns 0 for no event, 1 for the event in
 `output`, and 2 for that event and another call, with `emitted` one higher.

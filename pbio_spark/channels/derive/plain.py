@@ -14,7 +14,6 @@ import ecode
 from ecode.types import STRING, Array, Basic, Pointer, Record, Ref, Struct, Type, item_type
 from pbio_spark.channels.commits.derivation import block_to_inputs
 from pbio_spark.columns import PARAMETERS, Encoded, RecordRoute
-from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.wire.decode import decode
 from pbio_spark.wire.encode import encode
@@ -56,7 +55,7 @@ class PlainProgram:
             start, end = offsets[ordinal : ordinal + 2].tolist()
             try:
                 output = self.event(bytes(data[start + HEAD : end]), given, statics)
-            except (ecode.EcodeError, PbioError) as error:
+            except Exception as error:  # a service may return anything
                 tally.add(1, str(error))
                 continue
             if output is not None:

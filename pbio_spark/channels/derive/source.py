@@ -6,11 +6,12 @@ import os
 import socket
 import time
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import ecode
 from ecode.suggest import did_you_mean
 from pbio_spark.channels.commits.checked import check_name
+from pbio_spark.channels.derive.services import Granted
 from pbio_spark.errors import PbioError
 from pbio_spark.keywords import suggesting_class
 
@@ -21,6 +22,10 @@ MOST_STATES = 16 << 20
 """The most characters of the states for all producers."""
 
 _LONGEST_NAME = 200
+
+
+def _host() -> str:
+    return socket.gethostname()[:_LONGEST_NAME] or "unknown"
 
 
 def _load() -> float:
@@ -45,7 +50,8 @@ class Source:
     """A publishing program, as seen by the code that it runs for subscribers.
 
     Attributes:
-        name: the name under which it reports; by default the host's.
+        name: the name under which it reports; by default the host's. With another name, its events without a producer
+            have a state of their own in each derivation.
         services: functions that code may call, if its derivation names them: from `ecode.service`, or the names of
             some of SERVICES.
         max_cost: units of work that code may take for an event, whatever its derivation allows; None: what the
@@ -57,7 +63,7 @@ class Source:
     'clock'
     """
 
-    name: str = field(default_factory=lambda: socket.gethostname()[:_LONGEST_NAME] or "unknown")
+    name: str = field(default_factory=_host)
     services: Iterable[ecode.Function | str] = ()
     max_cost: int | None = None
     max_state: int = MOST_STATE
@@ -69,7 +75,12 @@ class Source:
         services = [self.services] if isinstance(self.services, str | ecode.Function) else list(self.services)
         made = [_service(one) for one in services]
         object.__setattr__(self, "services", tuple(services))
-        object.__setattr__(self, "grants", {one.name: one for one in made})
+        object.__setattr__(self, "grants", {one.name: replace(one, call=Granted(one)) for one in made})
+
+    @property
+    def holder(self) -> str:
+        """The key of the state for its events without a producer; no producer can have such a name."""
+        return "" if self.name == _host() else f"\t{self.name}"
 
     def granted(self, prototypes: Iterable[str]) -> tuple[ecode.Function, ...]:
         """The functions of some prototypes. Raises PBIO_BAD_PROGRAM for one that the source does not grant."""

@@ -13,6 +13,8 @@ from pbio_spark.channels.datafiles.writer import read_back, write_events
 from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.derive.ordered import Arrived, derive_in_order
+from pbio_spark.channels.derive.services import ServiceCalls
+from pbio_spark.channels.derive.timer import Period, PeriodTimer
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.state import State
@@ -34,6 +36,7 @@ class _Part:
         self.events = () if isinstance(events, Packed) else events
         self.groups = events.own if isinstance(events, Packed) else Groups.concat(one.groups for one in events)
         self.known: Mapping[int, int] = {}
+        self.calls = events.calls if isinstance(events, Packed) else ServiceCalls()
 
 
 class Draft:
@@ -50,7 +53,15 @@ class Draft:
         formats: FormatStore,
         deriver: Deriver,
         events: Iterable[Sequence[Prepared] | Packed],
+        timer: PeriodTimer | None = None,
+        quiet: Sequence[Period] = (),
     ) -> None:
+        """
+        Args:
+            timer: is told when the periods of these events are due.
+            quiet: as for `derive_in_order`.
+        """
+        self._timer, self._quiet, self._calls = timer, quiet, ServiceCalls()
         self._folder, self._history, self._formats, self._deriver = folder, history, formats, deriver
         self._parts = [_Part(one) for one in events]
         self.events = sum(part.groups.events for part in self._parts)
@@ -70,14 +81,23 @@ class Draft:
                 remove_files(self._folder, [part.packed.file])
                 part.packed = self._data = None
             if new := without(part.events, own):
-                part.packed, part.known, self._data = pack(self._folder.add, self._deriver, new, state), own, None
+                part.packed = pack(self._folder.add, self._deriver, new, state, calls=part.calls)
+                part.known, self._data = own, None
         return sum(one.own.events for one in self._packed)
 
     def append(self, state: State, transaction: Transaction | None, holder: str) -> int | None:
-        """Commit what `pack` made; returns the version, or None if another writer was faster or has its turn."""
+        """Commit what `pack` made; returns the version, or None if another writer was faster or has its turn.
+
+        If quiet periods have made nothing, there is no commit, and the version is the last one.
+        """
         if self._data is None or not self._ordered.is_current(state, times.now()):
             self._data = self._history.with_directory(self._to_data(state))
-        return self._history.append(replace(self._data, control=state.control, transaction=transaction), holder)
+        data = replace(self._data, control=state.control, transaction=transaction)
+        is_void = self._quiet and not (self._ordered.events or self._ordered.states)
+        version = state.version if is_void else self._history.append(data, holder)
+        if version is not None and self._timer is not None:
+            self._timer.set(self._ordered.due)
+        return version
 
     def discard(self) -> None:
         """Remove the data files, to which nothing refers."""
@@ -99,22 +119,11 @@ class Draft:
             parts.append(groups.moved(len(packed), 0, 0))
         for one in (*(one.reports for one in packed), self._ordered):
             reports.add(one)
-        source = self._deriver.source.name
-        suspended = tuple(
-            (channel, f"{count} events in a row ended in a trap; the first: {reports.traps.get(channel, '')}")
-            for channel, count in state.derived.exhausted(reports.made.values(), source, state.channels)
-        )
-        return Data(
-            state.control,
-            (*(one.file for one in packed), *self._ordered_files),
-            Groups.concat(parts).in_order(),
-            refused=tuple(reports.refused.items()),
-            # Also if all derived channels are suspended, so that this source derived nothing.
-            source=source if any(one.descendants for one in packed) else "",
-            made=tuple(reports.made.values()),
-            suspended=suspended,
-            states=tuple(reports.states),
-        )
+        # Also if all derived channels are suspended, so that this source derived nothing.
+        has_derived = self._quiet or any(one.descendants for one in packed)
+        data = reports.to_data(state, self._deriver.source.name if has_derived else "")
+        files = *(one.file for one in packed), *self._ordered_files
+        return replace(data, files=files, groups=Groups.concat(parts).in_order())
 
     def _derive_in_order(self, state: State) -> Derivatives:
         children = (state.channels[child] for one in self._packed for child, _ in one.descendants)
@@ -124,4 +133,5 @@ class Draft:
             for one in (self._packed if parents else ())
             for events in one.events_of(parents, self._folder, self._formats)
         ]
-        return derive_in_order(self._deriver, arrived, state, times.now())
+        with self._calls.attempt():
+            return derive_in_order(self._deriver, arrived, state, times.now(), self._quiet)

@@ -19,6 +19,7 @@ from pbio_spark.channels.datafiles.prepared import Prepared, channels_of
 from pbio_spark.channels.datafiles.writer import Add, read_back, write_events
 from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.deriver import Deriver
+from pbio_spark.channels.derive.services import ServiceCalls
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.state import State
 from pbio_spark.errors import PbioError
@@ -34,6 +35,7 @@ class Packed:
         derived: the groups of the events that were derived from them.
         reports: on derived channels, without their events.
         descendants: the derived channels: see `State.descendants`.
+        calls: what services answered.
         events: its events, own and then derived, while the writer has them in memory.
         contents: the contents of what was submitted, if the batch has a number.
         task: the number of the task that wrote it; None if no others wrote concurrently.
@@ -44,6 +46,7 @@ class Packed:
     derived: Groups
     reports: Derivatives
     descendants: tuple[tuple[int, int], ...]
+    calls: ServiceCalls = field(default_factory=ServiceCalls, compare=False, repr=False)
     events: tuple[Prepared, ...] = field(default=(), compare=False, repr=False)
     contents: Contents = Contents()  # noqa: RUF009 - it never changes
     task: int | None = None
@@ -65,12 +68,25 @@ class Packed:
         return [events for groups in parts for events in read_back(folder, formats, self.file, groups)]
 
 
-def pack(add: Add, deriver: Deriver, events: Sequence[Prepared], state: State, ranging: Kernel | None = None) -> Packed:
-    """Write events, and the events derived from them in any order, to one data file; see `write_events`."""
-    derived = deriver.derive(events, state)
+def pack(
+    add: Add,
+    deriver: Deriver,
+    events: Sequence[Prepared],
+    state: State,
+    ranging: Kernel | None = None,
+    calls: ServiceCalls | None = None,
+) -> Packed:
+    """Write events, and the events derived from them in any order, to one data file; see `write_events`.
+
+    Args:
+        calls: of an earlier attempt with these events.
+    """
+    calls = calls or ServiceCalls()
+    with calls.attempt():
+        derived = deriver.derive(events, state)
     written = write_events(add, events, derived.events, ranging)
     descendants = state.descendants(channels_of(events))
-    return Packed(*written, replace(derived, events=[]), descendants, (*events, *derived.events))
+    return Packed(*written, replace(derived, events=[]), descendants, calls, (*events, *derived.events))
 
 
 def pack_all(

@@ -17,12 +17,14 @@ import time
 import uuid
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import TypeAlias, TypeVar
 
 from pbio_spark.channels.commits.commit import LONGEST_TURN, Transaction, Turn
 from pbio_spark.channels.commits.contents import Contents
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.deriver import Deriver
+from pbio_spark.channels.derive.timer import Period, PeriodTimer
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History, pause
 from pbio_spark.channels.log.state import State
@@ -57,19 +59,21 @@ Unless: TypeAlias = "Callable[[State], Published | None]"
 """Tells, by the state of the log, whether a batch need not be published, and its result."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Publisher:
     """Publishes events in one space.
 
     Attributes:
         folder, history, formats: of the space.
         deriver: makes the events of derived channels.
+        has_timer: whether it runs `period` for producers that have fallen quiet, as long as it exists.
     """
 
     folder: Folder
     history: History
     formats: FormatStore
     deriver: Deriver
+    has_timer: bool = True
 
     def publish(
         self,
@@ -128,7 +132,15 @@ class Publisher:
 
     def draft(self, events: Iterable[Sequence[Prepared] | Packed]) -> Draft:
         """The draft of a commit of events, given as for `publish`."""
-        return Draft(self.folder, self.history, self.formats, self.deriver, events)
+        return Draft(self.folder, self.history, self.formats, self.deriver, events, self._timer)
+
+    @cached_property
+    def _timer(self) -> PeriodTimer | None:
+        return PeriodTimer(self._run_periods) if self.has_timer else None
+
+    def _run_periods(self, due: list[Period]) -> None:
+        draft = Draft(self.folder, self.history, self.formats, self.deriver, (), self._timer, due)
+        self.commit(lambda state, holder: draft.append(state, None, holder))
 
     def commit(self, attempt: Callable[[State, str], T | None]) -> T:
         """Repeat an attempt to commit until it has a result; it takes the current state and this writer's name."""

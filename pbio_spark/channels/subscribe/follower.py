@@ -21,6 +21,7 @@ from pbio_spark.channels.position import Position
 from pbio_spark.channels.subscribe.data_files import gone_to_error, loss_to_error
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.reading import Piece
+from pbio_spark.channels.subscribe.refusals import Refusals
 from pbio_spark.errors import PbioError
 
 log = logging.getLogger("pbio_spark.channels")
@@ -40,6 +41,7 @@ class LogFollower:
         ids: of the channels that are read.
         infos: by ID, these channels, and those read until they were dropped.
         end: the position after all commits at the time of creation.
+        refusals: if set, is told of the refusals of these channels in the commits that are read.
         dropped: a channel read by name, and the version of the commit that dropped it, once read.
     """
 
@@ -80,6 +82,7 @@ class LogFollower:
         self._gone: dict[int, str] = {}
         """The names of dropped channels whose last events may not have been read yet."""
         self._warned: set[int] = set()
+        self.refusals: Refusals | None = None
         self._looked: tuple[LogOffset, int] | None = None
         """An offset without wanted events after it, up to a version."""
 
@@ -313,6 +316,10 @@ class LogFollower:
     def _entry_to_pieces(self, version: int, entry: Commit, start: LogOffset) -> Iterator[Piece]:
         if not isinstance(entry.change, Data):
             return
+        for status, reasons in (("refused", entry.change.refused), ("suspended", entry.change.suspended)):
+            for channel, reason in reasons:
+                if self.refusals is not None and channel in self.ids:
+                    self.refusals.tell(entry.change.source, status, reason)
         for group in self._history.groups(entry.change, self.ids | self._gone.keys()):
             placed = Placed(group, version, entry.time, entry.change.files[group.file].path)
             yield from self._group_to_pieces(placed, start)

@@ -75,7 +75,7 @@ def check_handlers(by_type: Mapping[Any, Any]) -> None:
         if not isinstance(type_, Record | Format | None):
             reason = f"the key of a handler, {repr(type_)[:80]}, is not a record type"
             raise PbioError("PBIO_BAD_OPTION", reason, hint=hint)
-        if not callable(handler):
+        if handler is not None and not callable(handler):
             raise PbioError("PBIO_BAD_OPTION", f"a handler cannot be {repr(handler)[:80]}", hint=hint)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import math
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -29,6 +30,7 @@ from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.options import Start, SubscriptionOptions, check_handlers, checked_start, seconds_of
 from pbio_spark.channels.subscribe.plan import PLACES, format_to_plan, split_place
 from pbio_spark.channels.subscribe.reading import Piece, Stretch
+from pbio_spark.channels.subscribe.refusals import Refusals
 from pbio_spark.channels.subscribe.skipping import Footers
 from pbio_spark.channels.subscribe.unfilled import refuse_unfilled
 from pbio_spark.channels.times import to_datetime
@@ -53,8 +55,8 @@ from pbio_spark.storage.backoff import Backoff
 log = logging.getLogger("pbio_spark.channels")
 
 Handler: TypeAlias = "Callable[[Event], object]"
-Handlers: TypeAlias = "Handler | Mapping[Any, Handler]"
-"""A handler, or one for each `Record` or `Format`, and under None one for the rest."""
+Handlers: TypeAlias = "Handler | Mapping[Any, Handler | None]"
+"""A handler, or one for each `Record` or `Format`, and under None one for the rest; None only asks for the type."""
 
 NEAREST = Policy(same_name=False)
 """How events match a subscriber's types: as in the paper, but ignoring names, since a channel has one."""
@@ -104,17 +106,36 @@ class Subscription:
         self._plans: dict[str, tuple[ReadPlan, str | None] | None] = {}
         self._units: dict[str | None, Units] = {}
         """For each type, the units of its events so far; at first those of the channel's own events."""
+        self._refusals = Refusals(info.name.partition(subscribers.ANONYMOUS)[0])
+        self._stop = math.inf
+        """The version of the first commit that is not read from this channel."""
+        self._begin(options)
+
+    @property
+    def refusals(self) -> dict[str, str]:
+        """By the name of a source, why it has refused or suspended the channel's code; each is a warning, too."""
+        return dict(self._refusals.reasons)
+
+    def _begin(self, options: SubscriptionOptions) -> None:
+        folder, history, info, name = self._folder, self._history, self.channel, self.name
         self._known = None if name is None or options.is_new else subscribers.read(folder, info.id, name)
-        self._is_dropped, now = self._look_up()
+        self._follow()
         if name is not None and self._known is None:
             self._check_former(name)
-        self._follower = LogFollower(folder, history, [now], fail_on_loss=self._fail_on_loss, known=info.id)
         self._footers = Footers(folder) if options.filter is not None and options.skip_blocks else None
         self._files = DataFiles(folder, history, fail_on_loss=self._fail_on_loss)
         position = self._find(options.start) if self._known is None else self._follower.checked(self._known.position)
         self.position = max(position, Position(info.id))  # nothing to wait for before the channel was created
         self._given = self._passed = self.position  # after the last event delivered, and the last one examined
         self.acknowledge()
+
+    def _follow(self) -> None:
+        """Read `channel` from now on."""
+        self._is_dropped, now = self._look_up()
+        self._follower = LogFollower(self._folder, self._history, [now], fail_on_loss=self._fail_on_loss, known=now.id)
+        self._follower.refusals = self._refusals
+        with self._history.lock:
+            self._refusals.look(self._history.state, now)
 
     def deliveries(self, timeout: Duration | None = 0) -> Iterator[Delivery]:
         """The events from `position` on, in batches; `position` is after each batch when it is delivered.
@@ -133,6 +154,7 @@ class Subscription:
         longest = seconds_of(timeout)
         while not self._is_closed:
             self._stay()
+            self._move_on()
             if self._read(self.position.version) is not None:
                 backoff.reset()
                 waited = 0.0
@@ -220,6 +242,9 @@ class Subscription:
         if self._known is not None and subscribers.is_due(self._known, time.time_ns() // 1000):
             self._acknowledge(self._known.name, self._known.position)
 
+    def _move_on(self) -> None:
+        """Between two commits: go to another channel, if the subscriber's events are there from now on."""
+
     def _pass_over(self) -> None:
         """Acknowledge unwanted events after the delivered ones: the subscriber will not do so itself, and a publisher
         would wait in vain."""
@@ -262,10 +287,9 @@ class Subscription:
         check_handlers(by_type)
         types = [type_ for type_ in by_type if type_ is not None]
         self._types = dict(records_to_targets(type_.record if isinstance(type_, Format) else type_ for type_ in types))
-        self._handlers = {name: by_type[type_] for name, type_ in zip(self._types, types, strict=True)}
-        if None in by_type:
-            self._handlers[None] = by_type[None]
-        self._takes_rest = None in self._handlers and bool(self._types)
+        named = zip([*self._types, None], [*types, None], strict=True)
+        self._handlers = {name: handler for name, type_ in named if (handler := by_type.get(type_)) is not None}
+        self._takes_rest = None in by_type and bool(self._types)
         own = channel_format(self.channel, self._formats)
         if self._on_unfilled in (None, "fail"):
             is_strict = self._on_unfilled == "fail"
@@ -325,7 +349,7 @@ class Subscription:
             version += 1
             if not waiting:
                 self.position = Position(version)
-            if not self._follower.is_near(version):
+            if version >= self._stop or not self._follower.is_near(version):
                 break
         yield from self._deliver_pieces(waiting)
         self.position = Position(version)

@@ -255,7 +255,8 @@ def _task_writer(space: ChannelSpace, options: Options, schema: pa.Schema, infos
             nulls=nulls,
             null_value=options.null_value,
         )
-        publisher = replace(space.publisher, deriver=Deriver(space.formats, Source(services=options.services)))
+        deriver = Deriver(space.formats, Source(services=options.services))
+        publisher = replace(space.publisher, deriver=deriver, has_timer=False)  # workers outlive their queries
         columns = Columns(
             options.channel_column, options.producer_column, options.sequence_column, options.event_time_column
         )

@@ -13,7 +13,7 @@ from typing import Any
 
 import ecode
 from ecode.types import INT64, Record
-from pbio_spark.channels import ChannelSpace
+from pbio_spark.channels import ChannelSpace, Source
 from pbio_spark.channels.commits.commit import Change, Create, Data, Drop, Held, Made, Replace, Share
 from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, block_to_inputs, block_to_record
 from tests.channels.spaces import everything
@@ -204,7 +204,10 @@ class Replay:
                 continue
             how = known.ways[known.version].how
             came = arrived[how.parent]
-            if not came or (number not in made_by and self.is_suspended(number, data.source)):
+            is_timed = how.period is not None and not any(self.published.get((one, version)) for one in self.channels)
+            if not (came or (is_timed and number in made_by)) or (
+                number not in made_by and self.is_suspended(number, data.source)
+            ):
                 assert number not in made_by, f"{known.name} was derived in {version} from nothing"
                 continue
             if number in refused:
@@ -212,7 +215,7 @@ class Replay:
             assert number in made_by, f"{known.name} was not derived in {version}"
             made = made_by[number]
             assert made.version >= (known.version if time >= known.until else known.since), "derived in an old way"
-            arrived[number] = self.derive(version, number, came, made, after)
+            arrived[number] = self.derive(version, number, came, made, after, data.source)
         for (channel, producer), held in after.items():
             self.check_held(version, self.channels[channel], producer, held)
         for channel, _ in data.suspended:
@@ -225,22 +228,25 @@ class Replay:
         came: list[tuple[str, Values]],
         made: Made,
         after: dict[tuple[int, str], Held],
+        source: str,
     ) -> list[tuple[str, Values]]:
         known = self.channels[number]
         way = known.ways[made.version]
         found: list[tuple[str, Values]] = []
         trapped = refused = 0
-        for producer in dict.fromkeys(producer for producer, _ in came):
+        holders = {producer or Source(source).holder: producer for producer, _ in came}
+        quiet = {who: "" if who.startswith("\t") else who for channel, who in after if channel == number}
+        for holder, producer in (quiet | holders).items():
             # Code that took over from other code has the state that both declare.
-            kept = known.kept[producer] = way.fresh() | known.kept.get(producer, {})
+            kept = known.kept[holder] = way.fresh() | known.kept.get(holder, {})
             queue = []
             for _, values in (one for one in came if one[0] == producer):
                 event, is_trapped = way.chain(("filter", "transform"), values, kept)
                 trapped += is_trapped
                 refused += event is None and not is_trapped
                 queue += [] if event is None else [event]
-            before = known.ran.get(producer, 0)
-            ran = known.ran[producer] = after[number, producer].ran if (number, producer) in after else before
+            before = known.ran.get(holder, 0)
+            ran = known.ran[holder] = after[number, holder].ran if (number, holder) in after else before
             if way.how.period is not None and before and ran > before:
                 assert ran - before >= way.how.every
                 more, is_trapped = way.run_period(kept)

@@ -9,6 +9,7 @@ import pytest
 
 from ecode.types import FLOAT64, INT32, STRING, Field, record
 from pbio_spark.channels import Channel, ChannelSpace, DerivationReport, Source, derivations_to_arrow
+from tests.channels.clock import Clock
 
 STOCK = record("stock", [Field("name", STRING), Field("price", FLOAT64), Field("volume", INT32)])
 
@@ -117,17 +118,19 @@ def test_what_code_costs_is_said(stocks: Channel) -> None:
     assert derivations_to_arrow(space.derivations()).column("cost").null_count == 1
 
 
-def test_events_of_period_do_not_hide_the_refused_ones(stocks: Channel) -> None:
-    stocks.space.derive_channel("twice", "stocks", period="{ return emitted < 3 ? 2 : 0; }", every=1e-6)
+def test_events_of_period_do_not_hide_the_refused_ones(stocks: Channel, clock: Clock) -> None:
+    stocks.space.derive_channel("twice", "stocks", period="{ return emitted < 3 ? 2 : 0; }", every="1h")
     for _ in range(2):  # the first begins to wait
+        clock.go(hours=1)
         stocks.submit([{"name": "x", "price": 1.0, "volume": 1}])
     [row] = stocks.space.derivations()
     assert (row.seen, row.made, row.refused) == (2, 5, 0)
     some = "{ output.volume = emitted; return emitted < 3 ? 2 : 0; }"
     few = stocks.space.derive_channel(
-        "few", "stocks", filter="{ return 0; }", dequeue="{ return input.volume > 0; }", period=some, every=1e-6
+        "few", "stocks", filter="{ return 0; }", dequeue="{ return input.volume > 0; }", period=some, every="1h"
     )
     for _ in range(2):
+        clock.go(hours=1)
         stocks.submit([{"name": "x", "price": 1.0, "volume": 1}] * 4)
     again = ChannelSpace.open(stocks.space.root)
     [row] = [one for one in again.derivations() if one.channel == "few"]

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from ecode.types import FLOAT64, INT32, STRING, Field, record
-from pbio_spark.channels import Channel, ChannelSpace, EagerSubscription, Event
+from pbio_spark.channels import Channel, ChannelSpace, EagerSubscription, Event, Source
 from pbio_spark.channels.derive.modulator import Modulator
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.errors import PbioError
@@ -71,13 +71,56 @@ def test_equal_code_is_one_channel_until_the_last_subscriber_leaves(stocks: Chan
     stocks.submit(rows(60))
     assert [event.values["price"] for event in second.events()] == [60]
     third = eager(stocks, None, DEAR)
-    with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION.*share"):
-        second.replace(BOUND)
+    second.replace(BOUND)
     third.close()
     second.close()
     second.close()
     own.close()
     assert names(stocks.space) == ["stocks"]
+
+
+@pytest.mark.parametrize("name", [None, "desk"])
+def test_shared_code_is_replaced_for_one_subscriber(stocks: Channel, name: str | None) -> None:
+    seen: list[Any] = []
+    other = eager(stocks, None, DEAR)
+    mine = eager(stocks, seen.append, DEAR, name=name, demodulator=lambda event: event.values["price"])
+    stocks.submit(rows(10, 60))
+    mine.replace(AMOUNT, demodulator=lambda event: event.values)
+    stocks.submit(rows(20, 70))
+    with eager(stocks, None, AMOUNT):
+        mine.replace(DEAR, demodulator=lambda event: -event.values["price"])
+    stocks.submit(rows(30, 80))
+    mine.run()
+    assert seen == [60, {"amount": 40}, {"amount": 140}, -80]
+    assert [event.values["price"] for event in other.events()] == [60, 70, 80]
+    assert names(stocks.space) == ["stocks", "stocks"]
+    mine.unsubscribe()
+    other.close()
+    assert names(stocks.space) == ["stocks"]
+
+
+def test_a_named_subscriber_returns_with_the_code_that_replaced_shared_code(stocks: Channel) -> None:
+    with eager(stocks, None, DEAR), eager(stocks, None, DEAR, name="desk") as mine:
+        mine.replace(BOUND, demodulator=None)
+        stocks.submit(rows(70))
+    assert [event.values["price"] for event in eager(stocks, None, BOUND, name="desk").events()] == [70]
+
+
+def test_code_that_was_replaced_is_not_shared_with_a_later_subscriber(stocks: Channel) -> None:
+    eager(stocks, None, DEAR).replace(filter="{ return 1; }")
+    later = eager(stocks, None, DEAR)
+    stocks.submit(rows(10, 60))
+    assert [event.values["price"] for event in later.events()] == [60]
+
+
+def test_a_subscriber_hears_that_a_source_refuses_its_code(stocks: Channel, caplog: pytest.LogCaptureFixture) -> None:
+    mine = eager(stocks, None, Modulator(filter="{ return clock() > 0; }", services=["clock"]))
+    for source in (Source("plain"), Source("plain"), Source("kind", services=["clock"])):
+        ChannelSpace.open(stocks.space.root, source=source).channel("stocks").submit(rows(1))
+    assert len(list(mine.events())) == 1
+    assert list(mine.refusals) == ["plain"]
+    assert caplog.text.count("the source plain has refused this reader's code on stocks") == 1
+    assert "does not grant the service 'clock'" in mine.refusals["plain"]
 
 
 def test_code_with_state_or_parameters_belongs_to_one_subscriber(stocks: Channel) -> None:

@@ -16,6 +16,7 @@ from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, EXPIRE_AFTER
 from pbio_spark.channels.presence.watch import release
 from pbio_spark.channels.subscribe.offset import LogOffset
+from pbio_spark.channels.subscribe.refusals import Refusals
 from pbio_spark.errors import PbioError
 
 if TYPE_CHECKING:
@@ -68,7 +69,7 @@ class EagerStream:
         self._resumed: tuple[LogOffset, LogOffset] | None = None
         self._looked = time.monotonic()
         self._asked = time.monotonic()
-        self._told: set[tuple[str | None, str, str | None]] = set()
+        self._refusals = Refusals(parent.name)
         self._expire_after = QUERY_PRESENCE if name is None or name.startswith(ANONYMOUS) else EXPIRE_AFTER
         self.info, self.name, self.is_new = space.attach(parent, modulator, name, self._expire_after)
 
@@ -115,22 +116,8 @@ class EagerStream:
         if time.monotonic() - self._asked < ASK_EVERY:
             return
         self._asked = time.monotonic()
-        for report in self._space.derivations():
-            what = report.source, report.status, report.reason
-            if (
-                report.channel == self.info.name
-                and report.status in ("refused", "suspended")
-                and what not in self._told
-            ):
-                self._told.add(what)
-                log.warning(
-                    "%s: the source %s has %s this reader's code on %s, and makes no events for it: %s",
-                    self._space.root,
-                    report.source,
-                    report.status,
-                    report.parent,
-                    report.reason,
-                )
+        with self._space.history.lock:
+            self._refusals.look(self._space.history.catch_up(), self.info)
 
     def leave(self) -> None:
         """Leave: with the last reader, the code is removed. For a reader with a name, nothing changes."""

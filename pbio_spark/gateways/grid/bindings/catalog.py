@@ -16,7 +16,7 @@ from pbio_spark.gateways.grid.values.compiled import EventWriter
 from pbio_spark.gateways.grid.values.plan import ACCURACY, TIME, EventPlan, record_to_plan
 
 DIRECTORY = "gateways"
-"""The channel in which gateways register; it is not offered as an event."""
+"""The channel in which gateways register; it is not offered as an event, but a query of this name lists them."""
 
 
 class Catalog:

@@ -15,8 +15,11 @@ from typing import Any
 from ecode.types import INT32, INT64, STRING, Array, Field, Notes, record
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
-from pbio_spark.gateways.grid.bindings.catalog import DIRECTORY
+from pbio_spark.formats.record_json import json_to_record
+from pbio_spark.gateways.grid.bindings.catalog import DIRECTORY, Catalog
+from pbio_spark.gateways.grid.bindings.wishes import unknown
 from pbio_spark.gateways.grid.protocol.messages import EventName
+from pbio_spark.gateways.grid.protocol.nodes import XmlElement, parse
 
 log = logging.getLogger("pbio_spark.gateways")
 
@@ -32,6 +35,14 @@ _ENTRY = record(
         Field("names", Array(STRING, ("count",))),
         Field("namespaces", Array(STRING, ("count",))),
     ],
+)
+
+_ANSWER = json_to_record(
+    {
+        DIRECTORY: {"Producer": "producer[]"},
+        "producer": {"Address": "string", "Expires": "timestamp", "Event": "event[]"},
+        "event": {"Name": "string", "NameSpace": "string"},
+    }
 )
 
 
@@ -66,6 +77,29 @@ def gateways(space: ChannelSpace, now: datetime | None = None) -> list[GatewayEn
         entry = GatewayEntry(values["address"], tuple(EventName(*one) for one in names), values["expires"])
         found[entry.address] = entry
     return [found[address] for address in sorted(found) if found[address].expires > moment]
+
+
+def query_directory(catalog: Catalog, parameters: XmlElement) -> XmlElement:
+    """The active gateways as one event; with the parameter `Offers`, those that have events of that name.
+
+    Raises PBIO_REFUSED for other parameters.
+    """
+    wanted = set()
+    for child in parameters.children:
+        if child.name != "Offers":
+            raise unknown(child.name, ["Offers"])
+        wanted.add(child.text.strip())
+    producers = [
+        {
+            "Address": entry.address,
+            "Expires": entry.expires,
+            "Event": [{"Name": name.name, "NameSpace": name.namespace} for name in entry.names],
+        }
+        for entry in gateways(catalog.space)
+        if wanted <= {name.name for name in entry.names}
+    ]
+    writer = catalog.writer(EventName(DIRECTORY), _ANSWER)
+    return parse(writer.write({"Producer": producers}, datetime.now(UTC)).encode())
 
 
 class DirectoryEntry:

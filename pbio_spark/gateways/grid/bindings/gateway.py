@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 from pbio_spark.channels import Channel, ChannelSpace, Position
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.bindings.archive import Archive, Inflow, is_other, other_to_error
-from pbio_spark.gateways.grid.bindings.catalog import Catalog, node_to_record
-from pbio_spark.gateways.grid.bindings.directory import DirectoryEntry
+from pbio_spark.gateways.grid.bindings.catalog import DIRECTORY, Catalog, node_to_record
+from pbio_spark.gateways.grid.bindings.directory import DirectoryEntry, query_directory
 from pbio_spark.gateways.grid.bindings.feed import Feed
 from pbio_spark.gateways.grid.bindings.named import NamedSubscribers
 from pbio_spark.gateways.grid.bindings.news import News
@@ -102,11 +102,13 @@ class GridGateway(Role):
         return await asyncio.to_thread(self._catalog.names)
 
     async def queried(self, session: Session, request: QueryRequest) -> XmlElement:
-        """Implements `Role`: the last event of the channel."""
+        """Implements `Role`: the last event of the channel, or the directory."""
         return await asyncio.to_thread(self._query, request.parameters)
 
     def _query(self, parameters: XmlElement) -> XmlElement:
         name = self._catalog.asked(parameters)
+        if name == EventName(DIRECTORY):
+            return query_directory(self._catalog, parameters)
         channel, wish = self._wish(name, parameters)
         if wish.filter is not None or wish.after is not None or wish.subscriber is not None or wish.others:
             reason = "a query takes no parameters but Fields; Period and Count are ignored"

@@ -237,6 +237,26 @@ def test_a_stop_ends_subscriptions_in_order_and_keeps_what_came(tmp_path: Path) 
     assert loads_in(space) == [*range(10)]
 
 
+def test_a_consumer_asks_one_gateway_for_all(tmp_path: Path) -> None:
+    space = new_space(tmp_path)
+
+    async def main() -> None:
+        async with serving(space, entry=60.0) as first:
+            await asyncio.to_thread(space.create_channel, "weather", LOAD)
+            async with serving(space, entry=60.0) as second:
+                consumer = await GridConsumer.connect(first, TYPES)
+                everyone = str((await consumer.query("gateways")).values)
+                assert first in everyone
+                assert second in everyone
+                some = str((await consumer.query("gateways", {"Offers": "weather"})).values)
+                assert (first in some, second in some, NAME in some) == (False, True, True)
+                with pytest.raises(PbioError, match="did you mean 'Offers'"):
+                    await consumer.query("gateways", {"Offer": "weather"})
+                await consumer.close()
+
+    asyncio.run(main())
+
+
 def test_the_directory_knows_the_gateways_that_are_there(tmp_path: Path) -> None:
     space = new_space(tmp_path)
     assert gateways(space) == []

@@ -174,6 +174,18 @@ class Run:
             if status:
                 self._make_room(status)
 
+    def repeater(self) -> Callable[[], bool | None]:
+        """For a run of one event without state or outputs: a function that runs it anew, over whatever its memory then
+        holds. It returns whether the event has passed; None if it has trapped, or needs more room."""
+        entry, table = self.program.kernel.load(), self.table
+        progress, zeros, passed = self._progress.data, (0 * self._progress).data, self.memory["passed"].data
+
+        def again() -> bool | None:
+            progress[:] = zeros
+            return None if entry(1, table.address) or progress[2] else passed[0] != 0
+
+        return again
+
     @property
     def done(self) -> int:
         """How many events have run."""

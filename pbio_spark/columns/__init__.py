@@ -10,6 +10,7 @@ programs  E-code between records and rows: transforms and filters
 files     files -> batches of one schema, bad records by mode
 rows      rows -> records
 row_encoder  few rows -> records, without Arrow
+row_decoder  and back
 values    records as binary values, both ways
 checksums  the CRC-32 of each of many records
 
@@ -91,6 +92,7 @@ if TYPE_CHECKING:
     from pbio_spark.columns.programs.routes import records_to_targets as records_to_targets
     from pbio_spark.columns.programs.routes import rejection_to_error as rejection_to_error
     from pbio_spark.columns.programs.together import decode_apart as decode_apart
+    from pbio_spark.columns.programs.together import one_by_one as one_by_one
     from pbio_spark.columns.programs.together import runs_apart as runs_apart
     from pbio_spark.columns.programs.together import select_apart as select_apart
     from pbio_spark.columns.programs.together import select_together as select_together
@@ -103,6 +105,8 @@ if TYPE_CHECKING:
     from pbio_spark.columns.programs.unfilled import schema_to_paths as schema_to_paths
     from pbio_spark.columns.programs.unfilled import struct_at as struct_at
     from pbio_spark.columns.programs.unfilled import suggestion as suggestion
+    from pbio_spark.columns.row_decoder import RowDecoder as RowDecoder
+    from pbio_spark.columns.row_decoder import format_to_row_decoder as format_to_row_decoder
     from pbio_spark.columns.row_encoder import RowEncoder as RowEncoder
     from pbio_spark.columns.row_encoder import format_to_row_encoder as format_to_row_encoder
     from pbio_spark.columns.rows import Rows as Rows

@@ -1,15 +1,17 @@
 """Single rows -> records, without Arrow, whose columns cost more than all else if rows are few.
 
-Writes what the kernel of `encode` writes for the same plan, and leaves it whatever that might refuse or convert.
+Writes what the kernel of `encode` writes for the same plan, and leaves it whatever that might refuse or convert. The
+plan becomes the text of one Python function; names and other values of the format are its constants, never its text.
 """
 
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from datetime import UTC, date, datetime, timedelta
 from itertools import accumulate
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 import pyarrow as pa
@@ -38,225 +40,42 @@ from pbio_spark.wire.images import align
 FEW_ROWS = 100
 """The most rows that cost less without Arrow."""
 
-_pack_head = struct.Struct(">Q").pack_into
-_DATA_ITEM = 3 << 56
+DATA_ITEM = 3 << 56
 """The kind of a data item, before the six bytes of its length (ffs-wire-format 2.2)."""
-_CODES = {"float32": "f", "float64": "d", "int8": "b", "int16": "h", "int32": "i", "int64": "q"}
-_CODES |= {f"u{name}": code.upper() for name, code in _CODES.items() if name.startswith("int")}
+CODES = {"float32": "f", "float64": "d", "int8": "b", "int16": "h", "int32": "i", "int64": "q"}
+CODES |= {f"u{name}": code.upper() for name, code in CODES.items() if name.startswith("int")}
 """The codes of the module `struct`, by the names of memory types."""
 _EXACT = 1 << 24
 """Every float holds the integers up to this one."""
-_MICROSECOND = timedelta(microseconds=1)
-
-Write: TypeAlias = "Callable[[Any, bytearray, int], object]"
-"""Writes a value into an item, given where the image of its node begins there."""
 
 
 class _ForKernelError(Exception):
-    """A node or a value that is left to the kernel."""
+    """A node that is left to the kernel."""
 
 
 class RowEncoder:
-    """Rows -> data items of a file."""
+    """Rows -> data items of a file.
+
+    Attributes:
+        item: the item of a row; None unless it is a `dict` of all columns, with values of the types that tables show.
+        source: its text.
+    """
 
     def __init__(self, plan: EncodePlan) -> None:
-        self._plan, form = plan, plan.format
-        self._order = "<" if form.byte_order == "little" else ">"
-        self._origin = ITEM_HEAD + form.header_size
-        size = align(len(plan.blank)) if form.is_variant else len(plan.blank)
-        self._blank = bytes(ITEM_HEAD) + header_to_bytes(form, 0) + bytes(size)
-        at, word = length_word(form)
-        self._longest = 1 << 8 * min(form.pointer_size, word or 8)
-        self._length = struct.Struct(self._order + ("I" if word == 4 else "Q")).pack_into if word else None
-        self._length_at = ITEM_HEAD + at
-        self._write = self._structure(plan.nodes, plan.schema, plan.blank, 0)
+        self._plan, text = plan, _Text(plan)
+        self.source = "\n".join(text.lines)
+        exec(compile(self.source, "<row encoder>", "exec"), text.constants)  # noqa: S102 - see the module's docstring
+        self.item: Callable[[Any], bytearray | None] = text.constants["item"]
 
     def __reduce__(self) -> tuple[Callable[..., Any], tuple[Any, ...]]:
         return format_to_row_encoder, (self._plan.format, self._plan.schema)
 
-    def item(self, row: Any) -> bytearray | None:
-        """The item of a row; None unless it is a `dict` of all columns, with values of the types that tables show."""
-        out = bytearray(self._blank)
-        try:
-            self._write(row, out, self._origin)
-        except (_ForKernelError, KeyError, TypeError, ValueError, OverflowError, struct.error):
-            return None
-        size = len(out) - self._origin
-        if size >= self._longest:
-            return None
-        _pack_head(out, 0, _DATA_ITEM + len(out) - ITEM_HEAD)
-        if self._length is not None:
-            self._length(out, self._length_at, size)
-        return out
-
     def encode(self, rows: Sequence[Any]) -> Encoded | None:
         """The items of some rows; None if `item` has none for one of them."""
-        items = [item for row in rows if (item := self.item(row)) is not None]
+        items = list(filter(None, map(self.item, rows)))
         if len(items) < len(rows):
             return None
         return Encoded(pa.py_buffer(b"".join(items)), np.array([0, *accumulate(map(len, items))], np.int64))
-
-    def _structure(self, nodes: Sequence[Node], fields: Sequence[pa.Field], blank: bytes, offset: int) -> Write:
-        """One call packs the plain numbers of a structure; its other nodes follow in their order."""
-        _require(not any(blank))
-        numbers = sorted((n for n in nodes if isinstance(n, Number) and self._plain(n)), key=lambda n: n.place.offset)
-        flagged = {node.column for node in nodes if isinstance(node, Flag)}
-
-        def name_of(column: int | None) -> str:
-            _require(column is not None)
-            return str(fields[self._plan.columns[column or 0].child or 0].name)
-
-        names, types = [name_of(n.column) for n in numbers], [self._plain(n) for n in numbers]
-        nullable, count = [n.column in flagged for n in numbers], len(fields)
-        codes, at = "", 0
-        for number in numbers:
-            codes += f"{number.place.offset - at}x{_CODES[number.place.type]}"
-            at = number.place.offset + number.place.size
-        pack = struct.Struct(self._order + codes).pack_into
-        bits = {name_of(node.column): node for node in nodes if isinstance(node, Flag)}
-        others = [
-            (name_of(_column(node)), self._node(node), _column(node) in flagged or isinstance(node, Text | Deref))
-            for node in nodes
-            if not isinstance(node, Flag | NullMarks) and node not in numbers
-        ]
-        _require(len({*names, *(name for name, _, _ in others)}) == count > 0)
-
-        def write(row: Any, out: bytearray, at: int) -> None:
-            if type(row) is not dict or len(row) != count:
-                raise _ForKernelError
-            at += offset
-            values, has_null = list(map(row.__getitem__, names)), False
-            if list(map(type, values)) != types:
-                values, has_null = list(map(_coerced, values, types, nullable)), True
-            pack(out, at, *values)
-            for name, other, may_be_null in others:
-                if (value := row[name]) is not None:
-                    other(value, out, at)
-                else:
-                    _require(may_be_null)
-                    has_null = True
-            if has_null:
-                for name, flag in bits.items():
-                    if row[name] is None:
-                        out[at + flag.offset] |= flag.bit
-
-        return write
-
-    def _node(self, node: Node, blank: bytes = b"") -> Write:
-        match node:
-            case Number():
-                return self._number(node)
-            case Count(place):
-                pack = self._struct(place).pack_into
-                _require(
-                    all(isinstance(one, Items) or (isinstance(one, Chars) and not one.is_text) for one in node.nodes)
-                )
-                return lambda value, out, at: pack(out, at + place.offset, _at_most(len(value), node.high))
-            case Text(_, slot):
-                return self._text(slot)
-            case Structure(int(column), offset, nodes):
-                return self._structure(nodes, self._plan.columns[column].type, blank, offset)
-            case Deref(_, slot, image, Number() | Structure() as target):
-                room, inner = self._room(slot), self._node(target, image)
-                return lambda value, out, at: inner(value, out, room(image, out, at))
-            case Chars(column, int(offset), int(extent), True, None, False):
-                return lambda value, out, at: _put(out, at + offset, _characters(value, extent))
-            case Chars(column, _, _, False, _, False) if pa.types.is_binary(self._plan.columns[column].type):
-                run = self._run(node.place, node.extent)
-                return lambda value, out, at: run(_of(value, bytes), len(value), out, at)
-            case Items(extents=(_,), stride=None, item=Number() | Text() | Structure()):
-                return self._items(node)
-        raise _ForKernelError
-
-    def _plain(self, node: Number) -> type | None:
-        """The type of Python whose values are packed as the column would be; None if there is none."""
-        column = self._plan.columns[node.column]
-        if node.place.type not in _CODES or column.symbols:
-            return None
-        if pa.types.is_boolean(column.type):
-            return bool if node.load == "bool" else None
-        if pa.types.is_floating(column.type):
-            return float if node.load == node.place.type else None
-        if not pa.types.is_integer(column.type) or "int" not in node.place.type:
-            return None
-        held, field = np.iinfo(node.load), np.iinfo(node.place.type)
-        return int if held.min <= field.min and field.max <= held.max else None
-
-    def _number(self, node: Number) -> Write:
-        column, plain = self._plan.columns[node.column], self._plain(node)
-        pack, offset = self._struct(node.place).pack_into, node.place.offset
-        if plain is not None:
-            return lambda value, out, at: pack(out, at + offset, _coerced(value, plain, False))
-        if column.symbols:
-            numbers: Mapping[str, int] = dict(column.symbols)
-            return lambda value, out, at: pack(out, at + offset, numbers[_of(value, str)])
-        if pa.types.is_date32(column.type):
-            return lambda value, out, at: pack(out, at + offset, (_of(value, date) - date(1970, 1, 1)).days)
-        _require(pa.types.is_timestamp(column.type) and column.type.unit == "us")
-        epoch = datetime(1970, 1, 1, tzinfo=UTC if column.type.tz else None)
-        return lambda value, out, at: pack(out, at + offset, (_of(value, datetime) - epoch) // _MICROSECOND)
-
-    def _text(self, slot: Load) -> Write:
-        point, offset, origin = self._struct(slot).pack_into, slot.offset, self._origin
-
-        def write(value: Any, out: bytearray, at: int) -> None:
-            if type(value) is not str or "\0" in value:
-                raise _ForKernelError
-            point(out, at + offset, len(out) - origin)
-            out += value.encode()
-            out.append(0)
-
-        return write
-
-    def _items(self, node: Items) -> Write:
-        _require(pa.types.is_list(self._plan.columns[node.columns[0]].type))
-        run, item, size = self._run(node.place, node.extents[0]), self._node(node.item, node.blank), len(node.blank)
-        plain = self._plain(node.item) if isinstance(node.item, Number) else None
-        code = _CODES[node.item.place.type] if isinstance(node.item, Number) else "B"
-        dtype = np.dtype(self._order + code)
-
-        def write(value: Any, out: bytearray, at: int) -> None:
-            if type(value) is np.ndarray and plain in (int, float) and value.dtype == dtype and value.ndim == 1:
-                run(value.tobytes(), len(value), out, at)
-            elif set(map(type, _of(value, list))) == {plain}:
-                run(struct.pack(f"{self._order}{len(value)}{code}", *value), len(value), out, at)
-            else:
-                first = run(bytes(size * len(value)), len(value), out, at)
-                for i, one in enumerate(value):
-                    item(one, out, first + i * size)
-
-        return write
-
-    def _run(self, place: int | Load, extent: int | Load) -> Callable[[bytes, int, bytearray, int], int]:
-        """What writes the bytes of an array of so many elements, and returns where they are."""
-        room = None if isinstance(place, int) else self._room(place)
-        read = None if isinstance(extent, int) else self._struct(extent).unpack_from
-
-        def write(data: bytes, count: int, out: bytearray, at: int) -> int:
-            _require(count == (extent if read is None else read(out, at + extent.offset)[0]))  # type: ignore[union-attr]
-            if room is not None:
-                return room(data, out, at) if data else 0
-            assert isinstance(place, int)
-            _put(out, at + place, data)
-            return at + place
-
-        return write
-
-    def _room(self, slot: Load) -> Callable[[bytes, bytearray, int], int]:
-        """What appends the target of a slot, and returns where it is."""
-        point, origin = self._struct(slot).pack_into, self._origin
-
-        def append(data: bytes, out: bytearray, at: int) -> int:
-            out += bytes((origin - len(out)) % 8)
-            point(out, at + slot.offset, (start := len(out)) - origin)
-            out += data
-            return start
-
-        return append
-
-    def _struct(self, place: Load) -> struct.Struct:
-        _require(place.type in _CODES)
-        return struct.Struct(self._order + _CODES[place.type])
 
 
 def format_to_row_encoder(format: Format, schema: pa.Schema) -> RowEncoder | None:  # noqa: A002
@@ -267,8 +86,188 @@ def format_to_row_encoder(format: Format, schema: pa.Schema) -> RowEncoder | Non
     """
     try:
         return RowEncoder(format_to_encode_plan(format, schema))
-    except _ForKernelError:
+    except (_ForKernelError, SyntaxError):  # Python limits the depth of blocks
         return None
+
+
+class _Text:
+    """The function `item`. A `value` is the name of a variable, and `at` an expression: where its image is in `out`."""
+
+    def __init__(self, plan: EncodePlan) -> None:
+        self._plan, form = plan, plan.format
+        self._order, self._origin = "<" if form.byte_order == "little" else ">", ITEM_HEAD + form.header_size
+        self.lines: list[str] = []
+        self.constants: dict[str, Any] = {"date": date, "datetime": datetime, "ndarray": np.ndarray, "struct": struct}
+        self._depth = self._variables = 0
+        size = align(len(plan.blank)) if form.is_variant else len(plan.blank)
+        blank = struct.pack(">Q", DATA_ITEM + form.header_size + size) + header_to_bytes(form, 0) + bytes(size)
+        at, word = length_word(form)
+        with self._block("def item(row)"):
+            with self._block("try"):
+                self._line(f"out = bytearray({self._constant(blank)})")
+                self._structure(plan.nodes, plan.schema, plan.blank, "row", str(self._origin))
+            self._line("except (KeyError, TypeError, ValueError, OverflowError, struct.error): return None")
+            if word:
+                size_ = self._new(f"len(out) - {self._origin}")
+                self._unless(f"{size_} < {1 << 8 * min(form.pointer_size, word)}")
+                head = self._constant(struct.Struct(">Q").pack_into)
+                self._line(f"{head}(out, 0, {size_} + {DATA_ITEM + form.header_size})")
+                self._put(Load(at, f"uint{8 * word}"), str(ITEM_HEAD), size_)
+            self._line("return out")
+
+    def _structure(self, nodes: Sequence[Node], fields: Sequence[pa.Field], blank: bytes, value: str, at: str) -> None:
+        """One call packs the numbers of a structure; then come its bits for nulls, and its other nodes in order."""
+        columns = [column for column in dict.fromkeys(map(_column, nodes)) if column is not None]
+        _require(not any(blank) and len(columns) == len(fields) > 0 and all(_column(n) is not None for n in nodes))
+        self._unless(f"type({value}) is dict and len({value}) == {len(fields)}")
+        names = (fields[self._plan.columns[column].child or 0].name for column in columns)
+        own = {c: self._new(f"{value}[{self._constant(name)}]") for c, name in zip(columns, names, strict=True)}
+        flags = {node.column: node for node in nodes if isinstance(node, Flag)}
+        codes, end, packed, counts = "", 0, [], {}
+        for node in sorted((n for n in nodes if isinstance(n, Number | Count)), key=lambda n: n.place.offset):
+            _require(node.place.type in CODES)
+            column = _column(node) or 0
+            packed.append(number := self._new("0") if column in flags else self._new())
+            with self._block(f"if {own[column]} is not None" if column in flags else None):
+                made = self._number(node, own[column]) if isinstance(node, Number) else self._count(node, own[column])
+                self._line(f"{number} = {made}")
+            codes += f"{node.place.offset - end}x{CODES[node.place.type]}"
+            end, counts[node.place.offset] = node.place.offset + node.place.size, number
+        if packed:
+            pack = self._constant(struct.Struct(self._order + codes).pack_into)
+            self._line(f"{pack}(out, {at}, {', '.join(packed)})")
+        for column, flag in flags.items():
+            self._line(f"if {own[column]} is None: out[{at} + {flag.offset}] |= {flag.bit}")
+        for other in nodes:
+            if not isinstance(other, Number | Count | Flag | NullMarks):
+                column = _column(other) or 0
+                may_be_null = column in flags or isinstance(other, Text | Deref)
+                with self._block(f"if {own[column]} is not None" if may_be_null else None):
+                    self._node(other, own[column], at, counts)
+
+    def _node(self, node: Node, value: str, at: str, counts: dict[int, str], blank: bytes = b"") -> None:
+        """`counts` has the variables of the numbers of the structure, by their offsets."""
+        match node:
+            case Number():
+                self._put(node.place, at, self._number(node, value))
+            case Text(_, slot):
+                self._unless(f"type({value}) is str and '\\0' not in {value}")
+                self._put(slot, at, f"len(out) - {self._origin}")
+                self._line(f"out += {value}.encode(); out.append(0)")
+            case Structure(int(column), offset, nodes):
+                self._structure(nodes, self._plan.columns[column].type, blank, value, f"{at} + {offset}")
+            case Deref(_, slot, image, Number() | Structure() as target):
+                self._node(target, value, self._bytes(slot, at, self._constant(image)), counts, image)
+            case Chars(_, int(offset), int(extent), True, None, False):
+                self._unless(f"type({value}) is str and len(text := {value}.encode()) <= {extent} and 0 not in text")
+                self._bytes(offset, at, "text")
+            case Chars(column, place, extent, False, _, False) if pa.types.is_binary(self._plan.columns[column].type):
+                self._unless(f"type({value}) is bytes and len({value}) == {_extent(extent, counts)}")
+                with self._block(f"if {value}"):
+                    self._bytes(place, at, value)
+            case Items(extents=(extent,), stride=None, item=Number() | Text() | Structure()):
+                self._items(node, value, at, _extent(extent, counts))
+            case _:
+                raise _ForKernelError
+
+    def _items(self, node: Items, value: str, at: str, count: str) -> None:
+        _require(pa.types.is_list(self._plan.columns[node.columns[0]].type))
+        item, size, is_array = node.item, len(node.blank), "False"
+        plain = self._plain(item) if isinstance(item, Number) else None
+        if isinstance(item, Number) and plain in ("int", "float"):
+            dtype = self._constant(np.dtype(self._order + CODES[item.place.type]))
+            is_array = f"type({value}) is ndarray and {value}.dtype == {dtype} and {value}.ndim == 1"
+        self._unless(f"(type({value}) is list or {is_array}) and len({value}) == {count}")
+        self._line(f"if not len({value}): pass")
+        if isinstance(item, Number) and plain is not None:
+            with self._block(f"elif type({value}) is ndarray"):
+                self._bytes(node.place, at, f"{value}.tobytes()")
+            with self._block(f"elif set(map(type, {value})) == {{{plain}}}"):
+                codes = f"'{self._order}%d{CODES[item.place.type]}' % len({value})"
+                self._bytes(node.place, at, f"struct.pack({codes}, *{value})")
+        with self._block("else"):
+            place, one = self._bytes(node.place, at, f"bytes({size} * len({value}))"), self._new()
+            with self._block(f"for {one} in {value}"):
+                self._node(item, one, place, {}, node.blank)
+                self._line(f"{place} += {size}")
+
+    def _plain(self, node: Number) -> str | None:
+        """The type of Python whose values are packed as the column would be; None if there is none."""
+        column = self._plan.columns[node.column]
+        if node.place.type not in CODES or column.symbols:
+            return None
+        if pa.types.is_boolean(column.type):
+            return "bool" if node.load == "bool" else None
+        if pa.types.is_floating(column.type):
+            return "float" if node.load == node.place.type else None
+        if not pa.types.is_integer(column.type) or "int" not in node.place.type:
+            return None
+        held, field = np.iinfo(node.load), np.iinfo(node.place.type)
+        return "int" if held.min <= field.min and field.max <= held.max else None
+
+    def _number(self, node: Number, value: str) -> str:
+        """Check a value; returns the number to pack."""
+        column, plain = self._plan.columns[node.column], self._plain(node)
+        if plain is not None:
+            whole = f" or type({value}) is int and abs({value}) <= {_EXACT}" if plain == "float" else ""
+            self._unless(f"type({value}) is {plain}{whole}")
+            return value
+        if column.symbols:
+            self._unless(f"type({value}) is str")
+            return f"{self._constant(dict(column.symbols))}[{value}]"
+        if pa.types.is_date32(column.type):
+            self._unless(f"type({value}) is date")
+            return f"({value} - {self._constant(date(1970, 1, 1))}).days"
+        _require(pa.types.is_timestamp(column.type) and column.type.unit == "us")
+        self._unless(f"type({value}) is datetime")
+        epoch = self._constant(datetime(1970, 1, 1, tzinfo=UTC if column.type.tz else None))
+        return f"({value} - {epoch}) // {self._constant(timedelta(microseconds=1))}"
+
+    def _count(self, node: Count, value: str) -> str:
+        _require(not any(isinstance(one, Chars) and one.is_text for one in node.nodes))
+        self._unless(f"len({value}) <= {node.high}")
+        return f"len({value})"
+
+    def _bytes(self, place: int | Load, at: str, data: str) -> str:
+        """Write bytes in place, or as the target of a slot; returns the variable of their position."""
+        if isinstance(place, int):
+            start = self._new(f"{at} + {place}")
+            self._line(f"data = {data}; out[{start} : {start} + len(data)] = data")
+            return start
+        self._line(f"if (len(out) - {self._origin}) % 8: out += bytes(({self._origin} - len(out)) % 8)")
+        start = self._new("len(out)")
+        self._put(place, at, f"{start} - {self._origin}")
+        self._line(f"out += {data}")
+        return start
+
+    def _put(self, place: Load, at: str, number: str) -> None:
+        _require(place.type in CODES)
+        pack = self._constant(struct.Struct(self._order + CODES[place.type]).pack_into)
+        self._line(f"{pack}(out, {at} + {place.offset}, {number})")
+
+    def _constant(self, value: object) -> str:
+        self.constants[name := f"c{len(self.constants)}"] = value
+        return name
+
+    def _new(self, value: str | None = None) -> str:
+        self._variables += 1
+        if value is not None:
+            self._line(f"v{self._variables} = {value}")
+        return f"v{self._variables}"
+
+    def _unless(self, condition: str) -> None:
+        self._line(f"if not ({condition}): return None")
+
+    def _line(self, line: str) -> None:
+        self.lines.append("    " * self._depth + line)
+
+    @contextmanager
+    def _block(self, head: str | None) -> Iterator[None]:
+        if head is not None:
+            self._line(f"{head}:")
+        self._depth += head is not None
+        yield
+        self._depth -= head is not None
 
 
 def _require(condition: bool) -> None:
@@ -276,32 +275,9 @@ def _require(condition: bool) -> None:
         raise _ForKernelError
 
 
-def _of(value: Any, type_: type) -> Any:
-    _require(type(value) is type_)
-    return value
-
-
-def _at_most(count: int, most: int) -> int:
-    _require(count <= most)
-    return count
-
-
-def _coerced(value: Any, type_: type | None, may_be_null: bool) -> Any:
-    """A plain number; 0 for a null."""
-    if value is None and may_be_null:
-        return 0
-    _require(type(value) is type_ or (type_ is float and type(value) is int and abs(value) <= _EXACT))
-    return value
-
-
-def _characters(value: Any, most: int) -> bytes:
-    text: bytes = _of(value, str).encode()
-    _require(len(text) <= most and 0 not in text)
-    return text
-
-
-def _put(out: bytearray, at: int, data: bytes) -> None:
-    out[at : at + len(data)] = data
+def _extent(extent: int | Load, counts: dict[int, str]) -> str:
+    _require(isinstance(extent, int) or extent.offset in counts)
+    return str(extent) if isinstance(extent, int) else counts[extent.offset]
 
 
 def _column(node: Node) -> int | None:
@@ -309,6 +285,6 @@ def _column(node: Node) -> int | None:
     match node:
         case Count(nodes=nodes):
             return _column(nodes[0])
-        case Items(columns=columns):
+        case Items(columns=columns) | NullMarks(columns=columns):
             return columns[0]
     return getattr(node, "column", None)

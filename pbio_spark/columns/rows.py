@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import cached_property
 from itertools import pairwise
 from typing import Any
@@ -15,6 +16,7 @@ from pbio_spark.columns.row_encoder import FEW_ROWS, RowEncoder, format_to_row_e
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.values.objects import as_mapping
 from pbio_spark.values.rows import Rows, check_rows, columns_to_batch, rows_to_batch, with_row
 
 __all__ = ["RowWriter", "Rows", "check_rows", "columns_to_batch", "rows_to_batch", "with_row"]
@@ -40,7 +42,12 @@ class RowWriter:
 
     def item(self, row: Any) -> bytes | bytearray:
         """One row as a data item. Raises what `items` raises."""
-        return (self._of_few is not None and self._of_few.item(row)) or bytes(self.items([row]).buffer)
+        return self.quick_item(as_mapping(row)) or bytes(self.items([row]).buffer)
+
+    @cached_property
+    def quick_item(self) -> Callable[[Any], bytearray | None]:
+        """`item` for most dicts, and None for other rows; it never raises."""
+        return (lambda _: None) if self._of_few is None else self._of_few.item
 
     def records(self, rows: Rows) -> list[bytes]:
         """Rows as records with their headers. Raises what `items` raises."""

@@ -68,7 +68,7 @@ CODES: dict[str, str] = {
     "PBIO_BAD_LOG": "A file of a channel space is damaged, missing, contradicts another, or belongs to another space.",
     "PBIO_CANNOT_CREATE": "The file system cannot create a file only if it is new, so it cannot hold a channel space.",
     "PBIO_CHANNEL_EXISTS": "A channel with that name already exists.",
-    "PBIO_EVENTS_GONE": "A subscriber is too far behind: events that it has not seen have been removed.",
+    "PBIO_EVENTS_GONE": "A subscriber is too far behind: events that it has not seen have been removed, or dropped.",
     "PBIO_OUT_OF_ORDER": "The events of a producer are not in the order of their sequence numbers.",
     "PBIO_NO_ADAPTER": "The optional JVM adapter cannot be compiled for this Spark.",
     "PBIO_BAD_SETUP": "`pbio doctor` found that Java, Python or the kernel cache cannot be used.",
@@ -82,6 +82,7 @@ CODES: dict[str, str] = {
     "PBIO_NO_ROOM": "A file does not fit: the disk is full, or a quota is used up.",
     "PBIO_OUTCOME_UNKNOWN": "A write fails and may or may not have happened; the hint says how to repeat it.",
     "PBIO_CONCENTRATOR": "No concentrator serves the space, another one already does, or it cannot listen.",
+    "PBIO_LIVE": "A live channel is used where only a durable one can be, or a process cannot listen for live events.",
     "PBIO_NO_SPACE": "The folder is not a channel space.",
     "PBIO_UNKNOWN_CHANNEL": "The channel does not exist or has been dropped.",
     # gateways

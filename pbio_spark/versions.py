@@ -75,8 +75,9 @@ SIDECAR = StoredFormat("sidecar index", 3, "PBIO_BAD_INDEX")
 """Version 1 has no digest of itself and no samples of its file. Version 3 adds frames, and is only for compressed
 files."""
 SPACE = StoredFormat("channel space", 1, "PBIO_BAD_LOG")
-COMMIT = StoredFormat("commit", 3, "PBIO_BAD_LOG")
-"""Version 1 lacks the digest of the previous commit; before version 3, derivations have no state."""
+COMMIT = StoredFormat("commit", 4, "PBIO_BAD_LOG")
+"""Version 1 lacks the digest of the previous commit; before version 3, derivations have no state. Only a commit
+that creates a live channel is written as version 4."""
 CHECKPOINT = StoredFormat("checkpoint of the log", 2, "PBIO_BAD_LOG", key="format")
 """Its key `version` is the number of a commit. Version 1 may state wrong limits for derivations of release 0.1.0."""
 FOLD = StoredFormat("fold", 1, "PBIO_BAD_LOG")
@@ -84,6 +85,7 @@ GROUPS = StoredFormat("file of groups", 1, "PBIO_BAD_LOG")
 STATES = StoredFormat("file of states", 1, "PBIO_BAD_LOG")
 SUBSCRIBER = StoredFormat("subscriber", 1, "PBIO_BAD_LOG")
 ABSENCE = StoredFormat("note of a missing subscriber", 1, "PBIO_BAD_LOG")
+LIVE_ENTRY = StoredFormat("entry of a live process", 1, "PBIO_BAD_LOG")
 FOOTER = StoredFormat("footer", 1, "PBIO_BAD_INDEX")
 FILE_OFFSET = StoredFormat("offset of a file stream", 3, "PBIO_BAD_OFFSET")
 """Version 1 identifies a file by its last record read; version 2 lacks the IDs of packed files."""

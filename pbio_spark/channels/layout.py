@@ -15,6 +15,8 @@
         _subscribers/
             <channel>-<digest>.json      the position of a named subscriber
             <channel>-<digest>.missing   when it was first missed; see `expiry`
+        _live/
+            <process>.source, .sink      where a process that uses live channels listens, while it runs
         data/
             <ID>.pbio                    events, in an FFS file that never changes
 
@@ -36,6 +38,8 @@ from pbio_spark.storage.listing import SPACE as SPACE
 LOG = "_log"
 SUBSCRIBERS = "_subscribers"
 DATA = "data"
+LIVE = "_live"
+"""Made by the first process that needs it."""
 FOLDERS = (FORMATS, LOG, SUBSCRIBERS, DATA)
 NEWEST = f"{LOG}/_newest"
 
@@ -47,6 +51,7 @@ _FOLD = re.compile(r"(\d{20})-(\d{20})\.fold")
 _BESIDE = re.compile(r"[0-9a-f]{32}\.(groups|numbers|states)")
 _SUBSCRIBER = re.compile(r"(\d+)-[0-9a-f]{32}\.json")
 _MISSING = re.compile(r"\d+-[0-9a-f]{32}\.missing")
+_LIVE = re.compile(r"(\d{1,20}-[0-9a-f]{12})\.(source|sink)")
 _DATA = re.compile(r"[0-9a-f]{32}\.pbio")
 _OWN = {
     FORMATS: (FORMAT_NAME,),
@@ -100,6 +105,17 @@ def subscriber_path(channel: int, name: str) -> str:
 def missing_path(channel: int, name: str) -> str:
     """The path of the note that a subscriber is missing."""
     return f"{SUBSCRIBERS}/{channel}-{_name_digest(name)}.missing"
+
+
+def live_path(process: str, role: str) -> str:
+    """The path of the entry of a process in a role."""
+    return f"{LIVE}/{process}.{role}"
+
+
+def name_to_live(name: str) -> tuple[str, str] | None:
+    """The process and the role of an entry; None for any other file."""
+    found = _LIVE.fullmatch(name)
+    return None if found is None else (found[1], found[2])
 
 
 def _name_digest(name: str) -> str:

@@ -41,8 +41,9 @@ Time: TypeAlias = Annotated[int, Meta(ge=0, le=LATEST)]
 FormatId: TypeAlias = Annotated[str, Meta(pattern=rf"\A(?:{FORMAT_NAME.pattern})\Z")]
 Digest: TypeAlias = Annotated[str, Meta(pattern=r"\A[0-9a-f]{64}\Z")]
 Object: TypeAlias = dict[str, Any]
-Keep: TypeAlias = Literal["always", "subscribed"] | Number
-"""How long events are kept: forever, until all named subscribers acknowledge them, or a number of microseconds."""
+Keep: TypeAlias = Literal["always", "subscribed", "never"] | Number
+"""How long events are kept: forever, until all named subscribers acknowledge them, never (the channel is live), or a
+number of microseconds."""
 
 
 def encode(value: object) -> bytes:

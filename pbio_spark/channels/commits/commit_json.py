@@ -83,7 +83,10 @@ def commit_to_json(entry: Commit, version: int) -> bytes:
     >>> commit_to_json(Commit("5a", "c0", 7, Drop(3), prior=""), 1)
     b'{"version":3,"number":1,"prior":"","space":"5a","commit":"c0","time":7,"drop":{"channel":3}}'
     """
-    made = {} if entry.prior is None else COMMIT.marked({"number": version, "prior": entry.prior})
+    # A space without live channels stays open to the programs of release 0.9.0.
+    is_live = isinstance(entry.change, Create) and entry.change.keep == "never"
+    stored = COMMIT if is_live else replace(COMMIT, version=min(COMMIT.version, 3))
+    made = {} if entry.prior is None else stored.marked({"number": version, "prior": entry.prior})
     made |= {"space": entry.space, "commit": entry.commit, "time": entry.time}
     return encode(made | {type(entry.change).__name__.lower(): _change_to_json(entry.change)})
 

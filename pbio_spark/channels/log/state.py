@@ -72,6 +72,23 @@ class ChannelInfo:
     is_watched: bool = False
 
     @property
+    def is_live(self) -> bool:
+        """Whether its events go straight to the current subscribers, and never touch the log."""
+        return self.keep == "never"
+
+    def check_durable(self) -> ChannelInfo:
+        """Itself. Raises PBIO_LIVE if it is live."""
+        if self.is_live:
+            raise PbioError(
+                "PBIO_LIVE",
+                f"the channel {self.name!r} is live: its events are not in the log, so that only `submit`, `sender` "
+                "and `subscribe` reach it",
+                hint=f"Spark, gateways and relays use a durable channel: `pbio space record SPACE {self.name} DURABLE` "
+                "fills one",
+            )
+        return self
+
+    @property
     def is_ordered(self) -> bool:
         """Whether its events must be derived in the order of their producers."""
         return self.derivation is not None and self.derivation.is_ordered
@@ -172,8 +189,11 @@ class State:
 
     def status(self, channel: int) -> str:
         """Whether writers derive the channel's events: `pending` until one has, `accepted`, or `refused` or `suspended`
-        with the reason if one of them does not; `direct` for a channel that is not derived."""
+        with the reason if one of them does not; `direct` for a channel that is not derived; `live` for a live
+        one, whose sources report to its subscribers."""
         info = self.channels[channel]
+        if info.is_live:
+            return "live"
         if info.derivation is None:
             return "direct"
         reported = self.derived.status(channel, info.since, info.version)

@@ -215,7 +215,7 @@ def _trim(history: History, trims: Sequence[Trim]) -> tuple[str, ...]:
 
 def _before(history: History, info: ChannelInfo, acknowledged: Sequence[Position], now: int) -> int:
     """The first version from which a channel's events must be kept, at a given time."""
-    if info.keep == "always" or (info.keep == "subscribed" and not acknowledged):
+    if info.keep == "always" or info.keep == "never" or (info.keep == "subscribed" and not acknowledged):
         return info.first
     if info.keep == "subscribed":
         return max(info.first, min(position.version for position in acknowledged))

@@ -72,9 +72,15 @@ if TYPE_CHECKING:
     from pbio_spark.channels import DerivationVersion as DerivationVersion
     from pbio_spark.channels import EagerSubscription as EagerSubscription
     from pbio_spark.channels import Event as Event
+    from pbio_spark.channels import Gap as Gap
+    from pbio_spark.channels import LiveSubscription as LiveSubscription
+    from pbio_spark.channels import LiveTcp as LiveTcp
     from pbio_spark.channels import Modulator as Modulator
     from pbio_spark.channels import NotDeliveredError as NotDeliveredError
+    from pbio_spark.channels import NotStoredError as NotStoredError
     from pbio_spark.channels import Position as Position
+    from pbio_spark.channels import Recording as Recording
+    from pbio_spark.channels import Sender as Sender
     from pbio_spark.channels import Source as Source
     from pbio_spark.channels import Submission as Submission
     from pbio_spark.channels import Subscription as Subscription

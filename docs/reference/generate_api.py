@@ -25,14 +25,16 @@ GROUPS = {
         *("ChannelSpace", "Channel", "Submission", "Columns", "Subscription", "Event", "Position"),
         *("Modulator", "EagerSubscription", "Source", "DerivationReport", "DerivationVersion"),
         "derivations_to_arrow",
-        "NotDeliveredError",
+        *("NotDeliveredError", "Sender", "NotStoredError"),
     ),
+    "Live channels": (*("LiveSubscription", "Gap", "Recording", "LiveTcp"),),
     "Gateways": ("GridProducer", "GridConsumer", "GridEvent", "ThinGateway", "ThinSender", "ThinSettings"),
     "Errors, pictures, tests": ("PbioError", "explore", "testing"),
 }
 """The names in the order of the page; together they are `pbio_spark.__all__`."""
 
 MADE_BY_OTHERS = (
+    *(pbio.Sender, pbio.LiveSubscription, pbio.Gap, pbio.Recording),
     *(pbio.Format, pbio.ChannelSpace, pbio.Channel, pbio.Subscription, pbio.EagerSubscription, pbio.Event),
     *(pbio.RecordWriter, pbio.DerivationReport, pbio.DerivationVersion, pbio.GridConsumer, pbio.GridEvent),
 )

@@ -2,6 +2,7 @@
 
     space      `ChannelSpace`: create, open, list, drop, derive, publish
     channel    `Channel`: submit, subscribe
+    live       events from sources straight to subscribers, over ZeroMQ
     upkeep     what may be removed, and what is damaged
     concentrator
                one committer for the processes of a machine
@@ -58,6 +59,10 @@ if TYPE_CHECKING:
     from pbio_spark.channels.derive.reports import derivations_to_arrow as derivations_to_arrow
     from pbio_spark.channels.derive.source import SERVICES as SERVICES
     from pbio_spark.channels.derive.source import Source as Source
+    from pbio_spark.channels.live.recording import Recording as Recording
+    from pbio_spark.channels.live.subscription import Gap as Gap
+    from pbio_spark.channels.live.subscription import LiveSubscription as LiveSubscription
+    from pbio_spark.channels.live.tcp import LiveTcp as LiveTcp
     from pbio_spark.channels.log.files import Folder as Folder
     from pbio_spark.channels.log.state import ChannelInfo as ChannelInfo
     from pbio_spark.channels.log.state import State as State
@@ -75,6 +80,8 @@ if TYPE_CHECKING:
     from pbio_spark.channels.publish.publisher import Publisher as Publisher
     from pbio_spark.channels.publish.records import RecordPreparer as RecordPreparer
     from pbio_spark.channels.publish.records import Records as Records
+    from pbio_spark.channels.publish.sender import NotStoredError as NotStoredError
+    from pbio_spark.channels.publish.sender import Sender as Sender
     from pbio_spark.channels.publish.submission import Columns as Columns
     from pbio_spark.channels.publish.submission import Submission as Submission
     from pbio_spark.channels.publish.task import TaskWriter as TaskWriter

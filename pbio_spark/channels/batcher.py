@@ -80,8 +80,8 @@ class Batcher(Generic[Item]):
         Raises the error of an earlier commit; PBIO_DISCONNECTED after `close`.
         """
         with self._lock:
-            self.check()
-            if self._is_closed:
+            if self._is_closed or self._failure is not None:
+                self.check()
                 raise PbioError("PBIO_DISCONNECTED", "events are no longer accepted")
             batch = self._batch
             if not batch.items:

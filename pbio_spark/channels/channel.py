@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import replace
+import math
+from collections.abc import Callable, Mapping
+from dataclasses import is_dataclass, replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal, Unpack, overload
 
 from pbio_spark.channels.commits.checked import check_name
+from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.reports import DerivationVersion, versions_of
 from pbio_spark.channels.log.root import look
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
@@ -15,9 +17,11 @@ from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import EXPIRE_AFTER, new_anonymous
 from pbio_spark.channels.presence.watch import PRESENCE, release, watch
-from pbio_spark.channels.publish.delivery import SYNC_TIMEOUT
+from pbio_spark.channels.publish.admission import Admission
+from pbio_spark.channels.publish.delivery import SYNC_TIMEOUT, seconds_to_wait
 from pbio_spark.channels.publish.publisher import Published
-from pbio_spark.channels.publish.submission import Columns, Submission
+from pbio_spark.channels.publish.sender import Sender, SenderOptions, sole_sender
+from pbio_spark.channels.publish.submission import Columns, Submission, check_submission
 from pbio_spark.channels.subscribe.eager import Demodulator, EagerSubscription
 from pbio_spark.channels.subscribe.options import Start, Subscribing, SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Handlers, Subscription
@@ -26,12 +30,15 @@ from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.keywords import suggesting
-from pbio_spark.quantities import Duration
+from pbio_spark.quantities import Duration, Size, to_bytes, to_seconds
 from pbio_spark.values.frames import as_rows
 
 if TYPE_CHECKING:
     from pbio_spark.channels.derive.modulator import Modulator
+    from pbio_spark.channels.live.subscription import Gap
     from pbio_spark.channels.space import ChannelSpace
+
+_NO_COLUMNS = Columns()
 
 
 class Channel:
@@ -41,12 +48,14 @@ class Channel:
         space: the space that contains it.
         id: its number in the space; a channel created again under the same name gets a new one.
         name: its name in the space.
+        is_live: whether its events go straight to the current subscribers, and are not stored.
     """
 
     def __init__(self, space: ChannelSpace, info: ChannelInfo) -> None:
         self.space = space
         self.id = info.id
         self.name = info.name
+        self.is_live = info.is_live
         self._info = info
 
     @property
@@ -90,7 +99,11 @@ class Channel:
 
     def _find(self, name: AnyChannel) -> ChannelInfo:
         """The channel's state. Raises PBIO_UNKNOWN_CHANNEL if it was dropped, even if its name is in use again."""
-        info = self.space.find(name)
+        with self.space.history.lock:
+            try:
+                info = self.space.history.state.named(name)
+            except PbioError as error:
+                raise error.at(file=self.space.root) from None
         if info.id != self.id:
             raise dropped_to_error(self.name, recreated=True).at(file=self.space.root)
         return info
@@ -104,11 +117,14 @@ class Channel:
         producer: str | None = None,
         sequence: int | None = None,
         event_time: datetime | None = None,
-        columns: Columns = Columns(),  # noqa: B008 - it never changes
+        columns: Columns = _NO_COLUMNS,
         delivery: Literal["async", "sync"] = "async",
         sync_timeout: Duration = SYNC_TIMEOUT,
     ) -> Published:
         """Publish events: when this returns, they are durable, and subscribers see all of them.
+
+        On a live channel they are sent to the current subscribers, `sync` waits until their handlers have run, and
+        sequence numbers are only passed on.
 
         Args: the attributes of `Submission`, and the arguments of `ChannelSpace.publish`; one row is one event.
 
@@ -120,9 +136,60 @@ class Channel:
                     open whether they were published; it is safe to submit them again with the same producer and
                     sequence numbers.
         """
+        seconds = None
+        if self.is_live:
+            if delivery != "async" or sync_timeout is not SYNC_TIMEOUT:
+                seconds = seconds_to_wait(delivery, sync_timeout)
+            is_one = type(events) is dict or is_dataclass(type(events))
+            if is_one and format is None and sequence is None and event_time is None and columns is _NO_COLUMNS:
+                return self.space.live.submit(self._info, events, producer, seconds)
         rows = as_rows(events, lambda: format or self.format)
         submission = Submission(self.name, rows, format, producer, sequence, event_time, columns)
+        if self.is_live:
+            prepared = self.space.preparer.prepare_all([submission], self._find)
+            return self.space.live.publish(self._info, prepared, seconds)
         return self.space.publish_to([submission], self._find, delivery=delivery, sync_timeout=sync_timeout)
+
+    @suggesting
+    def sender(
+        self,
+        *,
+        format: Format | None = None,  # noqa: A002
+        producer: str | None = None,
+        sequence: int | None = None,
+        linger: Duration | None = None,
+        batch_size: Size = "1 MiB",
+        capacity: Size = "8 MiB",
+    ) -> Sender:
+        """A queue for single events, which are published in batches: `with channel.sender() as sender`.
+
+        Args:
+            format, producer: as for `submit`. The events of a producer are numbered, and stored exactly once.
+            sequence: the number of the first event; by default the one after the producer's last. Events whose numbers
+                were already published are left out.
+            linger: how long a batch waits for more events; by default 5 ms, and not at all on a live channel.
+            batch_size: a batch of so many bytes does not wait.
+            capacity: `send` blocks while so many bytes wait for the commit before theirs.
+
+        Raises PBIO_BAD_OPTION, PBIO_UNKNOWN_CHANNEL; PBIO_REJECTED if `format` does not reach the channel's type.
+        """
+        check_submission(Submission(self.name, [], format, producer, sequence))
+        form, info, first = format or self.format, self._find(self.name), sequence
+        if producer is not None and sequence is None:
+            last = self.last_sequence(producer)
+            first = 0 if last is None else last + 1
+        seconds = (0 if self.is_live else 0.005) if linger is None else to_seconds(linger, "linger")
+        sizes = to_bytes(batch_size, "batch_size", least=1), to_bytes(capacity, "capacity", least=1)
+        live = self.space.live if self.is_live else None
+
+        def publish(events: list[Prepared], is_first_try: bool) -> Published:
+            if live is not None:
+                return live.publish(info, events)
+            is_own = is_first_try and producer is not None and sequence is None
+            return self.space.publisher.publish([events], unless=sole_sender(events[0]) if is_own else None)
+
+        options = SenderOptions(form, producer, first, seconds, *sizes, math.inf if live is None else live.largest)
+        return Sender(info, options, publish, Admission(self.space.formats))
 
     @overload
     def subscribe(
@@ -155,11 +222,14 @@ class Channel:
         mode: Literal["FAILFAST", "DROPMALFORMED"] = "FAILFAST",
         on_reject: Literal["fail", "drop"] = "fail",
         on_unfilled: Literal["fail", "warn", "ignore"] | None = None,
-        fail_on_loss: bool = True,
+        fail_on_loss: bool | None = None,
         expire_after: Duration = EXPIRE_AFTER,
         skip_blocks: bool = True,
         modulator: Modulator | None = None,
         demodulator: Demodulator | None = None,
+        max_wait: Duration | None = None,
+        capacity: Size | None = None,
+        on_gap: Callable[[Gap], object] | None = None,
     ) -> Subscription:
         """Subscribe to the channel's events, or to events that code derives from them at their sources.
 
@@ -175,35 +245,60 @@ class Channel:
             on_reject: what happens to events that reach no wanted type: an error, or nothing.
             on_unfilled: what happens to fields of the wanted types that, as far as the space knows, no event can fill:
                 by default an error at once if one looks misspelled or none is filled, else a warning when events come.
-            fail_on_loss: whether events that are no longer kept are an error, PBIO_EVENTS_GONE, or skipped.
+            fail_on_loss: whether events that are no longer kept are an error, PBIO_EVENTS_GONE, or skipped; by default
+                an error, except on a live channel.
             expire_after: how long a named subscriber may stay away before it expires and nothing more is kept for it.
             skip_blocks: whether blocks of events are skipped unread, even damaged ones, if the values noted in data
                 files show that `filter` refuses them all.
             modulator: code for the sources: a separate channel is derived for the subscriber, or shared with others
                 that want the same, and dropped with the last of them. The result is an `EagerSubscription`.
             demodulator: turns each event into what the handler gets, or None for nothing; applies to `run` only.
+            max_wait: on a live channel, whose result is a `LiveSubscription`: how long a full queue holds a source back
+                before events are lost; by default 5 s, at most 60 s.
+            capacity: on a live channel, the bytes of that queue; by default 16 MiB.
+            on_gap: on a live channel, is called with each `Gap`, in the place of the lost events; by default a warning.
 
         Raises:
             PbioError: PBIO_BAD_OPTION; PBIO_UNFILLED; PBIO_BAD_LOG if the named subscriber's file is damaged;
                     PBIO_UNKNOWN_CHANNEL if the channel was dropped and nothing of it is left to read; PBIO_EVENTS_GONE,
                     with `fail_on_loss`, if it was dropped and created again before the subscriber had read its events.
         """
-        wishes = mode, on_reject, on_unfilled, fail_on_loss
-        options, space = SubscriptionOptions(start, filter, *wishes, expire_after, skip_blocks), self.space
+        wishes = mode, on_reject, on_unfilled, not self.is_live if fail_on_loss is None else fail_on_loss
+        options = SubscriptionOptions(start, filter, *wishes, expire_after, skip_blocks)
+        return self._subscribe(handlers, name, options, modulator, demodulator, (max_wait, capacity, on_gap))
+
+    def _subscribe(
+        self,
+        handlers: Handlers | None,
+        name: str | None,
+        options: SubscriptionOptions,
+        modulator: Modulator | None,
+        demodulator: Demodulator | None,
+        queue: tuple[Duration | None, Size | None, Callable[[Gap], object] | None],
+    ) -> Subscription:
+        if demodulator is not None and modulator is None and not _is_watched(self.info):
+            raise PbioError("PBIO_BAD_OPTION", "demodulator= needs modulator=", hint="give modulator= too, or neither")
+        if self.is_live:
+            from pbio_spark.channels.live.subscription import live_options, subscribe
+
+            live = live_options(self._info, name, options.start, *queue)
+            return subscribe(self, handlers, options, modulator, demodulator, live)
+        if queue != (None, None, None):
+            hint = "leave them out: the events of a durable channel wait in the log"
+            raise PbioError("PBIO_BAD_OPTION", "max_wait, capacity and on_gap are for live channels", hint=hint)
+        space = self.space
         if name is not None:
             subscribers.check_given(name)
         now = self.info  # its type may have changed
-        how, expiry = now.derivation, expire_after if name else PRESENCE
+        expiry = options.expire_after if name else PRESENCE
         if modulator is not None:
             info, presence, is_new = space.attach(now, modulator, name, expiry)
             return EagerSubscription(space, info, handlers, presence, replace(options, is_new=is_new), demodulator)
-        if how is not None and (how.is_temporary or how.when == "subscribed"):
+        if _is_watched(now):
             presence = name or new_anonymous()
             is_new = subscribers.read(space.folder, now.id, presence) is None
             if watch(space.history, space.folder, now, presence, expiry):
                 return EagerSubscription(space, now, handlers, presence, replace(options, is_new=is_new), demodulator)
-        if demodulator is not None:
-            raise PbioError("PBIO_BAD_OPTION", "demodulator= needs modulator=", hint="give modulator= too, or neither")
         return Subscription(space.folder, space.history, space.formats, now, handlers, name, options)
 
     def unsubscribe(self, name: str) -> None:
@@ -220,3 +315,8 @@ class Channel:
             subscribers.forget(space.folder, id_, name)
         for id_ in codes if self.info.derivation is None else (self.id, *codes):
             release(space.history, space.folder, id_)
+
+
+def _is_watched(info: ChannelInfo) -> bool:
+    """Whether sources derive a channel only while it has subscribers."""
+    return info.derivation is not None and (info.derivation.is_temporary or info.derivation.when == "subscribed")

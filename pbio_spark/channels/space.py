@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from datetime import timedelta
+from functools import cached_property
 from itertools import chain, islice
-from typing import Any, Literal, Self, Unpack
+from typing import TYPE_CHECKING, Any, Literal, Self, Unpack
 
 from pbio_spark.channels.channel import Channel
-from pbio_spark.channels.commits.checked import check_name, check_transaction, keep_to_value
+from pbio_spark.channels.commits.checked import Keep, check_name, check_transaction, keep_to_value
 from pbio_spark.channels.commits.commit import Create, Drop
 from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.concentrator.client import TIMEOUT
@@ -19,6 +20,8 @@ from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.derive.modulator import Modulator, ModulatorOptions, to_modulator
 from pbio_spark.channels.derive.reports import DerivationReport, state_to_reports
 from pbio_spark.channels.derive.source import Source
+from pbio_spark.channels.layout import LIVE
+from pbio_spark.channels.live.tcp import LiveTcp
 from pbio_spark.channels.log.files import Folder, Path
 from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.log import FolderLog
@@ -42,6 +45,10 @@ from pbio_spark.formats.store import FolderStore
 from pbio_spark.keywords import suggesting
 from pbio_spark.quantities import Duration, Size
 
+if TYPE_CHECKING:  # ZeroMQ is imported with the first live channel
+    from pbio_spark.channels.live.recording import Recording
+    from pbio_spark.channels.live.source import LiveSource
+
 
 class ChannelSpace:
     """A folder of channels: their names, their types and their events. Threads may share one.
@@ -54,6 +61,8 @@ class ChannelSpace:
         history: its log.
         source: what this program grants to the code of derived channels when it publishes.
         publisher: commits events.
+        preparer: encodes them.
+        tcp: how its live channels reach other machines; None if they do not.
     """
 
     def __init__(
@@ -64,19 +73,24 @@ class ChannelSpace:
         source: Source | None = None,
         concentrator: Use = "auto",
         concentrator_timeout: Duration = TIMEOUT,
+        *,
+        tcp: LiveTcp | None = None,
     ) -> None:
         """Use `create` or `open`."""
+        if not isinstance(tcp, LiveTcp | None):
+            raise PbioError("PBIO_BAD_OPTION", f"tcp cannot be {tcp!r:.80}", hint="give LiveTcp(host, key)")
+        self.tcp = tcp
         self.root = folder.root
         self.id = space
         self.formats = formats
         self.folder = folder
         self.history = History(FolderLog(folder), space)
-        self._preparer = Preparer(formats)
+        self.preparer = Preparer(formats)
         self.source = source or Source()
         self._deriver = Deriver(formats, self.source)
         self._control = Control(self.history, formats, self._deriver, self._info)
         self.publisher = Publisher(folder, self.history, formats, self._deriver)
-        self._through = Through(self.publisher, self._preparer, space, concentrator, concentrator_timeout)
+        self._through = Through(self.publisher, self.preparer, space, concentrator, concentrator_timeout)
 
     @classmethod
     def create(
@@ -87,6 +101,7 @@ class ChannelSpace:
         source: Source | None = None,
         concentrator: Use = "auto",
         concentrator_timeout: Duration = TIMEOUT,
+        tcp: LiveTcp | None = None,
         **storage_options: Any,
     ) -> Self:
         """Create a channel space in a folder; the other arguments are as for `open`.
@@ -98,7 +113,7 @@ class ChannelSpace:
             reason, hint = "the folder is already a channel space", "`ChannelSpace.open(path)` opens it"
             raise PbioError("PBIO_CHANNEL_SPACE", reason, file=folder.root, hint=hint)
         said: Any = {"concentrator": concentrator, "concentrator_timeout": concentrator_timeout}
-        return cls.open(root, source=source, **said, **storage_options)
+        return cls.open(root, source=source, tcp=tcp, **said, **storage_options)
 
     @classmethod
     def open(
@@ -108,6 +123,7 @@ class ChannelSpace:
         source: Source | None = None,
         concentrator: Use = "auto",
         concentrator_timeout: Duration = TIMEOUT,
+        tcp: LiveTcp | None = None,
         **storage_options: Any,
     ) -> Self:
         """Open a channel space.
@@ -118,6 +134,7 @@ class ChannelSpace:
                 for this user, `off` never, `required` always. The result is the same.
             concentrator_timeout: how long a concentrator may be silent before events go without it, on Linux; a number
                 means seconds.
+            tcp: lets live channels reach other machines; by default they reach only this user on this machine.
             storage_options: arguments for fsspec.
 
         Raises PBIO_NO_SPACE, PBIO_CANNOT_CREATE, PBIO_BAD_LOG if it is damaged, PBIO_BAD_OPTION, and PBIO_CONCENTRATOR.
@@ -126,7 +143,8 @@ class ChannelSpace:
         space = read_id(folder)
         if space is None:
             raise no_space_to_error(folder)
-        return cls(folder, space, FolderStore(root, **storage_options), source, concentrator, concentrator_timeout)
+        formats = FolderStore(root, **storage_options)
+        return cls(folder, space, formats, source, concentrator, concentrator_timeout, tcp=tcp)
 
     @property
     def is_there(self) -> bool:
@@ -141,6 +159,7 @@ class ChannelSpace:
         *,
         keep: Literal["always", "subscribed"] | Duration = "always",
         exist_ok: bool = False,
+        live: bool = False,
     ) -> Channel:
         """Create a channel for events that have at least the fields of a type.
 
@@ -148,13 +167,14 @@ class ChannelSpace:
             keep: which events `vacuum` may remove: none (`always`); those that every named subscriber has acknowledged,
                 once there is one (`subscribed`); those older than a duration.
             exist_ok: open an existing channel of this name and type; its own `keep` does not change.
+            live: whether events go straight to the current subscribers, and are not stored.
 
         Raises:
             PbioError: PBIO_CHANNEL_EXISTS, with `exist_ok` only if it is of another type, or derived; PBIO_BAD_OPTION
                 for an invalid name; what `type_to_format` raises for the type.
         """
         check_name(name, "channel")  # checked before the type, as the two may be swapped
-        return self._create(name, type, None, keep, exist_ok)
+        return self._create(name, type, None, keep, exist_ok, live)
 
     def derive_channel(
         self,
@@ -170,7 +190,7 @@ class ChannelSpace:
 
         Args:
             name: of the channel.
-            parent: the other channel, or its name; it may be derived itself.
+            parent: the other channel, or its name; it may be derived itself. If it is live, so is the new one.
             modulator: the code; or its attributes as `options`, such as `filter=` and `parameters=`.
             keep: as for `create_channel`.
             exist_ok: open an existing channel of this name, parent, type, code and parameters; current parameter
@@ -183,9 +203,8 @@ class ChannelSpace:
         source = self.channel(parent)
         modulator = to_modulator(modulator, options)
         form, checked = self._control.derivation(source.info, modulator)
-        return self._create(
-            name, form if modulator.type is None else modulator.type, checked.derivation, keep, exist_ok
-        )
+        type_ = form if modulator.type is None else modulator.type
+        return self._create(name, type_, checked.derivation, keep, exist_ok, source.info.is_live)
 
     def replace_channel(
         self, name: AnyChannel, modulator: Modulator | None = None, **options: Unpack[ModulatorOptions]
@@ -202,7 +221,7 @@ class ChannelSpace:
 
         Raises PBIO_BAD_PROGRAM, PBIO_UNKNOWN_CHANNEL, and PBIO_BAD_OPTION if the channel is not derived.
         """
-        return self._control.replace(name, to_modulator(modulator, options))
+        return self._announced(self._control.replace(name, to_modulator(modulator, options)))
 
     def _create(
         self,
@@ -210,9 +229,14 @@ class ChannelSpace:
         type_: AnyType,
         derivation: Derivation | None,
         keep: Literal["always", "subscribed"] | Duration,
-        exist_ok: bool = False,
+        exist_ok: bool,
+        live: bool,
     ) -> Channel:
-        form, kept = type_to_format(type_), keep_to_value(keep)
+        if not isinstance(live, bool) or (live and keep != "always"):
+            reason = "a live channel keeps no events" if live is True else f"live cannot be {live!r:.80}"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint="give live=True without keep=, or live=False")
+        form = type_to_format(type_)
+        kept: Keep = "never" if live else keep_to_value(keep)
         check_name(name, "channel")
         if not form.record.fields:
             raise PbioError(
@@ -232,7 +256,8 @@ class ChannelSpace:
                 )
             if name in state.names:
                 known = state.named(name)
-                if exist_ok and making(known.derivation) == making(derivation) and self._has_type(known, type_):
+                is_alike = making(known.derivation) == making(derivation) and known.is_live == live
+                if exist_ok and is_alike and self._has_type(known, type_):
                     return None
                 raise self._exists(known, exist_ok)
             return Create(name, form.id.hex(), derivation and current(derivation, state), kept)
@@ -250,7 +275,7 @@ class ChannelSpace:
         reason = f"a channel {info.name!r} already exists"
         hint = "`ChannelSpace.channel` opens it, and so does exist_ok=True"
         if is_other:
-            reason += ", of another type or derived in another way"
+            reason += ", of another type or derived in another way" + (", and live" if info.is_live else "")
             hint = "choose another name, or drop that channel"
         return PbioError("PBIO_CHANNEL_EXISTS", reason, file=self.root, format=info.format, hint=hint)
 
@@ -285,7 +310,39 @@ class ChannelSpace:
                 raise PbioError("PBIO_BAD_OPTION", reason, hint=hint)
             return Drop(info.id)
 
-        self.history.commit(drop)
+        self._announced(self.history.commit(drop) or 0)
+
+    def _announced(self, version: int) -> int:
+        """The version of a commit that changes channels, once the sources of live ones know of it."""
+        if self.folder.names(LIVE):
+            from pbio_spark.channels.live.node import announce
+
+            announce(self.folder, self.id, self.tcp)
+        return version
+
+    @cached_property
+    def live(self) -> LiveSource:
+        """Sends the events of live channels; its first use makes this process one of their sources."""
+        from pbio_spark.channels.live.source import LiveSource
+
+        return LiveSource(self.publisher, self.id, self.tcp)
+
+    @suggesting
+    def record(self, live: AnyChannel, durable: AnyChannel, *, capacity: Size = "64 MiB") -> Recording:
+        """Store the events of a live channel, or of one derived from it, in a durable channel, which Spark can read.
+
+        The recording has begun when this returns, and goes on in the background until it is closed.
+
+        Args:
+            durable: is created with the live channel's type if it does not exist.
+            capacity: as for `Channel.subscribe`.
+
+        Raises PBIO_UNKNOWN_CHANNEL; PBIO_BAD_OPTION unless the first is live; PBIO_LIVE if the second is; PBIO_REJECTED
+        if the events do not reach its type.
+        """
+        from pbio_spark.channels.live.recording import record
+
+        return record(self.channel(live), durable, capacity)
 
     def set_parameters(self, name: AnyChannel, values: Mapping[str, Any], *, lazy: Duration | None = None) -> int:
         """Set parameters of a derived channel, or of a block that channels share.
@@ -301,7 +358,7 @@ class ChannelSpace:
 
         Raises PBIO_UNKNOWN_CHANNEL; PBIO_BAD_OPTION if there is no such parameter, or of another type.
         """
-        return self._control.set_parameters(name, values, lazy)
+        return self._announced(self._control.set_parameters(name, values, lazy))
 
     def derived_format(self, parent: ChannelInfo, modulator: Modulator) -> Format:
         """The format of the events that code derives from a channel. Raises as `derive_channel` does."""
@@ -394,7 +451,7 @@ class ChannelSpace:
         channels: set[int] = set()
 
         def prepared(piece: list[Submission]) -> list[Prepared]:
-            events = self._preparer.prepare_all(piece, find)
+            events = self.preparer.prepare_all(piece, find)
             channels.update(channels_of(events))
             return events
 
@@ -407,9 +464,9 @@ class ChannelSpace:
         return published
 
     def find(self, name: AnyChannel) -> ChannelInfo:
-        """The known state of a channel, without reading the log. Raises PBIO_UNKNOWN_CHANNEL."""
+        """The known state of a durable channel, without reading the log. Raises PBIO_UNKNOWN_CHANNEL, PBIO_LIVE."""
         with self.history.lock:
-            return self._info(name, self.history.state)
+            return self._info(name, self.history.state).check_durable()
 
     @suggesting
     def vacuum(self, *, grace: Duration = timedelta(days=1), linger: Duration = timedelta(days=1)) -> Removed:

@@ -77,6 +77,7 @@ def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     space = ChannelSpace.create("space")
     for name in ("readings", "gone"):
         space.create_channel(name, OLD)
+    space.create_channel("ticks", OLD, live=True)
     space.derive_channel("most", "readings", filter="{ return input.n > param.least; }", parameters={"least": 1})
     space.channel("readings").submit([{"n": 2, "v": [1.0, 2.0], "unit": "kPa"}])
     steps = [{"x": np.arange(3.0) + step, "y": np.arange(3.0), "time": np.float64(2.0 + step)} for step in range(2)]

@@ -67,9 +67,22 @@ def place_of(folder: Folder, space: str) -> MeetingPlace | None:
     location = folder.location
     if location is None:
         return None
-    sockets = os.environ.get(FOLDER) or f"/tmp/pbio-{os.geteuid()}"
     digest = hashlib.sha256(f"{space}\n{location}".encode(errors="surrogateescape")).hexdigest()[:32]
-    return MeetingPlace(sockets.rstrip("/"), digest, folder.root, folder.path(SPACE) if folder.is_local else None)
+    return MeetingPlace(sockets_folder(), digest, folder.root, folder.path(SPACE) if folder.is_local else None)
+
+
+def sockets_folder() -> str:
+    """The folder of this user's sockets, for concentrators and live channels."""
+    return (os.environ.get(FOLDER) or f"/tmp/pbio-{os.geteuid()}").rstrip("/")
+
+
+def socket_path(folder: str, name: str, code: str) -> str:
+    """The path of a socket. Raises `code` if it is too long."""
+    path = f"{folder}/{name}.socket"
+    if len(os.fsencode(path)) > _LONGEST_PATH:
+        hint = f"set {FOLDER} to a shorter one, for the writers too"
+        raise PbioError(code, "the path of the socket is too long", file=path, hint=hint)
+    return path
 
 
 def is_private(folder: str) -> bool:
@@ -95,10 +108,8 @@ class Occupied:
 
     def __init__(self, place: MeetingPlace) -> None:
         self.place = place
-        _make_private(place.folder)
-        if len(os.fsencode(place.socket)) > _LONGEST_PATH:
-            hint = f"set {FOLDER} to a shorter one, for the writers too"
-            raise PbioError(CODE, "the path of the socket is too long", file=place.socket, hint=hint)
+        make_private(place.folder, CODE)
+        socket_path(place.folder, place.name, CODE)
         self._lock = _locked(place)
         try:
             # The earlier listener is dead, since it held the lock.
@@ -140,17 +151,18 @@ class Occupied:
             self._lock.close()
 
 
-def _make_private(folder: str) -> None:
+def make_private(folder: str, code: str) -> None:
+    """Make the folder of sockets. Raises `code` if that fails, or others can enter it."""
     try:
         with suppress(FileExistsError):
             os.mkdir(folder, 0o700)
     except OSError as error:
         reason = f"cannot make the folder of sockets: {error.strerror}"
-        raise PbioError(CODE, reason, file=folder, hint=f"set {FOLDER} to another folder") from error
+        raise PbioError(code, reason, file=folder, hint=f"set {FOLDER} to another folder") from error
     if not is_private(folder):
         reason = "the folder of sockets is not private to you"
         hint = f"remove it, or make it yours with mode 0700; or set {FOLDER} to another folder, for the writers too"
-        raise PbioError(CODE, reason, file=folder, hint=hint)
+        raise PbioError(code, reason, file=folder, hint=hint)
 
 
 def _locked(place: MeetingPlace) -> IO[str]:

@@ -7,8 +7,9 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 
 import numpy as np
+import pyarrow as pa
 
-from pbio_spark.channels.commits.groups import NO_NUMBER, Groups
+from pbio_spark.channels.commits.groups import NO_NUMBER, Group, Groups, Int64s
 from pbio_spark.columns import (
     Encoded,
 )
@@ -50,6 +51,22 @@ class Prepared:
     def of_channels(self, channels: Sequence[int]) -> Prepared:
         """The events of some channels, which may be none."""
         return replace(self, groups=self.groups.take(np.flatnonzero(np.isin(self.groups.rows["channel"], channels))))
+
+
+def items_to_prepared(
+    form: Format,
+    items: bytes | bytearray,
+    offsets: Int64s,
+    channel: int,
+    producer: str | None,
+    sequence: int | None = None,
+    times: Int64s | None = None,
+) -> Prepared:
+    """Consecutive data items as one group; `times` are their event times."""
+    first = None if times is None else int(times[0])
+    said = producer, sequence, first, None, None, times
+    group = Group(channel, 0, 0, len(items), 0, len(offsets) - 1, form.id.hex(), *said)
+    return Prepared(form, Encoded(pa.py_buffer(items), offsets), Groups.of([group]))
 
 
 def split(encoded: Encoded, groups: Groups, formats: Sequence[Format]) -> list[Prepared]:

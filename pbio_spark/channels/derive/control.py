@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ecode.suggest import did_you_mean
-from pbio_spark.channels.commits.checked import check_name
+from pbio_spark.channels.commits.checked import Keep, check_name
 from pbio_spark.channels.commits.commit import Change, Create, Drop, Replace, Share
 from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, When, derivation_to_json
 from pbio_spark.channels.derive.check import Checked, check_derivation
@@ -214,8 +214,8 @@ class Control:
         derivation = checked.derivation
         self.formats.put(own)
         presence = subscriber or new_anonymous()
-        # Static variables of its programs are state, too.
-        is_shared = modulator.is_shared and not derivation.is_ordered
+        # Static variables of its programs are state, too. A live source finds equal code by itself.
+        is_shared = modulator.is_shared and not derivation.is_ordered and not parent.is_live
         name = _own_name(parent, own, derivation, presence, is_shared=is_shared)
         if is_shared and self._is_replaced(folder, name, derivation, presence):
             name = _own_name(parent, own, derivation, presence, is_shared=False)
@@ -223,7 +223,8 @@ class Control:
         def create(state: State) -> Create | None:
             if derivation.parent not in state.channels:
                 raise dropped_to_error(parent.name)
-            return None if name in state.names else Create(name, own.id.hex(), current(derivation, state))
+            keep: Keep = "never" if parent.is_live else "always"
+            return None if name in state.names else Create(name, own.id.hex(), current(derivation, state), keep)
 
         while True:
             self.history.commit(create)

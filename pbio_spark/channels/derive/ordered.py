@@ -20,13 +20,12 @@ from functools import cached_property
 from typing import Any
 
 import numpy as np
-import pyarrow as pa
 
 import ecode
 from pbio_spark.channels.commits.commit import Held
 from pbio_spark.channels.commits.derivation import Derivation
-from pbio_spark.channels.commits.groups import NO_NUMBER, Group, Groups
-from pbio_spark.channels.datafiles.prepared import Prepared, channels_of
+from pbio_spark.channels.commits.groups import NO_NUMBER
+from pbio_spark.channels.datafiles.prepared import Prepared, channels_of, items_to_prepared
 from pbio_spark.channels.derive.check import period_params, shared_params
 from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.deriver import Deriver, came_to_events, run_step
@@ -34,7 +33,7 @@ from pbio_spark.channels.derive.period import due, run_period
 from pbio_spark.channels.derive.step import Lying, NativeStep, Stage, Statics, Tally
 from pbio_spark.channels.derive.timer import Period
 from pbio_spark.channels.log.state import ChannelInfo, State
-from pbio_spark.columns import STATE, Encoded
+from pbio_spark.columns import STATE
 from pbio_spark.errors import PbioError
 from pbio_spark.wire.encode import encode
 from pbio_spark.wire.writer import record_to_item
@@ -223,18 +222,10 @@ class _Ordered:
             return []
         items = [record_to_item(encode(own, values)) for values in events]
         offsets = np.cumsum([0, *map(len, items)])
-        group = Group(
-            self.child.id,
-            0,
-            0,
-            int(offsets[-1]),
-            0,
-            len(items),
-            own.id.hex(),
-            None if producer == self.holder else producer or None,
-            derivation=self.child.version,
-        )
-        return [Prepared(own, Encoded(pa.py_buffer(b"".join(items)), offsets), Groups.of([group]))]
+        who = None if producer == self.holder else producer or None
+        made = items_to_prepared(own, b"".join(items), offsets, self.child.id, who)
+        made.groups.rows["derivation"] = self.child.version
+        return [made]
 
     def _check_size(self, held: Held) -> None:
         most = self.deriver.source.max_state

@@ -117,10 +117,10 @@ def _version(version: int, time: int, change: What, how: Derivation) -> Derivati
 
 
 def state_to_reports(state: State, cost_of: Callable[[ChannelInfo], int | None]) -> list[DerivationReport]:
-    """One row for each derived channel and source, sorted by name."""
+    """One row for each durable derived channel and source, sorted by name."""
     rows = []
     for info in state.channels.values():
-        if info.derivation is not None:
+        if info.derivation is not None and not info.is_live:
             reports = state.derived.reports.get(info.id)
             made = [_row(state, info, source, report) for source, report in (reports or {}).items()]
             cost = cost_of(info)

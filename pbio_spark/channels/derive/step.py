@@ -6,7 +6,7 @@ can call. Both behave alike: events come in order, and an event on which a progr
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeAlias
 
@@ -36,6 +36,7 @@ from pbio_spark.columns import (
     decode_apart,
     find_route,
     format_to_encoder,
+    one_by_one,
     plan_read,
     rejection_to_error,
     runs_apart,
@@ -294,6 +295,12 @@ class NativeStep:
     def head(self) -> int:
         """The bytes of an event before its record."""
         return HEAD + self.format.header_size
+
+    def one_by_one(self, values: Mapping[str, Any]) -> Callable[[bytes | bytearray], bool | None]:
+        """For a step that `selects`, without state or services: `one_by_one` for data items, with these parameters."""
+        converter = self.given(values)
+        assert isinstance(converter, FilterConverter)
+        return one_by_one(converter, self.head)
 
     def is_apart(self, events: int) -> bool:
         """Whether it can process a number of events of all producers in one call, each with its state."""

@@ -32,7 +32,7 @@ Path: TypeAlias = "str | os.PathLike[str]"
 MOST_IN_MEMORY = 64 << 20
 """The bytes of the largest file that is kept in memory when it is fetched from a store; larger ones go to a disk."""
 
-_OF_SPACES = ("source", "concentrator", "concentrator_timeout", "exist_ok")
+_OF_SPACES = ("source", "concentrator", "concentrator_timeout", "tcp", "exist_ok")
 """The other arguments for opening a space: a misspelled one would go to fsspec."""
 
 

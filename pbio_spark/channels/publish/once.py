@@ -33,6 +33,7 @@ def known_of(parts: Sequence[Groups], state: State, sequences: Mapping[tuple[int
                 "the channel has been dropped",
                 hint="open the channel again if it was created again, or publish to another",
             )
+        state.channels[channel].check_durable()
     found: list[dict[int, int]] = []
     seen: dict[tuple[int, str], list[tuple[int, Groups, int]]] = {}
     """Groups before, by their last numbers. Few repeat any, so all numbers are looked at only then."""

@@ -45,7 +45,7 @@ class Published:
     """The result of a publication.
 
     Attributes:
-        version: of the commit; None if there was nothing new to publish.
+        version: of the commit; None if there was nothing new to publish, and for a live channel.
         events: how many events it published.
         known: how many had already been published, and were left out.
     """

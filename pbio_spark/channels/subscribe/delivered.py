@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, make_dataclass, replace
 from datetime import datetime
-from typing import Any, Literal
+from typing import Any, Literal, TypeVar
 
 import pyarrow as pa
 
@@ -19,17 +19,19 @@ from pbio_spark.wire.resync import numbered
 
 log = logging.getLogger("pbio_spark.channels")
 
+T = TypeVar("T")
+
 
 @dataclass(frozen=True, slots=True)
 class Event:
     """One event.
 
     Attributes:
-        position: its identity in the space.
+        position: its identity in the space; on a live channel `0.0.N`, where N counts the events of its source.
         values: the values of its fields.
         type: the name of the subscriber's type that it reached; None for the rest, which have their own type.
         producer, sequence, event_time: as submitted.
-        published: when it was committed.
+        published: when it was committed, or sent.
         derivation: for an event of a derived channel, the version of the commit with the derivation that made it.
     """
 
@@ -41,6 +43,18 @@ class Event:
     event_time: datetime | None
     published: datetime
     derivation: int | None = None
+
+
+def _constructor(frozen: type[T]) -> Callable[..., T]:
+    """Makes instances of a frozen dataclass with slots in a third of its own time, which is most of an event's cost."""
+
+    def freeze(made: Any) -> None:
+        made.__class__ = frozen
+
+    return make_dataclass(frozen.__name__, vars(frozen)["__slots__"], slots=True, namespace={"__post_init__": freeze})
+
+
+new_event, new_position = _constructor(Event), _constructor(Position)
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,17 +95,18 @@ class Delivery:
         numbers = [None] * count if sequences is None else sequences.tolist()
         instants = [None] * count if times is None else times.tolist()
         dropped: list[PbioError] = []
+        type_, producer = self.type, group.producer
         for ordinal, values, number, instant in zip(
             self.ordinals.tolist(), batch_to_rows(self.batch, show), numbers, instants, strict=True
         ):
-            position = Position(self.version, group.file, ordinal)
+            position = new_position(self.version, group.file, ordinal)
             when = None if instant is None else _event_time(instant)
             if isinstance(values, PbioError):
                 bad = values
             elif isinstance(when, PbioError):
                 bad = when
             else:
-                yield Event(position, values, self.type, group.producer, number, when, self.published, group.derivation)
+                yield new_event(position, values, type_, producer, number, when, self.published, group.derivation)
                 continue
             bad.at(file=f"channel {self.channel}", record=f"event {position}")
             if self.mode == "FAILFAST":
@@ -101,6 +116,10 @@ class Delivery:
             dropped.append(bad)
         if dropped:
             log.warning("channel %s: %s dropped: %s", self.channel, numbered(len(dropped), "event"), dropped[0])
+
+    def part(self, events: slice) -> Delivery:
+        """Some of the events."""
+        return replace(self, batch=self.batch[events], ordinals=self.ordinals[events])
 
     @property
     def start(self) -> Position:

@@ -141,7 +141,10 @@ class EagerSubscription(Subscription):
         release(self._history, self._folder, channel.id)
 
     def _hand(self, handler: Handler, event: Event) -> None:
-        demodulator = [one for since, one in self._turns[0].demodulators if (event.derivation or 0) >= since][-1]
+        known = self._turns[0].demodulators
+        since, demodulator = known[-1]
+        if since and (event.derivation or 0) < since:
+            demodulator = [one for since, one in known if (event.derivation or 0) >= since][-1]
         made = event if demodulator is None else demodulator(event)
         if made is not None:
             handler(made)

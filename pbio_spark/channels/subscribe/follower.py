@@ -21,7 +21,7 @@ from pbio_spark.channels.position import Position
 from pbio_spark.channels.subscribe.data_files import gone_to_error, loss_to_error
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.reading import Piece
-from pbio_spark.channels.subscribe.refusals import Refusals
+from pbio_spark.channels.subscribe.refusals import CodeRefusals
 from pbio_spark.errors import PbioError
 
 log = logging.getLogger("pbio_spark.channels")
@@ -69,7 +69,7 @@ class LogFollower:
         with history.lock:
             self._version = history.catch_up().version
         self.end = Position(self._version + 1)
-        self.infos = {info.id: info for info in infos}
+        self.infos = {info.id: info.check_durable() if pattern is None else info for info in infos}
         self.ids = set(self.infos)
         self.dropped: tuple[ChannelInfo, int] | None = None
         self._pattern = None if pattern is None else re.compile(pattern)
@@ -82,7 +82,7 @@ class LogFollower:
         self._gone: dict[int, str] = {}
         """The names of dropped channels whose last events may not have been read yet."""
         self._warned: set[int] = set()
-        self.refusals: Refusals | None = None
+        self.refusals: CodeRefusals | None = None
         self._looked: tuple[LogOffset, int] | None = None
         """An offset without wanted events after it, up to a version."""
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
@@ -14,7 +14,7 @@ from pbio_spark.channels.position import Position
 from pbio_spark.channels.times import to_microseconds
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.quantities import Duration, parse_duration
+from pbio_spark.quantities import Duration, Size, parse_duration
 
 Start: TypeAlias = "str | Position | datetime"
 """`earliest`, `latest`, a position as such or as text like `12.0.7`, or a time of publication."""
@@ -88,9 +88,12 @@ class Subscribing(TypedDict, total=False):
     mode: Literal["FAILFAST", "DROPMALFORMED"]
     on_reject: Literal["fail", "drop"]
     on_unfilled: Literal["fail", "warn", "ignore"] | None
-    fail_on_loss: bool
+    fail_on_loss: bool | None
     expire_after: Duration
     skip_blocks: bool
+    max_wait: Duration | None
+    capacity: Size | None
+    on_gap: Callable[[Any], object] | None
 
 
 def seconds_of(timeout: Duration | None) -> float | None:

@@ -11,7 +11,7 @@ from pbio_spark.channels.log.state import ChannelInfo, State
 log = logging.getLogger("pbio_spark.channels")
 
 
-class Refusals:
+class CodeRefusals:
     """What sources have said to one reader.
 
     Attributes:

@@ -30,7 +30,7 @@ from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.options import Start, SubscriptionOptions, check_handlers, checked_start, seconds_of
 from pbio_spark.channels.subscribe.plan import PLACES, format_to_plan, split_place
 from pbio_spark.channels.subscribe.reading import Piece, Stretch
-from pbio_spark.channels.subscribe.refusals import Refusals
+from pbio_spark.channels.subscribe.refusals import CodeRefusals
 from pbio_spark.channels.subscribe.skipping import Footers
 from pbio_spark.channels.subscribe.unfilled import refuse_unfilled
 from pbio_spark.channels.times import to_datetime
@@ -78,6 +78,8 @@ class Subscription:
         position: of the next event to be delivered.
     """
 
+    _place = PLACES
+
     def __init__(
         self,
         folder: Folder,
@@ -106,7 +108,7 @@ class Subscription:
         self._plans: dict[str, tuple[ReadPlan, str | None] | None] = {}
         self._units: dict[str | None, Units] = {}
         """For each type, the units of its events so far; at first those of the channel's own events."""
-        self._refusals = Refusals(info.name.partition(subscribers.ANONYMOUS)[0])
+        self._refusals = CodeRefusals(info.name.partition(subscribers.ANONYMOUS)[0])
         self._stop = math.inf
         """The version of the first commit that is not read from this channel."""
         self._begin(options)
@@ -187,13 +189,7 @@ class Subscription:
         count = 0
         for delivery in self.deliveries(timeout):
             self.position = delivery.start  # in case of an error before a handler has seen one
-            handler = self._handlers.get(delivery.type)
-            if handler is None:
-                raise PbioError(
-                    "PBIO_BAD_OPTION",
-                    "the subscription has no handlers for these events",
-                    hint="subscribe with a handler",
-                )
+            handler = self._handler_of(delivery.type)
             try:
                 for event in delivery.events():
                     self.position = event.position
@@ -205,6 +201,12 @@ class Subscription:
                 self.acknowledge()
         self.acknowledge()  # records that the newer events were for other channels
         return count
+
+    def _handler_of(self, type_: str | None) -> Handler:
+        if type_ not in self._handlers:
+            reason = "the subscription has no handlers for these events"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint="subscribe with a handler")
+        return self._handlers[type_]
 
     def _hand(self, handler: Handler, event: Event) -> None:
         handler(event)
@@ -426,7 +428,7 @@ class Subscription:
             if self._on_reject == "drop":
                 return None
             raise rejection_to_error(route)
-        schema = record_to_arrow(record).append(PLACES)
+        schema = record_to_arrow(record).append(self._place)
         plan = format_to_plan(form, schema, self._formats, request, mode=self._mode)
         converter, self._units[type_] = plan.converters[form.id], plan.selection.units
         lacking = sorted(() if isinstance(converter, Rejection) else converter_to_unfilled(converter))

@@ -23,7 +23,7 @@ from pbio_spark.cli.console import (
 )
 from pbio_spark.cli.formats import struct_to_text
 from pbio_spark.cli.matching import one_format
-from pbio_spark.cli.space import derive, relay
+from pbio_spark.cli.space import derive, live, relay
 from pbio_spark.cli.space.concentrate import concentrate
 from pbio_spark.cli.space.derive import SHOWN, Name, Root, open_space
 from pbio_spark.errors import PbioError
@@ -55,6 +55,7 @@ def create(
     like: Annotated[
         str | None, typer.Option("--like", metavar="FILE", help="A file of that type: FILE, FILE#NAME or FILE#ID.")
     ] = None,
+    is_live: Annotated[bool, typer.Option("--live", help="Events go to the current subscribers, unstored.")] = False,
 ) -> None:
     """Create a channel.
 
@@ -66,9 +67,9 @@ def create(
         raise typer.BadParameter("give the type of the channel's events with either --type or --like")
     if type_ is None:
         assert like is not None
-        channel = open_space(root).create_channel(name, one_format(like))
+        channel = open_space(root).create_channel(name, one_format(like), live=is_live)
     else:
-        channel = open_space(root).create_channel(name, said_type(type_))
+        channel = open_space(root).create_channel(name, said_type(type_), live=is_live)
     print(f"{printable(name)}: channel {channel.id} of")
     print(printable_lines("\n".join(map(struct_to_text, channel.format.record.structs))))
 
@@ -78,6 +79,8 @@ app.command()(derive.replace)
 app.command("set")(derive.set_)
 app.command()(derive.parameters)
 app.command()(concentrate)
+app.command()(live.record)
+app.command()(live.key)
 app.command()(relay.relay)
 app.command()(relay.archive)
 
@@ -120,6 +123,10 @@ def publish(
     channel = _channel_to_publish(root, name, files)
     said = Submission(name, [], None, producer, sequence, None if event_time is None else relay.moment(event_time))
     try:
+        if channel.is_live:
+            sent = live.send(channel, files_to_submissions(files, channel, said), wait)
+            print(f"{printable(name)}: events sent: {sent}")
+            return
         published = channel.space.publish(
             files_to_submissions(files, channel, said),
             delivery="async" if wait is None else "sync",
@@ -252,7 +259,7 @@ def tail(
         typer.Option("-n", metavar="N", min=0, help="Show only the last N events; then new ones with --follow."),
     ] = None,
 ) -> None:
-    """Show events as lines of JSON.
+    """Show events as lines of JSON; those of a live channel as they come.
 
     \b
     Example:
@@ -260,7 +267,10 @@ def tail(
     """
     from pbio_spark.values.python_rows import time_to_text
 
-    subscription = open_space(root).channel(name).subscribe(start=relay.start_of(start), filter=filter_)
+    channel = open_space(root).channel(name)
+    if channel.is_live:
+        start, follow = "latest" if start == "earliest" else start, True
+    subscription = channel.subscribe(start=relay.start_of(start), filter=filter_)
 
     def events(timeout: float | None) -> Iterator[Event]:
         return (event for some in subscription.deliveries(timeout) for event in some.events(time_to_text))

@@ -5,6 +5,9 @@ from __future__ import annotations
 import math
 import signal
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from itertools import takewhile
 from typing import TYPE_CHECKING, Annotated
 
 from pbio_spark.cli.console import duration, printable, size
@@ -39,30 +42,44 @@ def concentrate(
     """
     from pbio_spark.channels import ChannelSpace, Concentrator, ConcentratorLimits
 
+    limits = ConcentratorLimits(linger / 1000, publication, waiting)
+    made = Concentrator(ChannelSpace.open(root, concentrator="off"), limits)
+    with until_signal(math.inf if seconds is None else seconds) as reports, made:
+        print(f"{printable(root)}: process {made.process} commits for the writers at {made.place.socket}", flush=True)
+        reported = 0
+        for is_due in reports:
+            if made.failure is not None:
+                break
+            if is_due and made.totals.publications != reported:
+                print(f"{printable(root)}: {_said(made)}, writers: {made.writers}", flush=True)
+                reported = made.totals.publications
+    print(f"{printable(root)}: {_said(made)}")
+    if made.failure is not None:
+        raise made.failure
+
+
+@contextmanager
+def until_signal(seconds: float) -> Iterator[Iterator[bool]]:
+    """Steps of a tenth of a second until SIGINT or SIGTERM, or for some seconds; each says whether a report is due."""
     signals: list[int] = []
 
     def stop(number: int, _: object) -> None:
         signals.append(number)
         signal.signal(number, signal.SIG_DFL)  # a second signal ends a process whose disk does not answer
 
-    limits = ConcentratorLimits(linger / 1000, publication, waiting)
-    made = Concentrator(ChannelSpace.open(root, concentrator="off"), limits)
+    def steps() -> Iterator[bool]:
+        due = time.monotonic() + _REPORT
+        for _ in takewhile(lambda _: not signals, Backoff(_LOOK).attempts(seconds)):
+            if is_due := time.monotonic() >= due:
+                due = time.monotonic() + _REPORT
+            yield is_due
+
     before = {number: signal.signal(number, stop) for number in (signal.SIGINT, signal.SIGTERM)}
-    with made:
-        print(f"{printable(root)}: process {made.process} commits for the writers at {made.place.socket}", flush=True)
-        reported, due = 0, time.monotonic() + _REPORT
-        for _ in Backoff(_LOOK).attempts(math.inf if seconds is None else seconds):
-            if signals or made.failure is not None:
-                break
-            if time.monotonic() >= due:
-                if made.totals.publications != reported:
-                    print(f"{printable(root)}: {_said(made)}, writers: {made.writers}", flush=True)
-                reported, due = made.totals.publications, time.monotonic() + _REPORT
-    for number, handler in before.items():
-        signal.signal(number, handler)
-    print(f"{printable(root)}: {_said(made)}")
-    if made.failure is not None:
-        raise made.failure
+    try:
+        yield steps()
+    finally:
+        for number, handler in before.items():
+            signal.signal(number, handler)
 
 
 def _said(made: Concentrator) -> str:

@@ -100,7 +100,7 @@ class _Writer:
         try:
             with space.history.lock:
                 state = space.history.catch_up()
-                named = None if options.channel is None else state.named(options.channel)
+                named = None if options.channel is None else state.named(options.channel).check_durable()
                 fixed = named if options.channel_column is None else None
                 self._state = state.outline(None if fixed is None else fixed.id)
             infos = _channels(self._state) if fixed is None else [fixed]

@@ -16,7 +16,7 @@ from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, EXPIRE_AFTER
 from pbio_spark.channels.presence.watch import release
 from pbio_spark.channels.subscribe.offset import LogOffset
-from pbio_spark.channels.subscribe.refusals import Refusals
+from pbio_spark.channels.subscribe.refusals import CodeRefusals
 from pbio_spark.errors import PbioError
 
 if TYPE_CHECKING:
@@ -64,12 +64,12 @@ class EagerStream:
         Raises what `ChannelSpace.attach` raises.
         """
         self._space = space
-        self._parent = parent
+        self._parent = parent.check_durable()
         self._fail_on_loss = fail_on_loss
         self._resumed: tuple[LogOffset, LogOffset] | None = None
         self._looked = time.monotonic()
         self._asked = time.monotonic()
-        self._refusals = Refusals(parent.name)
+        self._refusals = CodeRefusals(parent.name)
         self._expire_after = QUERY_PRESENCE if name is None or name.startswith(ANONYMOUS) else EXPIRE_AFTER
         self.info, self.name, self.is_new = space.attach(parent, modulator, name, self._expire_after)
 

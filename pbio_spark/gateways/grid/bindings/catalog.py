@@ -131,7 +131,8 @@ def node_to_record(event: XmlElement, name: str) -> Record:
 
 
 def _is_shown(info: ChannelInfo) -> bool:
-    return info.name != DIRECTORY and not (info.derivation is not None and info.derivation.is_temporary)
+    is_temporary = info.derivation is not None and info.derivation.is_temporary
+    return not (info.name == DIRECTORY or is_temporary or info.is_live)
 
 
 def _projected(record: Record, fields: tuple[str, ...]) -> Record:

@@ -1,0 +1,246 @@
+"""Live channels and senders, beside pyzmq with raw bytes between the same processes.
+
+All figures are wall time until the last receiver has the values of the last event, the best of three turns; a rejected
+event is CPU time of the source. pyzmq uses PUSH and PULL over Unix sockets, and a socket for each sink.
+"""
+
+from __future__ import annotations
+
+import multiprocessing
+import os
+import tempfile
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from multiprocessing.connection import Connection
+from typing import Any
+
+import zmq
+
+from benchmarks import Row
+from pbio_spark import Channel, ChannelSpace, Modulator
+
+TYPE = {"sample": {"t": "int64", "data": "binary"}}
+SMALL, LARGE = 100, 100_000
+LAST = -1
+"""The `t` of an event whose arrival is reported; for pyzmq, a message that begins with a one."""
+PZ = "pyzmq"
+
+Run = Callable[[], object]
+
+
+def rows() -> Iterator[Row]:
+    with tempfile.TemporaryDirectory(prefix="live") as folder:
+        os.environ["PBIO_RUNTIME_DIR"] = f"{folder}/run"
+        bench = Bench(folder)
+        yield from bench.pipelines()
+        yield from bench.rates()
+        yield from bench.filters()
+        yield from bench.sinks()
+        yield from bench.channels()
+        yield from bench.durable()
+
+
+def best(ours: Run, theirs: Run, clock: Callable[[], float] = time.perf_counter) -> tuple[float, float]:
+    """The first turn warms up."""
+    times: list[list[float]] = [[], []]
+    for _ in range(4):
+        for own, run in zip(times, (ours, theirs), strict=True):
+            start = clock()
+            run()
+            own.append(clock() - start)
+    return min(times[0][1:]), min(times[1][1:])
+
+
+def event(size: int, t: int = 0) -> dict[str, Any]:
+    return {"t": t, "data": bytes(size - 8)}
+
+
+def sink(pipe: Connection, root: str, names: Sequence[str], then: str | None, modulator: Modulator | None) -> None:
+    """Passes events on to a channel, or reports the last."""
+    space = ChannelSpace.open(root)
+    onward = None if then is None else space.channel(then).submit
+
+    def handle(event: Any) -> None:
+        if onward is not None:
+            onward(event.values)
+        elif event.values["t"] == LAST:
+            pipe.send(None)
+
+    subscriptions = [space.channel(name).subscribe(handle, modulator=modulator, max_wait=60) for name in names]
+    pipe.send(None)
+    while len(subscriptions) > 1:
+        for one in subscriptions:
+            one.run()
+    subscriptions[0].run(None)
+
+
+def raw_sink(pipe: Connection, address: str, then: str | None) -> None:
+    context: Any = zmq.Context()
+    pull, push = context.socket(zmq.PULL), context.socket(zmq.PUSH)
+    pull.bind(address)
+    if then is not None:
+        push.connect(then)
+    pipe.send(None)
+    while message := pull.recv():
+        if then is not None:
+            push.send(message)
+        elif message[0]:
+            pipe.send(None)
+
+
+@contextmanager
+def process(target: Callable[..., None], *arguments: object) -> Iterator[Connection]:
+    ours, theirs = multiprocessing.Pipe()
+    made = multiprocessing.get_context("forkserver").Process(target=target, args=(theirs, *arguments))
+    made.start()
+    try:
+        theirs.close()
+        wait([ours])
+        yield ours
+    finally:
+        made.kill()
+        made.join()
+
+
+class Bench:
+    def __init__(self, folder: str) -> None:
+        multiprocessing.set_forkserver_preload(["pbio_spark.channels.live.subscription", "pbio_spark.channels.space"])
+        self.folder, self.space, self.made = folder, ChannelSpace.create(f"{folder}/space"), 0
+        self.context: Any = zmq.Context()
+        self.context.linger = 0
+
+    def channel(self) -> Channel:
+        self.made += 1
+        return self.space.create_channel(f"c{self.made}", TYPE, live=True)
+
+    def address(self) -> str:
+        self.made += 1
+        return f"ipc://{self.folder}/{self.made}"
+
+    def raw(self, stack: ExitStack, then: str | None = None) -> tuple[Any, Connection, str]:
+        """A socket to a new sink of pyzmq."""
+        address, push = self.address(), stack.enter_context(self.context.socket(zmq.PUSH))
+        pipe = stack.enter_context(process(raw_sink, address, then))
+        push.connect(address)
+        return push, pipe, address
+
+    def pipelines(self, count: int = 1000) -> Iterator[Row]:
+        """One event in flight, through some processes and back."""
+        with ExitStack() as stack:
+            first, address, pull = self.channel(), self.address(), stack.enter_context(self.context.socket(zmq.PULL))
+            back = stack.enter_context(first.subscribe()).events(None)
+            pull.bind(address)
+            for stages in range(1, 6):
+                before, first = first, self.channel()
+                stack.enter_context(process(sink, self.space.root, [first.name], before.name, None))
+                push, _, address = self.raw(stack, address)
+
+                def ours(submit: Any = first.submit, one: Any = event(SMALL)) -> None:  # noqa: B008
+                    for _ in range(count):
+                        submit(one)
+                        next(back)
+
+                def theirs(send: Any = push.send) -> None:
+                    for _ in range(count):
+                        send(bytes(SMALL))
+                        pull.recv()
+
+                if stages in (1, 3, 5):
+                    what = "round trip of 100 B" if stages == 1 else f"round trip through {stages} processes"
+                    yield Row(what, PZ, *best(ours, theirs), count, "trips", 0.5 if stages == 1 else None)
+
+    def rates(self) -> Iterator[Row]:
+        with ExitStack() as stack:
+            channel = self.channel()
+            pipe = stack.enter_context(process(sink, self.space.root, [channel.name], None, None))
+            push, raw_pipe, _ = self.raw(stack)
+            for size, count, is_sender, goal in (
+                (SMALL, 30_000, False, None),
+                (SMALL, 100_000, True, 0.5),
+                (LARGE, 3000, False, 0.7),
+                (LARGE, 3000, True, None),
+            ):
+                times = best(
+                    lambda: burst([channel], size, count, [pipe], is_sender),  # noqa: B023
+                    lambda: raw_burst([push], size, count, [raw_pipe]),  # noqa: B023
+                )
+                what = f"{'100 B' if size == SMALL else '100 kB'}, {'sender' if is_sender else 'submit'}"
+                yield Row(what, PZ, *times, count, "events", goal)
+
+    def filters(self, count: int = 20_000) -> Iterator[Row]:
+        channel, modulator = self.channel(), Modulator(filter="{ return input.t != 1; }")
+        with process(sink, self.space.root, [channel.name], None, modulator) as pipe:
+            times = best(
+                lambda: burst([channel], SMALL, count, [pipe], t=1),
+                lambda: burst([channel], SMALL, count, [pipe]),
+                time.process_time,
+            )
+        yield Row("100 B that the subscriber's filter rejects", "a sent event", *times, count, "events", 2)
+
+    def sinks(self, count: int = 3000) -> Iterator[Row]:
+        with ExitStack() as stack:
+            channel, pipes, raws = self.channel(), [], []
+            for sinks in range(1, 17):
+                pipes.append(stack.enter_context(process(sink, self.space.root, [channel.name], None, None)))
+                raws.append(self.raw(stack))
+                if sinks in (1, 4, 16):
+                    pushes, raw_pipes, _ = zip(*raws, strict=True)
+                    times = best(
+                        lambda: burst([channel], SMALL, count, pipes, True),
+                        lambda: raw_burst(pushes, SMALL, count, raw_pipes),  # noqa: B023
+                    )
+                    yield Row(f"100 B to {sinks} sinks, sender", PZ, *times, count, "events")
+
+    def channels(self, count: int = 4 * 4096) -> Iterator[Row]:
+        """The sink polls each of its subscriptions in turn."""
+        channels = [self.channel() for _ in range(4096)]
+        with process(sink, self.space.root, [channels[0].name], None, None) as alone:
+            one = best(lambda: burst(channels[:1], SMALL, count, [alone]), lambda: None)[0]
+        for many in (64, 4096):
+            with process(sink, self.space.root, [own.name for own in channels[:many]], None, None) as pipe:
+                took = best(lambda: burst(channels[:many], SMALL, count, [pipe]), lambda: None)[0]  # noqa: B023
+            yield Row(f"100 B over {many} channels, submit", "one channel", took, one, count, "events")
+
+    def durable(self, count: int = 200_000, few: int = 100) -> Iterator[Row]:
+        channel, one = self.space.create_channel("durable", TYPE), event(SMALL)
+
+        def send() -> None:
+            with channel.sender(producer="p") as sender:
+                for _ in range(count):
+                    sender.send(one)
+
+        ours, theirs = best(send, lambda: [channel.submit(one) for _ in range(few)])
+        yield Row("100 B to a durable channel, sender", "submit", ours, theirs * count / few, count, "events", 400)
+
+
+def burst(
+    channels: Sequence[Channel], size: int, count: int, pipes: Sequence[Connection], is_sender: bool = False, t: int = 0
+) -> None:
+    one = event(size, t)
+    with ExitStack() as stack:
+        sends: list[Any] = [stack.enter_context(own.sender()).send if is_sender else own.submit for own in channels]
+        for _ in range(count // len(sends) - 1):
+            for send in sends:
+                send(one)
+        for send in sends[:-1]:
+            send(one)
+        sends[-1](event(size, LAST))
+    wait(pipes)
+
+
+def wait(pipes: Sequence[Connection]) -> None:
+    for pipe in pipes:
+        if not pipe.poll(60):
+            raise TimeoutError("a sink has not reported")
+        pipe.recv()
+
+
+def raw_burst(sockets: Sequence[Any], size: int, count: int, pipes: Sequence[Connection]) -> None:
+    message, sends = bytes(size), [socket.send for socket in sockets]
+    for _ in range(count - 1):
+        for send in sends:
+            send(message)
+    for send in sends:
+        send(b"\1" * size)
+    wait(pipes)

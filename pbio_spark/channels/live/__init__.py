@@ -1,0 +1,17 @@
+"""Live channels: events go from sources straight to the current subscribers, over ZeroMQ, and never touch the log.
+
+    recording     a live channel -> a durable one
+    subscription  `LiveSubscription`: its queue, gaps, and handlers
+    source        `LiveSource`: submissions -> messages, through the code of derived channels
+    inlet         a process as a sink: what it asks of sources, and which subscription gets a message
+    outlet        a process as a source: who wants which channel, and the numbering of events
+    node          a process among its peers: reading, answers, the life and death of links
+    sockets       the listener of a process, and its link to one peer
+    directory     the processes of a space, and where they listen
+    counts        how many events a source has numbered, for sinks that outlive it
+    tcp           `LiveTcp`: an address and CURVE keys
+    messages      what travels
+
+Each imports only those below it. Loss is found in one way: a source numbers the events of each channel, and a
+subscriber compares the numbers of what arrives, or of what the source says it has sent, with those that it has had.
+"""

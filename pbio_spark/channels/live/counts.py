@@ -1,0 +1,48 @@
+"""How many events a source has numbered on each channel, in a mapped file: the counts outlive a killed process."""
+
+from __future__ import annotations
+
+import mmap
+import os
+from array import array
+from contextlib import suppress
+from typing import BinaryIO
+
+_PAGE = 1 << 16
+_SLOT = 16
+"""The bytes of a channel's ID and its count."""
+
+
+class Counts:
+    """The file of one source. Raises OSError."""
+
+    def __init__(self, path: str) -> None:
+        self._file = open(path, "xb+", buffering=0)  # noqa: SIM115 - as long as the source exists
+        self._size = 0
+        self._page = memoryview(b"")
+
+    def slot(self, channel: int) -> memoryview:
+        """The count of a new channel, as the one element of an array."""
+        if self._size % _PAGE == 0:
+            self._file.write(bytes(_PAGE))  # a full disk must be an error now, and no signal later
+            self._page = memoryview(mmap.mmap(self._file.fileno(), _PAGE, offset=self._size)).cast("q")
+        at = self._size % _PAGE // 8
+        self._page[at] = channel
+        self._size += _SLOT
+        return self._page[at + 1 : at + 2]
+
+    def close(self) -> None:
+        self._file.close()
+
+
+def open_counts(path: str) -> BinaryIO | None:
+    """The file of a source, which stays readable when it is removed; None if it is not on this machine."""
+    with suppress(OSError):
+        return open(path, "rb", buffering=0)
+    return None
+
+
+def read_counts(file: BinaryIO) -> dict[int, int]:
+    """By channel, how many events the source has numbered."""
+    numbers = array("q", os.pread(file.fileno(), os.fstat(file.fileno()).st_size // _SLOT * _SLOT, 0))
+    return dict(zip(numbers[::2], numbers[1::2], strict=True))

@@ -1,0 +1,171 @@
+"""The messages between processes: one ZeroMQ frame each, a MessagePack array. Events in it are PBIO records."""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Iterator
+from typing import Annotated, TypeAlias
+
+import msgspec
+import numpy as np
+from msgspec import Meta, Struct
+
+from pbio_spark.channels.commits.checked import EARLIEST, LATEST, FormatId, Size, Time
+from pbio_spark.channels.commits.groups import Group
+from pbio_spark.channels.datafiles.prepared import Prepared
+from pbio_spark.errors import PbioError
+
+LARGEST_EVENT = 64 << 20
+LARGEST_MESSAGE = LARGEST_EVENT + (1 << 20)
+"""ZeroMQ ends a connection that brings more."""
+MESSAGE_BYTES = 1 << 20
+"""More events than this are divided."""
+LONGEST_WAIT = 60.0
+"""The most seconds for which a subscriber may hold a source back."""
+
+_Moment: TypeAlias = Annotated[int, Meta(ge=EARLIEST, le=LATEST)]
+_Text: TypeAlias = Annotated[str, Meta(max_length=10_000)]
+_read_head = struct.Struct(">Q").unpack_from
+_HEAD, _DATA_ITEM = 8, 3 << 56
+
+
+class _Message(Struct, array_like=True, gc=False):
+    """A later release may add fields at the end."""
+
+
+class Events(_Message, tag=1):
+    """Consecutive events of one channel, producer and format. Without any, it only says how far the source has come.
+
+    Attributes:
+        number: of the first, among all that the source has sent on the channel.
+        items: data items, as in a file.
+        time: when they were submitted, in microseconds since 1970 UTC.
+        ticket: to be answered once the handlers have run; 0 for none.
+        producer, sequence, event_time, derivation, sequences, event_times: as in `Group`.
+    """
+
+    channel: Size
+    number: Size
+    count: Annotated[int, Meta(ge=0, le=LARGEST_MESSAGE // _HEAD)] = 0
+    format: str = ""
+    items: memoryview = memoryview(b"")
+    time: Time = 0
+    producer: _Text | None = None
+    ticket: Size = 0
+    sequence: Annotated[int, Meta(ge=0, le=2**62)] | None = None
+    event_time: _Moment | None = None
+    derivation: Size | None = None
+    sequences: list[Annotated[int, Meta(ge=0, le=2**62)]] | None = None
+    event_times: list[_Moment] | None = None
+
+    def offsets(self) -> list[int]:
+        """Where each item starts, then where the last one ends. Raises PBIO_BAD_ITEM unless they are as announced."""
+        items, found, at = self.items, [0], 0
+        while at + _HEAD <= len(items) and 0 < (size := _read_head(items, at)[0] - _DATA_ITEM) <= LARGEST_EVENT:
+            found.append(at := at + _HEAD + size)
+        if at != len(items) or len(found) != self.count + 1:
+            raise PbioError("PBIO_BAD_ITEM", f"the message does not hold the {self.count} records that it announces")
+        return found
+
+    def group(self) -> Group:
+        """The events as a group, with their numbers as ordinals. Raises PBIO_BAD_ITEM."""
+        own = [None if each is None else np.array(each, np.int64) for each in (self.sequences, self.event_times)]
+        if any(each is not None and len(each) != self.count for each in own):
+            raise PbioError("PBIO_BAD_ITEM", "the message has numbers or times for other events than its own")
+        said = self.producer, self.sequence, self.event_time, self.derivation
+        return Group(self.channel, 0, 0, len(self.items), self.number, self.count, self.format, *said, *own)
+
+    def format_id(self) -> FormatId:
+        """Raises PBIO_BAD_ID for text that must not become a path."""
+        try:
+            return msgspec.convert(self.format, FormatId)
+        except msgspec.ValidationError:
+            raise PbioError("PBIO_BAD_ID", f"{self.format[:40]!r} is not the ID of a format") from None
+
+
+class Hello(_Message, tag=2):
+    """A source asks a sink what it wants; with `is_new`, before its first event."""
+
+    is_new: bool
+
+
+class Want(_Message, tag=3):
+    """By channel, the seconds for which a sink may hold the source back, or None if it wants no more.
+
+    Attributes:
+        serial: grows with each subscription of the sink.
+        is_all: whether it wants no other channels.
+    """
+
+    serial: Size
+    channels: dict[Size, Annotated[float, Meta(ge=0, le=LONGEST_WAIT)] | None]
+    is_all: bool = False
+
+
+class Starts(_Message, tag=4):
+    """The reply to `Want`: by channel, the number of the first event that the sink is sure to be sent."""
+
+    serial: Size
+    numbers: dict[Size, Size]
+
+
+class Refusal(_Message, tag=5):
+    """A source has `refused` or `suspended` the code of a channel."""
+
+    channel: Size
+    source: _Text
+    status: _Text
+    reason: _Text
+
+
+class Ping(_Message, tag=6):
+    """To be answered after all messages before it. A source reads the log again before its next event."""
+
+    ticket: Size
+
+
+class Answer(_Message, tag=7):
+    """The reply to a ticket; `is_done` is false if a subscriber has lost the events."""
+
+    ticket: Size
+    is_done: bool = True
+
+
+class Bye(_Message, tag=8):
+    """The last message of a link. It has a `reason` if the peer is to blame."""
+
+    ticket: Size = 0
+    reason: _Text = ""
+
+
+Message: TypeAlias = Events | Hello | Want | Starts | Refusal | Ping | Answer | Bye
+
+encode = msgspec.msgpack.Encoder().encode
+decode = msgspec.msgpack.Decoder(Message).decode
+
+
+def prepared_to_messages(events: Prepared, time: int) -> Iterator[Events]:
+    """The messages of each group, not yet numbered. Raises PBIO_BAD_VALUE for an event that none can hold."""
+    data, offsets = memoryview(events.encoded.buffer).cast("B"), events.encoded.offsets
+    for group in events.groups:
+        first, stop = group.ordinal, group.ordinal + group.count
+        while first < stop:
+            end = int(np.searchsorted(offsets, offsets[first] + MESSAGE_BYTES, "right")) - 1
+            end = min(max(end, first + 1), stop)
+            items, ordinals = data[offsets[first] : offsets[end]], np.arange(first, end)
+            check_size(len(items))
+            made = Events(group.channel, 0, end - first, group.format, items, time, group.producer)
+            made.derivation, made.event_time = group.derivation, group.event_time
+            if (numbers := group.sequence_of(ordinals)) is not None:
+                made.sequence, made.sequences = int(numbers[0]), None if group.sequences is None else numbers.tolist()
+            if group.event_times is not None and (times := group.event_times_of(ordinals)) is not None:
+                made.event_time, made.event_times = int(times[0]), times.tolist()
+            yield made
+            first = end
+
+
+def check_size(size: int) -> None:
+    """Raise PBIO_BAD_VALUE if an event of so many bytes cannot be sent."""
+    if size > LARGEST_EVENT:
+        reason = f"an event has {size} bytes, and a live channel takes {LARGEST_EVENT}"
+        raise PbioError("PBIO_BAD_VALUE", reason, hint="divide it, or use a durable channel")

@@ -1,0 +1,448 @@
+"""`LiveNode`: a process among the others that use the live channels of a space.
+
+A thread that waits for events or answers reads the socket itself, which saves a third of a round trip. While none does,
+the node's own thread reads. That thread also watches the links and the directory.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import threading
+import time
+import weakref
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from itertools import count
+from multiprocessing.util import Finalize
+from typing import Protocol, TypeAlias, TypeVar
+
+import zmq
+from msgspec import MsgspecError
+
+from ecode.errors import valid_text
+from pbio_spark.channels.live.directory import Directory, Entry, Role, processes
+from pbio_spark.channels.live.messages import Answer, Bye, Events, Message, Ping, Want, decode, encode
+from pbio_spark.channels.live.sockets import Link, Receiver
+from pbio_spark.channels.live.tcp import LiveTcp
+from pbio_spark.channels.log.files import Folder
+from pbio_spark.channels.log.root import read_id
+from pbio_spark.errors import PbioError
+
+log = logging.getLogger("pbio_spark.channels")
+
+PATIENCE = 5.0
+"""How many seconds a peer has to answer, before this process goes on without it."""
+SURVEY = 5.0
+"""Seconds between two looks at the directory and the log, for what a broken link has kept from this process."""
+
+_TICK, _SLICE, _STAND_BY = 0.2, 0.05, 0.02
+"""Seconds between two looks at the links; of one wait for the socket; before the node's thread takes over reading."""
+_MOST_SHUNNED = 10_000
+_OTHER: dict[Role, Role] = {"source": "sink", "sink": "source"}
+_TCP = "open the space with tcp=LiveTcp(host, key) in both processes, with keys that trust each other"
+
+Awaited: TypeAlias = tuple[int, str]
+"""A ticket, and the process that must answer it."""
+
+
+class NodePart(Protocol):
+    """What a node does in one role, for the peers of the other role."""
+
+    def __init__(self, node: LiveNode) -> None: ...
+
+    def meet(self, link: Link, *, is_new: bool = False) -> None:
+        """Begin or begin again with a peer; `is_new` while this process takes the role."""
+
+    def knows(self, process: str) -> bool: ...
+
+    def receive(self, process: str, message: Message) -> None: ...
+
+    def lose(self, process: str, reason: str) -> None:
+        """A peer has ended; `reason` is empty if it has said so."""
+
+    def tick(self) -> None: ...
+
+    def close(self) -> None: ...
+
+
+P = TypeVar("P", bound=NodePart)
+
+
+class LiveNode:
+    """Use `node_of`. It ends with the process, or when its last user has gone.
+
+    Attributes:
+        id: of the process.
+        epoch: grows whenever the log or the wishes of subscribers may have changed.
+        parts: by role.
+        users: those who need it.
+    """
+
+    def __init__(self, folder: Folder, space: str, tcp: LiveTcp | None) -> None:
+        self._folder, self._space = folder, space
+        self._keys = None if tcp is None else tcp.keys()
+        self.directory = Directory(folder)
+        self.id, self.epoch, self.is_closed = self.directory.id, 0, False
+        self._listener = Receiver(self.directory.socket(self.id), None if tcp is None else tcp.endpoint(), self._keys)
+        self._entry = Entry(self.directory.machine, self._listener.tcp, self._keys and self._keys.public.decode())
+        self.parts: dict[Role, NodePart] = {}
+        self.users: weakref.WeakSet[object] = weakref.WeakSet()
+        self._links: dict[str, Link] = {}
+        self._shunned: dict[str, None] = {}
+        """The last processes that have left, cannot be reached, or have sent what is no message."""
+        self._joining, self._linking, self._reading = threading.Lock(), threading.RLock(), threading.Lock()
+        self._news = threading.Condition(threading.Lock())
+        self._waiting, self._is_attended, self._is_attended_now = 0, False, False
+        """How many threads wait for another to read; whether one has waited lately; whether one reads."""
+        self._reads = self._last_idle = 0
+        self._ending: dict[str, int] = {}
+        """By peer that is gone, the number of the read that has last brought something of it."""
+        self._tickets, self._answers = count(1), dict[Awaited, bool | None]()
+        self._stopping = threading.Event()
+        self._thread = threading.Thread(target=self._serve, name="pbio live", daemon=True)
+        self._thread.start()
+        self._at_exit = Finalize(None, self.close, exitpriority=10)  # children of multiprocessing skip atexit
+
+    def part(self, role: Role, kind: type[P]) -> P:
+        """Take a role. The first time, enter the directory, and wait until the peers there have met this process.
+
+        A peer enters before it lists the others, as this one does: so at least one of two finds the other.
+        """
+        with self._joining:
+            if role not in self.parts:
+                self.parts[role] = made = kind(self)
+                try:
+                    self.directory.enter(role, self._entry)
+                    links = self.listed(_OTHER[role])
+                except BaseException:
+                    self.parts.pop(role).close()
+                    raise
+                for link in links:
+                    made.meet(link, is_new=True)
+                self.ping(links)
+        found = self.parts[role]
+        assert isinstance(found, kind)
+        return found
+
+    def listed(self, role: Role) -> list[Link]:
+        """The links to the processes of a role in the directory."""
+        return [link for process in processes(self._folder, role) if (link := self.link(process)) is not None]
+
+    def link(self, process: str) -> Link | None:
+        """The link to a process; None if it cannot be reached."""
+        link = self._links.get(process)
+        if link is not None or process == self.id or process in self._shunned:
+            return link
+        with self._linking:
+            try:
+                if process not in self._links and not self.is_closed and (entry := self.directory.read(process)):
+                    self._links[process] = self._connect(process, entry)
+            except (PbioError, zmq.ZMQError) as error:
+                log.warning("%s: no live events pass to or from process %s: %s", self._folder.root, process, error)
+                if isinstance(error, PbioError) and error.code != "PBIO_FILE_SYSTEM":
+                    self._shunned[process] = None
+            return self._links.get(process)
+
+    def _connect(self, process: str, entry: Entry) -> Link:
+        if entry.machine == self._entry.machine:
+            return Link(self._listener, self.id, process, f"ipc://{self.directory.socket(process)}", None)
+        if self._keys is None or entry.tcp is None or entry.key is None:
+            raise PbioError("PBIO_LIVE", "it belongs to another machine or user", hint=_TCP)
+        if entry.key.encode() not in self._keys.trusted:
+            raise PbioError("PBIO_LIVE", "its key is not trusted", hint=_TCP)
+        return Link(self._listener, self.id, process, entry.tcp, (self._keys, entry.key.encode()))
+
+    # Answers
+
+    def ticket(self) -> int:
+        return next(self._tickets)
+
+    def expect(self, ticket: int, process: str) -> Awaited:
+        """Before a message with a ticket is sent; `collect` must follow."""
+        self._answers[ticket, process] = None
+        return ticket, process
+
+    def answer(self, ticket: int, process: str, is_done: bool) -> None:
+        """Answer the ticket of a process, which may be this one."""
+        if process == self.id:
+            self.settle((ticket, process), is_done)
+            self.wake()
+        elif (link := self.link(process)) is not None:
+            link.tell(Answer(ticket, is_done))
+
+    def settle(self, awaited: Awaited, is_done: bool) -> None:
+        if self._answers.get(awaited, True) is None:
+            self._answers[awaited] = is_done
+
+    def collect(self, awaited: list[Awaited], seconds: float) -> set[str]:
+        """Wait for answers; returns the processes that have given none in time, or a negative one."""
+        left = awaited.copy()
+
+        def is_over() -> bool:
+            while left and self._answers[left[-1]] is not None:
+                left.pop()
+            return not left
+
+        try:
+            deadline = time.monotonic() + seconds
+            while not self.wait(is_over, min(deadline - time.monotonic(), _SLICE)) and time.monotonic() < deadline:
+                for one in left:
+                    link = self._links.get(one[1])
+                    if one[1] != self.id and (link is None or self._is_lost(link)):
+                        self.settle(one, False)
+            return {one[1] for one in awaited if not self._answers[one]}
+        finally:
+            for one in awaited:
+                self._answers.pop(one, None)
+
+    def _is_lost(self, link: Link) -> bool:
+        self._look(link)
+        return link.is_gone or link.is_refused
+
+    def ping(self, links: Iterable[Link]) -> None:
+        """Wait until peers have had all that they were told; sources then follow the current log."""
+        ticket, links = self.ticket(), list(links)
+        awaited = [self.expect(ticket, link.id) for link in links if not (link.is_down or link.is_silent)]
+        for link in links:
+            link.tell(Ping(ticket))
+        late = self.collect(awaited, PATIENCE)
+        for link in links:
+            link.is_silent = link.is_silent or link.id in late
+
+    # Reading
+
+    def wait(self, is_over: Callable[[], object], seconds: float) -> bool:
+        """Read messages until a condition holds, or until nothing more has come after some seconds."""
+        deadline = time.monotonic() + seconds
+        while not is_over():
+            left = _SLICE if time.monotonic() + _SLICE < deadline else max(deadline - time.monotonic(), 0)
+            self._is_attended = True
+            if self.is_closed:
+                raise PbioError("PBIO_LIVE", "this process has left the live channels", hint="subscribe again")
+            if self._reading.acquire(False):
+                self._read(left, is_over)
+            else:
+                with self._news:
+                    self._waiting += 1
+                    try:
+                        if not is_over() and self._reading.locked():
+                            self._news.wait(left)
+                    finally:
+                        self._waiting -= 1
+            if left:
+                continue
+            if self._last_idle == self._reads or self._reading.locked() or time.monotonic() > deadline + _SLICE:
+                return bool(is_over())
+        return True
+
+    def wake(self) -> None:
+        """Let waiting threads look at their conditions."""
+        if self._is_attended_now:
+            self._listener.ring()
+        self._notify()
+
+    def _notify(self) -> None:
+        if self._waiting:
+            with self._news:
+                self._news.notify_all()
+
+    def _read(self, seconds: float, is_over: Callable[[], object] | None = None) -> None:
+        """Take one message, with the lock for reading, and release that."""
+        try:
+            self._is_attended_now = is_over is not None
+            if self.is_closed or (is_over is not None and is_over()):
+                return
+            found = self._listener.receive(seconds)
+            self._reads += 1
+            if found is None:
+                self._last_idle = self._reads
+            elif found[0] and found[0] not in self._shunned:
+                self._take(*found)
+        finally:
+            self._is_attended_now = False
+            self._reading.release()
+            self._notify()
+
+    def _take(self, process: str, data: memoryview | None) -> None:
+        try:
+            message = decode(b"" if data is None else data)
+        except (MsgspecError, ValueError, RecursionError) as error:
+            self.expel(process, f"its message is malformed: {error}")
+            return
+        if process in self._ending:
+            self._ending[process] = self._reads
+        if type(message) is Events and "sink" in self.parts:
+            self.parts["sink"].receive(process, message)
+            return
+        if (link := self.link(process)) is not None:
+            link.is_silent = False
+        match message:
+            case Answer(ticket, is_done):
+                self.settle((ticket, process), is_done)
+            case Ping(ticket):
+                self.epoch += 1
+                self.answer(ticket, process, True)
+            case Bye(ticket, reason):
+                if reason:
+                    log.error("process %s has ended its link: %s", valid_text(process), valid_text(reason))
+                self.answer(ticket, process, True)
+                self._lose(process, reason, is_shunned=True)
+            case _ if (part := self.parts.get("source" if type(message) is Want else "sink")) is not None:
+                part.receive(process, message)
+
+    # The life of links
+
+    def expel(self, process: str, reason: str) -> None:
+        """Take nothing more from a process."""
+        if process not in self._shunned and process != self.id:
+            log.warning("%s: the link of process %r is ended: %s", self._folder.root, process[:40], valid_text(reason))
+            if (link := self.link(process)) is not None:
+                link.tell(Bye(0, reason[:1000]))
+            self._lose(process, reason, is_shunned=True)
+
+    def _lose(self, process: str, reason: str, *, is_shunned: bool) -> None:
+        with self._linking:
+            link = self._links.pop(process, None)
+            self._ending.pop(process, None)
+            if is_shunned:
+                self._shunned[process] = None
+        for part in list(self.parts.values()):
+            part.lose(process, reason)
+        for awaited in [one for one in list(self._answers) if one[1] == process]:
+            self.settle(awaited, not reason)
+        if link is not None:
+            link.close(0 if link.is_down else 1)
+        self.wake()
+
+    def _look(self, link: Link) -> None:
+        if link.look():
+            for part in list(self.parts.values()):
+                if part.knows(link.id):
+                    part.meet(link)
+
+    def _serve(self) -> None:
+        ticked = surveyed = time.monotonic()
+        while not self._stopping.is_set():
+            try:
+                is_attended, self._is_attended = self._is_attended, False
+                if is_attended or not self._reading.acquire(False):
+                    self._stopping.wait(_STAND_BY)
+                else:
+                    self._read(_TICK)
+                if (now := time.monotonic()) - ticked >= _TICK:
+                    ticked = now
+                    self._tick()
+                if now - surveyed >= SURVEY:
+                    surveyed = now
+                    self._survey()
+            except Exception as error:  # the thread must go on; a file system may come back
+                log.warning("%s: live channels: %s", self._folder.root, error)
+
+    def _tick(self) -> None:
+        # What a dead peer has sent comes before the news of its death. ZeroMQ takes from each connection in turn.
+        drained = max(self._last_idle, self._reads - 8 * len(self._links))
+        for link in list(self._links.values()):
+            self._look(link)
+            if link.is_refused:
+                log.warning("%s: process %s does not trust this one; %s", self._folder.root, link.id, _TCP)
+                self._lose(link.id, "it does not trust this process", is_shunned=True)
+            elif not link.is_gone:
+                self._ending.pop(link.id, None)
+            elif self._ending.setdefault(link.id, self._reads) < drained:
+                self.directory.remove(link.id, with_files=link.is_local)
+                self._lose(link.id, "it has died" if link.is_local else "it cannot be reached", is_shunned=False)
+        for part in list(self.parts.values()):
+            part.tick()
+        with _lock:
+            is_unused = not self.users and _forget(self)
+        if is_unused:
+            self.close()
+
+    def _survey(self) -> None:
+        self.epoch += 1
+        self.directory.refresh()
+        with self._linking:
+            self._shunned = dict.fromkeys(list(self._shunned)[-_MOST_SHUNNED:])
+        if self.is_closed or read_id(self._folder) != self._space:
+            return
+        for role, part in list(self.parts.items()):
+            if self.id not in processes(self._folder, role):
+                self.directory.enter(role, self._entry)
+            for link in self.listed(_OTHER[role]):
+                if not part.knows(link.id):
+                    part.meet(link)
+
+    def close(self) -> None:
+        """Leave the directory, and wait a bounded time until the peers have what was sent."""
+        with _lock:
+            _forget(self)
+            if self._stopping.is_set():
+                return
+            self._stopping.set()
+        self._at_exit.cancel()
+        self._listener.ring()
+        if threading.current_thread() is not self._thread:
+            self._thread.join()
+        self.directory.remove(self.id, with_files=False)
+        ticket, links = self.ticket(), list(self._links.values())
+        awaited = [self.expect(ticket, link.id) for link in links if link.has_events and not link.is_down]
+        for link in links:
+            if not link.has_events:
+                link.tell(Bye())
+            elif not link.send(encode(Bye(ticket)), PATIENCE):
+                self.settle((ticket, link.id), False)
+        with suppress(PbioError):
+            self.collect(awaited, 2 * PATIENCE)
+        self.is_closed, self.epoch = True, self.epoch + 1
+        self.wake()
+        with self._reading, self._linking:
+            for part in self.parts.values():
+                part.close()
+            for link in self._links.values():
+                link.close(0 if link.is_down or link.has_events else 0.2)
+            self._listener.close()
+        self.directory.remove(self.id, with_files=True)
+
+
+_lock = threading.Lock()
+_nodes: dict[tuple[str, str, LiveTcp | None], LiveNode] = {}
+
+
+def node_of(folder: Folder, space: str, tcp: LiveTcp | None, user: object) -> LiveNode:
+    """The node of this process for a space, which stays while `user` exists. Raises PBIO_LIVE, PBIO_BAD_OPTION."""
+    key = space, folder.location or folder.root, tcp
+    with _lock:
+        if key not in _nodes:
+            _nodes[key] = LiveNode(folder, space, tcp)
+        _nodes[key].users.add(user)
+        return _nodes[key]
+
+
+def announce(folder: Folder, space: str, tcp: LiveTcp | None) -> None:
+    """Wait until the sources know that the log has changed. Those that cannot be reached see it within SURVEY."""
+    if processes(folder, "source"):
+        node = node_of(folder, space, tcp, user := threading.Event())
+        for own in list(_nodes.values()):
+            own.epoch += 1
+        node.ping(node.listed("source"))
+        del user
+
+
+def _forget(node: LiveNode) -> bool:
+    keys = [key for key, one in _nodes.items() if one is node]
+    for key in keys:
+        del _nodes[key]
+    return bool(keys)
+
+
+def _after_fork() -> None:
+    """The sockets and threads are the parent's."""
+    global _lock
+    _lock = threading.Lock()
+    for node in _nodes.values():
+        node.is_closed, node.epoch = True, node.epoch + 1
+    _nodes.clear()
+
+
+os.register_at_fork(after_in_child=_after_fork)

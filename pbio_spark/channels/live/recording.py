@@ -1,0 +1,155 @@
+"""`Recording`: the events of a live channel -> a durable channel, byte for byte."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterator
+from itertools import groupby
+from typing import TYPE_CHECKING, Self
+
+import numpy as np
+
+from pbio_spark.channels.batcher import Batcher
+from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
+from pbio_spark.channels.live.inlet import Receipt
+from pbio_spark.channels.live.messages import Events
+from pbio_spark.channels.live.subscription import MALFORMED, OVERHEAD, Arrival, LiveSubscription
+from pbio_spark.channels.log.state import ChannelInfo
+from pbio_spark.channels.named import AnyChannel
+from pbio_spark.channels.publish.admission import Admission
+from pbio_spark.channels.publish.publisher import Publisher
+from pbio_spark.channels.subscribe.options import seconds_of
+from pbio_spark.channels.types import stored_format
+from pbio_spark.errors import PbioError
+from pbio_spark.quantities import Duration, Size
+
+if TYPE_CHECKING:
+    from pbio_spark.channels.channel import Channel
+
+LINGER = 0.5
+"""For how many seconds events are collected for one commit, unless a source waits for them."""
+_CAPACITY = 16 << 20
+_IDLE = 0.1
+
+
+class Recording:
+    """Stores the events of a live channel, from its creation until `close`. `ChannelSpace.record` creates it.
+
+    Events keep their format, producer and event time. A `submit` with `delivery="sync"` returns when they are stored.
+
+    Attributes:
+        events: how many it has stored.
+        subscription: of the live channel; its `gaps` and `lost` say what is missing.
+    """
+
+    def __init__(self, subscription: LiveSubscription, publisher: Publisher, durable: ChannelInfo) -> None:
+        self.events, self.subscription = 0, subscription
+        self._publisher, self._durable = publisher, durable
+        self._admission = Admission(publisher.formats, is_foreign=True)
+        self._batcher: Batcher[Arrival] = Batcher(self._commit, linger=LINGER, capacity=_CAPACITY)
+        self._is_ending = False
+        self._unsigned: set[Receipt] = set()
+        self._failure: Exception | None = None
+        self._thread = threading.Thread(target=self._run, name="pbio recording", daemon=True)
+        self._thread.start()
+
+    def wait(self, timeout: Duration | None = None) -> None:
+        """Wait until the recording has ended, or for some time. Raises what has ended it: the errors of `submit`, or
+        PBIO_UNKNOWN_CHANNEL if a channel is dropped."""
+        self._thread.join(seconds_of(timeout))
+        if self._failure is not None:
+            raise self._failure
+
+    def close(self) -> None:
+        """Store what has arrived, and end. Raises as `wait` does."""
+        self._is_ending = True
+        self.wait()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _run(self) -> None:
+        try:
+            try:
+                while not self._is_ending:
+                    self._collect(self.subscription.arrivals(_IDLE))
+                    self._batcher.check()
+                self._collect(self.subscription.last_arrivals())
+            finally:
+                self._batcher.close()
+            self._batcher.check()
+        except Exception as error:
+            self._failure = error
+        for receipt in self._unsigned:
+            receipt.sign(False)
+        self.subscription.close()
+
+    def _collect(self, arrivals: Iterator[Arrival]) -> None:
+        was_ending = self._is_ending
+        for arrival in arrivals:
+            assert arrival.events is not None
+            if arrival.receipt is not None:
+                self._unsigned.add(arrival.receipt)
+            self._batcher.put(arrival, len(arrival.events.items) + OVERHEAD)
+            if arrival.receipt is not None:
+                self._batcher.flush()
+            if self._is_ending != was_ending:
+                return
+
+    def _commit(self, arrivals: list[Arrival]) -> None:
+        sound: list[Arrival] = []
+        events: list[Prepared] = []
+        for _, together in groupby(arrivals, _kind):
+            run = list(together)
+            try:
+                events.append(self._prepared([one.events for one in run if one.events is not None]))
+                sound += run
+            except PbioError as error:
+                if error.code not in MALFORMED:
+                    raise
+                for one in run:
+                    self.subscription.expel(one, error)
+        self.events += self._publisher.publish([events]).events
+        for receipt in filter(None, (one.receipt for one in sound)):
+            self._unsigned.discard(receipt)
+            receipt.sign()
+
+    def _prepared(self, run: list[Events]) -> Prepared:
+        """Sequence numbers are left out: a source that starts again at 0 would have its events taken for known ones."""
+        form = stored_format(run[0].format_id(), self._publisher.formats)
+        sizes = [size for events in run for size in np.diff(events.offsets()).tolist()]
+        times = [group.event_times_of(np.arange(group.count) + group.ordinal) for group in map(Events.group, run)]
+        made = items_to_prepared(
+            form,
+            b"".join(events.items for events in run),
+            np.cumsum([0, *sizes]),
+            self._durable.id,
+            run[0].producer,
+            times=None if times[0] is None else np.concatenate([one for one in times if one is not None]),
+        )
+        self._admission.admit(self._durable, [form], made.encoded)
+        return made
+
+
+def record(live: Channel, durable: AnyChannel, capacity: Size) -> Recording:
+    """`ChannelSpace.record`."""
+    space = live.space
+    if not live.is_live:
+        reason = f"the channel {live.name!r} is not live"
+        raise PbioError("PBIO_BAD_OPTION", reason, hint="its events are stored, and Spark reads it as it is")
+    if isinstance(durable, str) and durable not in {info.name for info in space.channels()}:
+        space.create_channel(durable, live.format, exist_ok=True)
+    info = space.channel(durable).info.check_durable()
+    Admission(space.formats, is_foreign=True).plans(info, [live.format])  # compiled before events wait
+    subscription = live.subscribe(capacity=capacity)
+    assert isinstance(subscription, LiveSubscription)
+    return Recording(subscription, space.publisher, info)
+
+
+def _kind(arrival: Arrival) -> tuple[object, ...]:
+    events = arrival.events
+    assert events is not None
+    return arrival.source, events.format, events.producer, events.event_time is None

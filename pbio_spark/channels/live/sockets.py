@@ -1,0 +1,201 @@
+"""ZeroMQ sockets: a process receives everything through one `Receiver`, and sends to each peer through a `Link`."""
+
+from __future__ import annotations
+
+import threading
+import time
+from contextlib import suppress
+from typing import Any
+
+import zmq
+import zmq.backend
+from zmq.auth.thread import ThreadAuthenticator
+from zmq.utils.monitor import recv_monitor_message
+
+from pbio_spark.channels.live.directory import CODE
+from pbio_spark.channels.live.messages import LARGEST_MESSAGE, Message, encode
+from pbio_spark.channels.live.tcp import Keys
+from pbio_spark.errors import PbioError
+
+SILENCE = 10.0
+"""After how many seconds without a sign of life a connection counts as broken."""
+
+_QUEUED = 128
+"""How many messages ZeroMQ holds for a connection, at either end."""
+_QUEUED_CONTROL = 100_000
+_SLICE = 50
+"""Milliseconds between two looks at whether a peer that is waited for is still there."""
+_LARGE = 1 << 16
+"""From this size on, ZeroMQ sends a message without a copy."""
+_NOW, _IN, _OUT = int(zmq.NOBLOCK), int(zmq.POLLIN), int(zmq.POLLOUT)
+_send: Any = zmq.backend.Socket.send
+"""Without the checks of `zmq.Socket.send`, which double its time."""
+_REFUSED = zmq.EVENT_HANDSHAKE_FAILED_AUTH | zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL
+_WATCHED = zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_DISCONNECTED | zmq.EVENT_CLOSED | _REFUSED
+
+
+class Receiver:
+    """One thread at a time may call `receive`. Raises PBIO_LIVE.
+
+    Attributes:
+        tcp: its address for other machines.
+    """
+
+    def __init__(self, path: str, endpoint: str | None, keys: Keys | None) -> None:
+        self.context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
+        self.context.set(zmq.MAX_SOCKETS, self.context.get(zmq.SOCKET_LIMIT))
+        self.tcp: str | None = None
+        self._keys, self._guard, self._patience = keys, None, -1
+        self._socket = made = self.context.socket(zmq.ROUTER)
+        made.linger, made.rcvhwm, made.maxmsgsize, made.router_handover = 0, _QUEUED, LARGEST_MESSAGE, 1
+        made.bind("inproc://bell")
+        self._bell, self._ringing = self.context.socket(zmq.DEALER), threading.Lock()
+        self._bell.linger, self._bell.sndhwm, self._bell.routing_id = 0, 1, b"b"
+        self._bell.connect("inproc://bell")
+        try:
+            made.bind(f"ipc://{path}")
+            if keys is not None and endpoint is not None:
+                self._guard = ThreadAuthenticator(self.context)
+                self._guard.start()
+                self._guard.configure_curve_callback(credentials_provider=self)
+                made.curve_server, made.curve_publickey, made.curve_secretkey = True, keys.public, keys.secret
+                made.ipv6 = "[" in endpoint
+                made.bind(endpoint)
+                self.tcp = made.get_string(zmq.LAST_ENDPOINT)
+        except zmq.ZMQError as error:
+            self.close()
+            hint = "give an address of this machine, and a port that no other process has; 0 takes a free one"
+            raise PbioError(CODE, f"cannot listen: {error}", hint=hint if endpoint else None) from None
+
+    def callback(self, domain: str, key: bytes) -> bool:
+        """Whether a peer with a public key may connect; ZeroMQ's authenticator asks."""
+        return self._keys is not None and key in self._keys.trusted
+
+    def receive(self, seconds: float) -> tuple[str, Any] | None:
+        """The ID of a process and its message, which is None if it has several frames; None if nothing comes in time.
+
+        The ID is empty if the bell has rung.
+        """
+        socket, patience = self._socket, int(seconds * 1000 + 0.99)
+        if patience != self._patience:
+            socket.rcvtimeo = self._patience = patience
+        try:
+            sender = socket.recv()
+        except zmq.Again:
+            return None
+        last = frame = socket.recv(0, False)
+        while last.more:
+            last = socket.recv(0, False)
+        return sender[:-1].decode("latin-1"), frame.buffer if last is frame else None
+
+    def ring(self) -> None:
+        """Make `receive` return."""
+        with self._ringing, suppress(zmq.ZMQError):
+            self._bell.send(b"", _NOW)
+
+    def close(self) -> None:
+        """After the links; waits a moment for their last messages."""
+        with self._ringing:
+            self._bell.close()
+        self._socket.close()
+        if self._guard is not None:
+            self._guard.stop()
+        self.context.term()
+
+
+class Link:
+    """The way to one peer. All channels share one connection; answers have another, so that they pass a full one.
+
+    Attributes:
+        id: of the peer.
+        is_down: whether the connection has broken, and is not yet made again.
+        is_gone: whether nothing listens there any more.
+        is_refused: whether the peer does not trust this process.
+        is_silent: whether it has not answered the last time, so that nobody waits for it.
+        is_local: whether the peer is on this machine.
+    """
+
+    def __init__(self, listener: Receiver, own: str, peer: str, address: str, keys: tuple[Keys, bytes] | None) -> None:
+        """`keys` are those of this process and the public one of the peer, for TCP. Raises ZMQError."""
+        self.id, self.is_local = peer, keys is None
+        self.is_down = self.is_gone = self.is_refused = self.is_silent = False
+        self._context, self._own, self._address, self._keys = listener.context, own, address, keys
+        self._asking, self._sending = threading.Lock(), threading.Lock()
+        self._is_full = False
+        self._events: zmq.Socket[bytes] | None = None
+        self._control = self._socket("c", _QUEUED_CONTROL)
+        self._control.heartbeat_ivl, self._control.heartbeat_timeout = int(SILENCE * 200), int(SILENCE * 1000)
+        try:
+            self._monitor = self._control.get_monitor_socket(_WATCHED, f"inproc://monitor {id(self)} {time.time_ns()}")
+            self._control.connect(address)
+        except zmq.ZMQError:
+            self._control.close()
+            raise
+
+    def _socket(self, kind: str, most: int) -> zmq.Socket[bytes]:
+        made = self._context.socket(zmq.DEALER)
+        made.linger, made.sndhwm, made.rcvhwm, made.maxmsgsize = 0, most, 1, 1 << 10
+        made.routing_id, made.connect_timeout = (self._own + kind).encode(), int(SILENCE * 500)
+        if self._keys is not None:
+            own, made.curve_serverkey = self._keys
+            made.curve_publickey, made.curve_secretkey, made.ipv6 = own.public, own.secret, "[" in self._address
+        return made
+
+    def tell(self, message: Message) -> None:
+        """Send a message other than events; never waits."""
+        with self._asking, suppress(zmq.ZMQError):
+            self._control.send(encode(message), _NOW)
+
+    def send(self, data: bytes, seconds: float) -> bool:
+        """Send events; False if no room comes in some seconds, after which it does not wait until there is some."""
+        if self.is_down or not self._sending.acquire(timeout=seconds):
+            return False
+        try:
+            socket = self._events or self._connect()
+            try:
+                _send(socket, data, _NOW, len(data) < _LARGE)
+            except zmq.Again:
+                deadline = time.monotonic() + (0 if self._is_full else seconds)
+                while not (self.is_down or time.monotonic() >= deadline or socket.poll(_SLICE, _OUT)):
+                    pass
+                self._is_full = self._is_full or seconds > 0
+                socket.send(data, _NOW)
+            self._is_full = False
+            return True
+        except zmq.ZMQError:
+            return False
+        finally:
+            self._sending.release()
+
+    def _connect(self) -> zmq.Socket[bytes]:
+        if self._control.closed:
+            raise zmq.ZMQError(zmq.ENOTSOCK)
+        self._events = self._socket("e", _QUEUED)
+        self._events.connect(self._address)
+        return self._events
+
+    @property
+    def has_events(self) -> bool:
+        """Whether events have been sent."""
+        return self._events is not None
+
+    def look(self) -> bool:
+        """Note what has happened to the connection; returns whether it has been made again."""
+        was_down = self.is_down
+        with self._asking:
+            while not self._monitor.closed and int(self._monitor.get(zmq.EVENTS)) & _IN:
+                event = recv_monitor_message(self._monitor)["event"]
+                self.is_down = event != zmq.EVENT_HANDSHAKE_SUCCEEDED
+                self.is_gone = self.is_down and (self.is_gone or event == zmq.EVENT_CLOSED)
+                self.is_refused = self.is_refused or bool(event & _REFUSED)
+                was_down = was_down or self.is_down
+        return was_down and not self.is_down
+
+    def close(self, linger: float = 0) -> None:
+        """Messages that wait have `linger` seconds to leave."""
+        self.is_down = True
+        with self._sending, self._asking:
+            if not self._control.closed:
+                self._control.disable_monitor()
+            for socket in filter(None, (self._monitor, self._control, self._events)):
+                socket.close(int(linger * 1000))

@@ -1,0 +1,317 @@
+"""`LiveSource`: submissions -> messages for the current subscribers of a channel, and of those derived from it.
+
+Only code that somebody subscribes to runs. Its state is in the memory of this source.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, TypeAlias
+
+import numpy as np
+
+from pbio_spark.channels import times
+from pbio_spark.channels.commits.checked import check_name
+from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
+from pbio_spark.channels.derive.check import check_derivation
+from pbio_spark.channels.derive.control import making
+from pbio_spark.channels.derive.ordered import Arrived, derive_in_order
+from pbio_spark.channels.derive.step import NativeStep
+from pbio_spark.channels.derive.timer import Period, PeriodTimer
+from pbio_spark.channels.live.inlet import Inlet, Recipient
+from pbio_spark.channels.live.messages import LARGEST_EVENT, Events, Refusal, check_size, prepared_to_messages
+from pbio_spark.channels.live.node import Awaited, LiveNode, node_of
+from pbio_spark.channels.live.outlet import Outlet, Route
+from pbio_spark.channels.live.tcp import LiveTcp
+from pbio_spark.channels.log.derived import ACCEPTED, Derived
+from pbio_spark.channels.log.root import look
+from pbio_spark.channels.log.state import ChannelInfo, State
+from pbio_spark.channels.publish.delivery import NotDeliveredError
+from pbio_spark.channels.publish.publisher import Published, Publisher
+from pbio_spark.columns import RowWriter, with_row
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+
+_ONE = Published(None, 1, 0)
+
+_Keeps: TypeAlias = "Callable[[bytes | bytearray], bool | None]"
+
+
+@dataclass(slots=True)
+class _Flow:
+    """What happens to the events of a channel, until the log or the subscribers change.
+
+    Attributes:
+        state: the channel and its descendants that lead to a subscriber; None if there are none.
+        filters: if all these are children with only a filter: each distinct filter, and its channels.
+    """
+
+    channel: int
+    format: Format
+    format_id: str
+    writer: RowWriter
+    route: Route
+    state: State | None = None
+    filters: list[tuple[_Keeps, list[tuple[ChannelInfo, Route]]]] | None = None
+
+
+class _Sending:
+    """One submission on its way.
+
+    Attributes:
+        is_sync: whether its messages have tickets.
+        awaited: the answers to come.
+        local: the subscriptions of this process that have got events.
+    """
+
+    __slots__ = ("awaited", "is_sync", "local")
+
+    def __init__(self, is_sync: bool) -> None:
+        self.is_sync = is_sync
+        self.awaited: list[Awaited] = []
+        self.local: list[Recipient] = []
+
+
+class LiveSource:
+    """Sends for one open space. Threads may share one."""
+
+    largest = LARGEST_EVENT
+
+    def __init__(self, publisher: Publisher, space: str, tcp: LiveTcp | None) -> None:
+        self._folder, self._history, self._deriver = publisher.folder, publisher.history, publisher.deriver
+        self._formats, self._space, self._tcp = publisher.formats, space, tcp
+        self._flows: dict[int, _Flow] = {}
+        self._writers: dict[Format, RowWriter] = {}
+        self._derived, self._control = Derived(), 0
+        self._code: dict[int, tuple[object, object]] = {}
+        """By ordered channel, its code and what that keeps."""
+        self._refusals: set[tuple[int, str]] = set()
+        self._timer = PeriodTimer(self._run_periods)
+        self._join()
+
+    def submit(self, info: ChannelInfo, row: Any, producer: str | None, seconds: float | None) -> Published:
+        """Send one event of the channel's own format, without columns if its code allows. Raises as `publish` does."""
+        flow = self._flow(info)
+        if producer is not None:
+            check_name(producer, "producer")
+        try:
+            item = flow.writer.quick_item(row) or flow.writer.item(row)
+        except PbioError as error:
+            raise with_row(error, [row]) from None
+        check_size(len(item))
+        sending, route = _Sending(seconds is not None), flow.route
+        with route.lock:
+            now, passed = time.time_ns() // 1000, [] if flow.state is None else _passed(flow, item)
+            self._send(route, Events(flow.channel, 0, 1, flow.format_id, item, now, producer), sending)  # type: ignore[arg-type]
+            if passed is None:
+                made = items_to_prepared(flow.format, item, np.array([0, len(item)]), flow.channel, producer)
+                self._derive(flow, [made], sending)
+            for child, own in passed or ():
+                events = Events(child.id, 0, 1, flow.format_id, item, now, producer, derivation=child.version)  # type: ignore[arg-type]
+                with own.lock:
+                    self._send(own, events, sending)
+        if sending.local or sending.awaited:
+            self._finish(sending, seconds)
+        return _ONE
+
+    def publish(self, info: ChannelInfo, events: Sequence[Prepared], seconds: float | None = None) -> Published:
+        """Send the events of a channel.
+
+        Args:
+            seconds: how long to wait until the handlers have run; None not to wait.
+
+        Raises PBIO_UNKNOWN_CHANNEL, PBIO_BAD_VALUE, PBIO_LIVE, with nothing sent; PBIO_NOT_DELIVERED.
+        """
+        flow, sending = self._flow(info), _Sending(seconds is not None)
+        with flow.route.lock:
+            for message in [message for one in events for message in prepared_to_messages(one, times.now())]:
+                self._send(flow.route, message, sending)
+            if flow.state is not None:
+                self._derive(flow, events, sending)
+        self._finish(sending, seconds)
+        return Published(None, sum(one.groups.events for one in events), 0)
+
+    def _send(self, route: Route, events: Events, sending: _Sending) -> None:
+        node = self._node
+        if sending.is_sync:
+            events.ticket = node.ticket()
+        self._outlet.send(route, events, sending.awaited)
+        inlet = node.parts.get("sink")
+        if type(inlet) is Inlet and events.channel in inlet.sinks:
+            if sending.is_sync:
+                sending.awaited.append(node.expect(events.ticket, node.id))
+            sending.local += inlet.deliver(node.id, events)
+
+    def _finish(self, sending: _Sending, seconds: float | None) -> None:
+        """Without a lock, since handlers may submit."""
+        for sink in sending.local:
+            sink.call_handlers()
+        if seconds is not None and (late := self._node.collect(sending.awaited, seconds)):
+            error = NotDeliveredError(
+                "PBIO_NOT_DELIVERED",
+                f"the events are sent, but subscribers in the processes {', '.join(sorted(late)[:10])} have lost them, "
+                f"or have not handled them within {seconds:g} s",
+                file=self._folder.root,
+                hint="other subscribers have them, and would get them twice if they were submitted again",
+            )
+            error.version = None
+            raise error
+
+    # Derived channels
+
+    def _derive(self, flow: _Flow, events: Sequence[Prepared], sending: _Sending, quiet: Sequence[Period] = ()) -> None:
+        state, deriver, now = flow.state, self._deriver, times.now()
+        assert state is not None
+        made = deriver.derive(events, state)
+        ordered = derive_in_order(deriver, [Arrived(one) for one in (*events, *made.events)], state, now, quiet)
+        made.add(ordered)
+        messages: list[Events] = []
+        for one in made.events:
+            try:
+                messages += prepared_to_messages(one, now)
+            except PbioError as error:
+                made.refused |= dict.fromkeys(one.groups.rows["channel"].tolist(), str(error))
+        versions = {number: info.version for number, info in state.channels.items()}
+        self._derived.add(made.to_data(state, deriver.source.name), versions, now)
+        self._timer.set(ordered.due)
+        self._tell_refusals(state)
+        if made.traps:
+            flow.filters = None  # from now on the traps in a row are counted
+        for message in messages:
+            route = self._outlet.route(message.channel)
+            with route.lock:
+                self._send(route, message, sending)
+
+    def _tell_refusals(self, state: State) -> None:
+        """Tell the subscribers of channels that this source does not derive, and of their descendants."""
+        name, inlet = self._deriver.source.name, self._node.parts.get("sink")
+        for number, info in state.channels.items():
+            report = self._derived.reports.get(number, {}).get(name)
+            if report is None or report.status == ACCEPTED or report.version < info.version:
+                continue
+            if (number, report.reason) not in self._refusals:
+                self._refusals.add((number, report.reason))
+                for channel in (number, *(child for child, _ in state.descendants([number]))):
+                    self._outlet.refuse(refusal := Refusal(channel, name, report.status, report.reason[:2000]))
+                    if inlet is not None:
+                        inlet.receive(self._node.id, refusal)
+
+    def _run_periods(self, due: list[Period]) -> None:
+        with self._history.lock:
+            channels = self._history.state.channels
+            roots = [_root(channels, period[0]) for period in due]
+        for root, period in zip(roots, due, strict=True):
+            if root is not None and (flow := self._flow(root)).state is not None and period[0] in flow.state.channels:
+                with flow.route.lock:
+                    self._derive(flow, (), sending := _Sending(False), [period])
+                self._finish(sending, None)
+
+    # What the log and the subscribers say
+
+    def _join(self) -> None:
+        node: LiveNode = node_of(self._folder, self._space, self._tcp, self)
+        self._node, self._outlet, self._epoch = node, node.part("source", Outlet), -1
+
+    def _flow(self, info: ChannelInfo) -> _Flow:
+        if self._epoch == self._node.epoch and (flow := self._flows.get(info.id)) is not None:
+            return flow
+        if self._node.is_closed:  # as in a forked process
+            self._join()
+        with self._history.lock:
+            if self._epoch != (epoch := self._node.epoch):
+                self._forget_dropped(look(self._history, self._folder, self._space))
+                self._flows, self._refusals, self._epoch = {}, set(), epoch
+            try:
+                now = self._history.state.named(info)
+            except PbioError as error:
+                raise error.at(file=self._folder.root) from None
+            flow = self._flows[info.id] = self._make_flow(now, self._history.state)
+        return flow
+
+    def _forget_dropped(self, state: State) -> None:
+        if self._control != state.control:
+            self._control = state.control
+            for channel in {*self._derived.reports, *self._code} - state.channels.keys():
+                self._derived.forget(channel)
+                self._code.pop(channel, None)
+
+    def _make_flow(self, info: ChannelInfo, known: State) -> _Flow:
+        form = self._deriver.format_of(info)
+        if form not in self._writers:
+            self._writers[form] = RowWriter(form)
+        flow = _Flow(info.id, form, info.format, self._writers[form], self._outlet.route(info.id))
+        if wanted := self._wanted(info.id, known):
+            flow.state = State(known.space)
+            flow.state.derived = self._derived
+            for one in (info, *wanted):
+                flow.state.add(replace(one, is_watched=True))
+            for child in wanted:
+                self._keep_state(child, known)
+            flow.filters = self._filters(info, form, wanted)
+        return flow
+
+    def _wanted(self, channel: int, known: State) -> list[ChannelInfo]:
+        """The descendants of a channel that have subscribers or lead to some, parents first."""
+        found, inlet = [], self._node.parts.get("sink")
+        for child in known.children(channel):
+            below = self._wanted(child.id, known)
+            if below or self._outlet.is_wanted(child.id) or (type(inlet) is Inlet and child.id in inlet.sinks):
+                found += [child, *below]
+        return found
+
+    def _keep_state(self, child: ChannelInfo, known: State) -> None:
+        """Forget the state of replaced code, unless the new code declares the same."""
+        how, (code, kept) = child.derivation, self._code.get(child.id, (None, None))
+        if how is not None and (how.is_ordered or code is not None) and making(how) != code:
+            try:
+                forms = (self._deriver.format_of(one) for one in (known.channels[how.parent], child))
+                now: object = check_derivation(next(forms), next(forms), how).kept
+            except PbioError:
+                now = None  # deriving reports it
+            if now != kept:
+                self._derived.forget_states(child.id)
+            self._code[child.id] = making(how), now
+
+    def _filters(
+        self, parent: ChannelInfo, form: Format, children: Iterable[ChannelInfo]
+    ) -> list[tuple[_Keeps, list[tuple[ChannelInfo, Route]]]] | None:
+        found: dict[tuple[int, str], tuple[_Keeps, list[tuple[ChannelInfo, Route]]]] = {}
+        for child in children:
+            how = child.derivation
+            report = self._derived.reports.get(child.id, {}).get(self._deriver.source.name)
+            is_troubled = report is not None and report.version == child.version and report.in_a_row
+            if how is None or how.parent != parent.id or how.is_ordered or how.services or is_troubled:
+                return None
+            try:
+                step = self._deriver.step(self._deriver.enqueue(parent, child), form)
+            except Exception:  # deriving reports it
+                return None
+            if not (isinstance(step, NativeStep) and step.selects):
+                return None
+            if (key := (id(step), how.parameters.text)) not in found:
+                found[key] = step.one_by_one(how.parameters.values), []
+            found[key][1].append((child, self._outlet.route(child.id)))
+        return list(found.values())
+
+
+def _passed(flow: _Flow, item: bytes | bytearray) -> list[tuple[ChannelInfo, Route]] | None:
+    """The derived channels whose filters keep an event; None if it takes more than that to tell."""
+    if flow.filters is None:
+        return None
+    passed = []
+    for keeps, channels in flow.filters:
+        if (is_kept := keeps(item)) is None:
+            return None
+        if is_kept:
+            passed += channels
+    return passed
+
+
+def _root(channels: dict[int, ChannelInfo], channel: int) -> ChannelInfo | None:
+    """The channel from which one is derived in the end."""
+    info = channels.get(channel)
+    while info is not None and info.derivation is not None:
+        info = channels.get(info.derivation.parent)
+    return info

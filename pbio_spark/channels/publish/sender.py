@@ -1,0 +1,216 @@
+"""`Sender`: single events -> batches, published in the background (JECho's asynchronous submit)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from itertools import accumulate, groupby
+from multiprocessing.util import Finalize
+from typing import Any, Self, TypeAlias
+
+import numpy as np
+
+from pbio_spark.channels.batcher import Batcher
+from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
+from pbio_spark.channels.log.state import ChannelInfo, State
+from pbio_spark.channels.publish.admission import Admission
+from pbio_spark.channels.publish.publisher import Published, Unless
+from pbio_spark.channels.times import to_microseconds
+from pbio_spark.columns import RowWriter, with_row
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.storage.backoff import Backoff
+from pbio_spark.storage.errors import UNKNOWN
+from pbio_spark.values.shown import Shown
+from pbio_spark.wire import decode
+
+_Item: TypeAlias = "bytes | bytearray | tuple[bytes | bytearray, int]"
+"""A data item, with its event time if it has one."""
+
+_TRIES = 3
+_HEAD = 8
+
+
+class NotStoredError(PbioError):
+    """A sender has failed. Its events before `first` are stored; with PBIO_OUTCOME_UNKNOWN, some later ones may be.
+
+    Attributes:
+        first: how many events it had been sent before the first that is not stored.
+        count: how many are not stored: that one and all after it.
+        sequence: the number of that event, if the sender has a producer.
+    """
+
+    first: int
+    count: int
+    sequence: int | None
+    _lost: tuple[Format, Sequence[_Item]]
+
+    def events(self) -> Iterator[dict[str, Any]]:
+        """The values of the events that are not stored, for another sender."""
+        form, items = self._lost
+        shown = Shown(form)
+        return (shown.shown(decode(form, _data(item)[_HEAD:], empty=True)) for item in items)
+
+
+@dataclass(frozen=True, slots=True)
+class SenderOptions:
+    """The keywords of `Channel.sender`, and the most bytes of an event."""
+
+    format: Format
+    producer: str | None
+    sequence: int | None
+    linger: float
+    batch_size: int
+    capacity: int
+    largest: float
+
+
+class Sender:
+    """Queues events for a channel, and publishes them in batches, in their order. `Channel.sender` creates it.
+
+    Threads may share one. If it is still open when the program ends, it is closed then.
+
+    Attributes:
+        stored: how many events it has published, or for a live channel sent.
+        known: how many it has left out, since their sequence numbers had been published.
+    """
+
+    def __init__(
+        self,
+        info: ChannelInfo,
+        options: SenderOptions,
+        publish: Callable[[list[Prepared], bool], Published],
+        admission: Admission,
+    ) -> None:
+        """`publish` is told whether no earlier attempt can have stored the batch."""
+        self.stored = self.known = 0
+        self._info, self._options, self._publish = info, options, publish
+        self._writer, self._largest = RowWriter(options.format), options.largest
+        self._quick_item = self._writer.quick_item
+        admission.store(options.format)
+        self._admission = None if options.format.id.hex() == info.format else admission
+        if self._admission is not None:
+            admission.plans(info, [options.format])
+        self._failure: Exception | None = None
+        self._lost: list[_Item] = []
+        self._is_told = False
+        self._batcher: Batcher[_Item] = Batcher(
+            self._commit, linger=options.linger, size=options.batch_size, capacity=options.capacity
+        )
+        self._at_exit = Finalize(None, self.close, exitpriority=20)  # children of multiprocessing skip atexit
+
+    def send(self, event: Any, *, event_time: datetime | None = None) -> None:
+        """Queue one event; blocks only while the queue is full.
+
+        Raises:
+            NotStoredError: an earlier commit has failed; this event is not queued.
+            PbioError: what `Channel.submit` raises for a value, and the sender goes on; PBIO_DISCONNECTED if closed.
+        """
+        if self._failure is not None:
+            self.flush()
+        try:
+            item = self._quick_item(event) or self._writer.item(event)
+        except PbioError as error:
+            raise with_row(error, [event]) from None
+        if len(item) > self._largest:
+            reason = f"the event has {len(item)} bytes, and the channel takes {self._largest}"
+            raise PbioError("PBIO_BAD_VALUE", reason, hint="divide it, or use a durable channel")
+        if self._admission is not None:
+            self._admission.admit(self._info, [self._options.format], self._prepared([item], None).encoded)
+        room = self._batcher.add(item if event_time is None else (item, to_microseconds(event_time)), len(item))
+        if room is not None:
+            room.result()
+
+    def flush(self) -> None:
+        """Wait until all events so far are committed, or for a live channel sent. Raises NotStoredError."""
+        self._batcher.flush().result()
+        if self._failure is not None:
+            self._is_told = True
+            raise self._not_stored(self._failure) from self._failure
+
+    def close(self) -> None:
+        """`flush`, and take no more events. It raises no failure that an earlier call has raised."""
+        self._at_exit.cancel()
+        self._batcher.close()
+        if not self._is_told:
+            self.flush()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        self._is_told = self._is_told and kind is not None  # a block that ends well has stored everything
+        self.close()
+
+    @property
+    def _sequence(self) -> int | None:
+        """The number of the next event to be published."""
+        first = self._options.sequence
+        return None if first is None else first + self.stored + self.known
+
+    def _commit(self, items: list[_Item]) -> None:
+        if self._failure is None:
+            try:
+                published = self._published(items)
+                self.stored, self.known = self.stored + published.events, self.known + published.known
+                return
+            except Exception as error:
+                self._failure = error
+        self._lost += items
+
+    def _published(self, items: list[_Item]) -> Published:
+        events, sequence, backoff = [], self._sequence, Backoff(0.1, 1)
+        for _, together in groupby(items, tuple.__instancecheck__):
+            events.append(self._prepared(run := list(together), sequence))
+            sequence = None if sequence is None else sequence + len(run)
+        doubt: PbioError | None = None
+        for left in reversed(range(1 if sequence is None else _TRIES)):  # numbered events can be repeated
+            try:
+                published = self._publish(events, doubt is None)
+                break
+            except PbioError as error:
+                doubt = error if error.code == UNKNOWN else doubt
+                if not left or error.code not in (UNKNOWN, "PBIO_FILE_SYSTEM"):
+                    raise doubt or error from None
+                backoff.sleep()
+        return published if doubt is None else Published(published.version, len(items), 0)
+
+    def _prepared(self, run: list[Any], sequence: int | None) -> Prepared:
+        """Items that all have a time, or all have none."""
+        items, times = zip(*run, strict=True) if isinstance(run[0], tuple) else (run, None)
+        offsets = np.fromiter(accumulate(map(len, items), initial=0), np.int64, len(items) + 1)
+        own = None if times is None else np.array(times, np.int64)
+        form, producer = self._options.format, self._options.producer
+        return items_to_prepared(form, b"".join(items), offsets, self._info.id, producer, sequence, own)
+
+    def _not_stored(self, cause: Exception) -> NotStoredError:
+        known = cause if isinstance(cause, PbioError) else PbioError(UNKNOWN, repr(cause))
+        first, count, sequence = self.stored + self.known, len(self._lost), self._sequence
+        numbers = "" if sequence is None else f", from sequence number {sequence} on,"
+        verb = "may not be" if known.code == UNKNOWN else "are not"
+        reason = f"the first {first} events are published; the {count} after them{numbers} {verb}: {known.reason}"
+        again = "a new sender" + (
+            f" with sequence={sequence}" if sequence is not None and known.code == UNKNOWN else ""
+        )
+        hint = f"{known.hint + '; then ' if known.hint else ''}send the events() of this error through {again}"
+        error = NotStoredError(known.code, reason, file=known.file, hint=hint)
+        error.first, error.count, error.sequence = first, count, sequence
+        error._lost = self._options.format, list(self._lost)
+        return error
+
+
+def sole_sender(first: Prepared) -> Unless:
+    """For `Publisher.publish`: raises PBIO_OUT_OF_ORDER if the numbers from that of some events on have been used."""
+    group = first.groups.group(0)
+
+    def check(state: State) -> None:
+        if state.sequences.get((group.channel, group.producer or ""), -1) >= (group.sequence or 0):
+            reason = f"another program has published as the producer {group.producer!r}, with the same numbers"
+            raise PbioError("PBIO_OUT_OF_ORDER", reason, hint="give each sender a producer of its own")
+
+    return check
+
+
+def _data(item: _Item) -> bytes:
+    return bytes(item[0] if isinstance(item, tuple) else item)

@@ -1,0 +1,272 @@
+"""Live channels within one process: the same calls as for durable ones, and no event in the log."""
+
+from __future__ import annotations
+
+import json
+import threading
+from datetime import UTC, date, datetime
+from pathlib import Path
+
+import pyarrow as pa
+import pytest
+
+import ecode
+from pbio_spark import ChannelSpace, Columns, Modulator, NotDeliveredError, PbioError, Source, Submission
+from tests.channels.live.conftest import SAMPLE, numbers, sample
+from tests.channels.spaces import NEW, OLD, again, everything
+
+NOON = datetime(2026, 1, 31, 12, tzinfo=UTC)
+TWICE = {"transform": "{ output.m = 2 * input.n; return 1; }", "type": {"twice": {"m": "int64"}}}
+
+
+def test_submit_calls_the_handlers_of_those_who_subscribe_now(space, live):
+    live.submit(sample(0))
+    seen, version = [], space.history.catch_up().version
+    with again(space).channel("live").subscribe(seen.append) as subscription:
+        assert live.submit(sample(1), producer="p").events == 1
+        assert live.submit([sample(2), sample(3)], producer="p", sequence=7, event_time=NOON).events == 2
+        assert [(e.values["n"], e.producer, e.sequence, e.event_time, str(e.position)) for e in seen] == [
+            (1, "p", None, None, "0.0.1"),
+            (2, "p", 7, NOON, "0.0.2"),
+            (3, "p", 8, NOON, "0.0.3"),
+        ]
+        assert (subscription.run(), subscription.lost) == (3, 0)
+    live.submit(sample(4))
+    assert (len(seen), space.history.catch_up().version) == (3, version)
+    assert not list(Path(space.root, "data").iterdir())
+
+
+def test_columns_bring_producers_numbers_and_times(live):
+    times = [NOON.replace(microsecond=n) for n in range(100)]
+    table = pa.table({"n": range(100), "text": ["x" * 30_000] * 100, "who": ["a", "b"] * 50, "at": times})
+    with live.subscribe() as rows, live.subscribe() as batches:
+        live.submit(table, columns=Columns(producer="who", sequence="n", event_time="at"))
+        found = sorted((e.values["n"], e.producer, e.sequence, e.event_time) for e in rows.events())
+        assert found == [(n, "ab"[n % 2], n, times[n]) for n in range(100)]
+        assert sum(delivery.batch.num_rows for delivery in batches.deliveries()) == 100
+
+
+def test_events_of_a_later_version_reach_the_subscribers_type(space):
+    loads = space.create_channel("loads", OLD, live=True)
+    with (
+        loads.subscribe() as old,
+        loads.subscribe({NEW: None}, filter="{ return input.cpus > 1; }", on_reject="drop") as new,
+    ):
+        loads.submit({"total": 6.0, "cpus": 2}, format=NEW)
+        with loads.sender(format=NEW) as sender:
+            sender.send({"total": 1.0, "cpus": 1})
+            with pytest.raises(PbioError, match="PBIO_BAD_VALUE"):
+                sender.send({"total": "much", "cpus": 1})
+        assert [event.values for event in old.events()] == [{"average": 3.0}, {"average": 1.0}]
+        assert [event.values for event in new.events()] == [{"total": 6.0, "cpus": 2}]
+    with pytest.raises(PbioError, match="PBIO_REJECTED"):
+        loads.submit({"n": 1, "text": ""}, format=space.create_channel("other", SAMPLE).format)
+
+
+@pytest.mark.parametrize("is_single", [True, False])
+def test_modulators_run_at_the_source_and_follow_changes_at_once(space, live, is_single):
+    def submit(*some):
+        for rows in [sample(n) for n in some] if is_single else [[sample(n) for n in some]]:
+            live.submit(rows)
+
+    seen, other = [], again(space).channel("live")
+    bound = Modulator(filter="{ return 12 / input.n < param.most; }", parameters={"most": 5})
+    mine = other.subscribe(seen.append, modulator=bound, demodulator=lambda event: event.values["n"])
+    with other.subscribe(modulator=bound) as equal:
+        submit(1, 0, 3)
+        mine.set_parameters({"most": 20})
+        submit(1, 2)
+        mine.replace(**TWICE, demodulator=lambda event: event.values)
+        submit(4)
+        assert (seen, numbers(equal.events())) == ([3, 1, 2, {"m": 8}], [3, 4])
+    mine.close()
+    assert [info.name for info in space.channels()] == ["live"]
+
+
+def test_only_code_with_a_subscriber_runs_and_each_source_has_its_state(space, live):
+    calls = []
+    counted = ecode.service("int counted()", lambda: calls.append(1) or 1)
+    half = space.derive_channel(
+        "half", live, filter="{ static int k; return counted() && k++ % 2; }", services=["int counted()"]
+    )
+    twice = space.derive_channel("twice", half, **TWICE)
+    assert (twice.is_live, twice.status, space.derivations()) == (True, "live", [])
+    sources = [ChannelSpace.open(space.root, source=Source("s", [counted])).channel("live") for _ in range(2)]
+    sources[0].submit(sample(9))
+    with twice.subscribe() as subscription:
+        for n in range(4):
+            sources[n % 2].submit(sample(n))
+        assert ([event.values["m"] for event in subscription.events()], len(calls)) == ([4, 6], 4)
+
+
+def test_state_stays_with_code_that_declares_the_same(space, live):
+    counting = {"transform": "{ output.m = ++state.k; return 1; }", "type": TWICE["type"], "state": {"k": 0}}
+    with live.subscribe(modulator=Modulator(**counting)) as subscription:
+        live.submit([sample(0)] * 2)
+        subscription.replace(**counting | {"transform": "{ output.m = -++state.k; return 1; }"})
+        live.submit(sample(0))
+        subscription.replace(**counting | {"state": {"k": 10, "other": 0}})
+        live.submit(sample(0))
+        assert [event.values["m"] for event in subscription.events()] == [1, 2, -3, 11]
+
+
+def test_period_runs_for_a_quiet_producer(live):
+    code = {"filter": "{ state.sum += input.n; return 0; }", "state": {"sum": 0}, "every": 0.02}
+    summary = Modulator(**code, period="{ output.n = state.sum; state.sum = 0; return output.n > 0; }")
+    with live.subscribe(modulator=summary) as subscription:
+        live.submit([sample(3), sample(4)])
+        assert next(subscription.events(None)).values["n"] == 7
+
+
+def test_a_subscriber_hears_of_refused_and_suspended_code(live, caplog):
+    refused = live.subscribe(modulator=Modulator(filter="{ return clock() > 0; }", services=["clock"]))
+    live.submit(sample(1))
+    assert "does not grant the service 'clock'" in next(iter(refused.refusals.values()))
+    refused.close()
+    with live.subscribe(modulator=Modulator(filter="{ return 1 / input.n; }", max_traps=3)) as trapping:
+        for n in (0, 0, 1, 0, 0, 1, 0, 0, 0, 1):
+            live.submit(sample(n))
+        assert numbers(trapping.events()) == [1, 1]
+        assert next(iter(trapping.refusals.values())).startswith("suspended: 3 events in a row")
+    assert "has refused this reader's code on live" in caplog.text
+
+
+def test_a_failing_handler_fails_its_subscriber_alone(live):
+    seen = []
+    with live.subscribe(lambda event: seen.append(1 / event.values["n"])) as subscription:
+        live.submit([sample(0), sample(2)], delivery="sync")
+        assert seen == [0.5]
+        with pytest.raises(ZeroDivisionError):
+            subscription.run()
+        assert subscription.run() == 2
+
+
+def test_a_handler_may_submit(live):
+    seen = []
+
+    def count_down(event):
+        if event.values["n"]:
+            live.submit(sample(event.values["n"] - 1))
+        seen.append(event.values["n"])
+
+    with live.subscribe(count_down):
+        live.submit(sample(2000))
+    assert seen == list(range(2000, -1, -1))
+
+
+def test_a_full_queue_loses_events_and_says_how_many(live):
+    found = []
+    with live.subscribe(capacity=2500, max_wait=0, on_gap=found.append) as subscription:
+        for some in (range(10), range(10, 14)):
+            for n in some:
+                live.submit(sample(n, 1000))
+            for event in subscription.events():
+                found.append(event.values["n"])
+    assert [getattr(one, "size", one) for one in found] == [0, 1, 8, 10, 11, 2]
+    assert subscription.lost == 10
+
+
+def test_with_fail_on_loss_a_gap_is_an_error_once(live):
+    with live.subscribe(capacity=1, max_wait=0.01, fail_on_loss=True) as subscription:
+        live.submit(sample(0))
+        with pytest.raises(NotDeliveredError):
+            live.submit(sample(1), delivery="sync")
+        events = subscription.events()
+        assert next(events).values["n"] == 0
+        live.submit(sample(2))
+        with pytest.raises(PbioError, match=r"PBIO_EVENTS_GONE.*lost 1 event "):
+            next(events)
+        assert numbers(subscription.events()) == [2]
+
+
+def test_a_full_queue_holds_the_source_back(live):
+    with live.subscribe(capacity=1, max_wait=60) as subscription:
+        source = threading.Thread(target=lambda: [live.submit(sample(n)) for n in range(200)])
+        source.start()
+        events = subscription.events(None)
+        assert [next(events).values["n"] for _ in range(200)] == list(range(200))
+        source.join()
+
+
+def test_a_value_that_python_lacks_costs_one_event(space):
+    days = space.create_channel("days", {"e": {"day": "date"}}, live=True)
+    with days.subscribe() as subscription:
+        days.submit(pa.table({"day": pa.array([1, 2932897, 2], pa.date32())}))
+        events = subscription.events()
+        assert next(events).values == {"day": date(1970, 1, 2)}
+        with pytest.raises(PbioError, match="PBIO_BAD_VALUE"):
+            next(events)
+        assert [event.values for event in subscription.events()] == [{"day": date(1970, 1, 3)}]
+
+
+def test_a_dropped_channel_ends_both_sides(space, live):
+    subscription = live.subscribe()
+    live.submit(sample(1))
+    again(space).drop_channel("live")
+    with pytest.raises(PbioError, match="PBIO_UNKNOWN_CHANNEL"):
+        live.submit(sample(2))
+    events = subscription.events(None)
+    assert next(events).values["n"] == 1
+    with pytest.raises(PbioError, match="PBIO_UNKNOWN_CHANNEL"):
+        next(events)
+
+
+def test_a_recording_stores_events_with_their_producers_and_times(space, live):
+    odd = space.derive_channel("odd", live, filter="{ return input.n % 2; }")
+    with space.record("live", "all") as whole, space.record(odd, "some"):
+        live.submit(sample(1), producer="p", event_time=NOON, delivery="sync")
+        assert numbers(everything(space.channel("all"))) == [1]
+        with live.sender(producer="q") as sender:
+            for n in range(2, 500):
+                sender.send(sample(n))
+    first, *others = everything(space.channel("all"))
+    assert (first.producer, first.event_time, others[0].producer, whole.events) == ("p", NOON, "q", 499)
+    assert numbers(others) == list(range(2, 500))
+    assert numbers(everything(space.channel("some"))) == list(range(1, 500, 2))
+
+
+def test_a_recording_that_cannot_store_says_so_to_both_sides(space, live):
+    recording = space.record(live, "all")
+    space.drop_channel("all")
+    with pytest.raises(NotDeliveredError):
+        live.submit(sample(1), delivery="sync")
+    with pytest.raises(PbioError, match="PBIO_UNKNOWN_CHANNEL"):
+        recording.close()
+
+
+MISTAKES = {
+    "keeps no events": lambda space, live: space.create_channel("other", SAMPLE, live=True, keep="1d"),
+    "and live": lambda space, live: space.create_channel("live", SAMPLE, exist_ok=True),
+    "start= needs kept events": lambda space, live: live.subscribe(start="earliest"),
+    "name= needs kept events": lambda space, live: live.subscribe(name="me"),
+    "more than 60 s": lambda space, live: live.subscribe(max_wait="1h"),
+    "go to the handlers": lambda space, live: next(live.subscribe(print).events()),
+    "for live channels": lambda space, live: space.create_channel("other", SAMPLE).subscribe(max_wait=1),
+    "pbio space record": lambda space, live: space.publish([Submission("live", [sample(1)])]),
+    "is not live": lambda space, live: space.record(space.create_channel("other", SAMPLE), "all"),
+    "PBIO_LIVE": lambda space, live: space.record(live, live),
+    "PBIO_UNKNOWN_COLUMN": lambda space, live: live.submit({"m": 1}),
+    "divide it": lambda space, live: live.submit(sample(1, 65 << 20)),
+    "give LiveTcp": lambda space, live: ChannelSpace.open(space.root, tcp="127.0.0.1"),
+}
+
+
+@pytest.mark.parametrize("said", MISTAKES)
+def test_mistakes(space, live, said):
+    with pytest.raises(PbioError, match=said):
+        MISTAKES[said](space, live)
+
+
+def test_only_the_commit_of_a_live_channel_needs_this_release(space, live):
+    space.create_channel("other", SAMPLE)
+    space.history.checkpoint()
+    commits = sorted(Path(space.root, "_log").glob("*.json"))
+    assert [json.loads(path.read_text())["version"] for path in commits] == [4, 3]
+    assert [info.is_live for info in again(space).channels()] == [True, False]
+    assert space.vacuum().channels == ()
+
+
+def test_a_folder_of_sockets_that_others_can_enter_is_refused(live, runtime):
+    Path(runtime).mkdir(0o755)
+    with pytest.raises(PbioError, match=r"PBIO_LIVE.*not private"):
+        live.subscribe()

@@ -12,7 +12,7 @@ import os
 import shutil
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
@@ -25,27 +25,42 @@ from pyspark.sql import DataFrame, SparkSession  # noqa: E402
 import pbio_spark as pbio  # noqa: E402
 from demo.sample import take_sample  # noqa: E402
 from demo.senders import SENDERS  # noqa: E402
+from pbio_spark.text import table  # noqa: E402
 
 DATA = Path("build/demo")
 SAMPLES = 3
+FILE = "regexp_extract(_pbio.file_path, '[^/]*$', 0) AS file"
 
 
 def main() -> None:
     """Write, read, show."""
-    title("Three generations of a sender write what this machine is doing")
-    formats = list(write_files())
-    title('spark.read.format("pbio").load("build/demo"): one DataFrame')
-    print("Spark starts, which takes some seconds ...", flush=True)
-    spark = start_spark()
-    rows = spark.read.format("pbio").option("metadataColumn", "_pbio").load(str(DATA))
-    show(measurements(rows))
-    title("Where each row came from, in the metadata column")
-    show(origins(rows))
-    title("What each format was: fields with offset, type and size in bytes")
-    for made in formats:
-        print(f"{made}\n")
-    spark.stop()
-    print("The files are in build/demo. Look closer: .venv/bin/pbio lineage build/demo, or pbio --help.")
+    list(write_files())
+    show(start_spark).stop()
+
+
+def show(start: Callable[[], SparkSession]) -> SparkSession:
+    """Print one screen of at most 30 lines and 100 columns, and return the session that it started."""
+    found = pbio.describe(DATA)
+    title("Three generations of a sender have written what this machine is doing")
+    sent = [
+        (row["found_in"][0], sender.machine, row["version"], sender.description)
+        for sender, row in zip(SENDERS, found.versions, strict=True)
+    ]
+    print(table(("file", "machine", "version", "what changed"), sent), end="\n\n")
+    title(f'spark.read.format("pbio").load("{DATA}"): every version in one DataFrame')
+    spark = start()
+    source = spark.read.format("pbio").option("metadataColumn", "_pbio")
+    measurements(source.load(str(DATA))).show()
+    title('.option("readerFormat", ...): a reader of 1998 still gets every version')
+    rows = source.option("readerFormat", pbio.record_to_json(SENDERS[0].record)).load(str(DATA))
+    routes = {row["writer"]: row["route"] for row in found.readers if row["reader"] == sent[0][2]}
+    got = [
+        (row.file, str(row.seconds), f"{row.load:.2f}", str(row.free_kb), " -> ".join(routes[version]) or "none")
+        for row, version in zip(first_of_each(rows).collect(), routes, strict=True)
+    ]
+    print(table(("file", "seconds", "load", "free_kb", "transforms"), got, right="seconds load free_kb"))
+    print(f"\nLook closer: .venv/bin/pbio report {DATA} -o build/report.html")
+    return spark
 
 
 def write_files() -> Iterator[pbio.Format]:
@@ -62,51 +77,43 @@ def write_files() -> Iterator[pbio.Format]:
             for _ in range(SAMPLES):
                 writer.data(made, sender.values(take_sample()))
                 time.sleep(0.2)
-        print(f"{path}  {made.machine} ({sender.machine}): {sender.description}")
         yield made
 
 
 def start_spark() -> SparkSession:
     """A session whose JVM says what it has to say in build/spark.log instead of between our tables."""
     log, error = os.open("build/spark.log", os.O_CREAT | os.O_TRUNC | os.O_WRONLY), os.dup(2)
+    wait = "Spark starts, which takes some seconds ..." if sys.stdout.isatty() else ""
+    print(wait, end="", flush=True)
     os.dup2(log, 2)
     try:
         return pbio.spark_session(SparkSession.builder.appName("pbio demo"))
     finally:
         os.dup2(error, 2)
+        print(wait and "\r\033[K", end="", flush=True)
 
 
 def measurements(rows: DataFrame) -> DataFrame:
     """What was measured; what a generation did not send is null."""
     return rows.selectExpr(
+        FILE,
         "date_format(coalesce(at, timestamp_seconds(seconds)), 'HH:mm:ss.S') AS time",
-        "host",
         "round(load, 2) AS load",
-        "round(load_15, 2) AS load_15",
         "free_kb div 1024 AS free_mb",
+        "left(host, 12) AS host",
         "total_kb div 1024 AS total_mb",
+        "round(load_15, 2) AS load_15",
         "size(busy_seconds) AS cpus",
-        # Until 2006 counters are in KiB, since then in bytes.
-        "array_join(transform(interfaces, i -> concat(i.name, ' ', "
-        "coalesce(i.received, i.received_kb * 1024) div 1000000, ' MB')), ', ') AS received",
-    )
+    ).orderBy("file", "_pbio.ordinal")
 
 
-def origins(rows: DataFrame) -> DataFrame:
-    """The place of each record, its format, and the way it became a row."""
-    return rows.selectExpr(
-        "regexp_extract(_pbio.file_path, '[^/]*$', 0) AS file", "_pbio.ordinal", "_pbio.offset", "_pbio.length",
-        "_pbio.format_id", "_pbio.machine", "_pbio.way",
-    )  # fmt: skip
-
-
-def show(rows: DataFrame) -> None:
-    rows.show(truncate=False)
+def first_of_each(rows: DataFrame) -> DataFrame:
+    return rows.where("_pbio.ordinal = 0").selectExpr(FILE, "seconds", "load", "free_kb").orderBy("file")
 
 
 def title(text: str) -> None:
     bold, plain = ("\033[1m", "\033[0m") if sys.stdout.isatty() else ("", "")
-    print(f"\n{bold}{text}{plain}\n", flush=True)
+    print(f"{bold}{text}{plain}", flush=True)
 
 
 if __name__ == "__main__":

@@ -84,7 +84,7 @@ SENDERS = (
     Sender(
         2006,
         "i386",
-        "adds the host, total memory and network counters in KiB",
+        "adds host, total memory and network counters",
         record(
             "MonitoringMsg",
             [
@@ -104,7 +104,7 @@ SENDERS = (
     Sender(
         2024,
         "x86-64",
-        "widens the numbers, counts bytes, adds exact time and processors",
+        "widens numbers, adds exact time and processors",
         record(
             "MonitoringMsg",
             [

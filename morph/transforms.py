@@ -156,6 +156,8 @@ class TransformGraph:
         self._records: dict[Key, Record | None] = {}
         self._types: dict[Record, Key] = {}
         """For each record type, its first described format."""
+        self._firsts: dict[Key, Key] = {}
+        """For each described format, the first one of its record type."""
         self._transforms: dict[tuple[Key, Key, bool], Transform] = {}
         self._from: dict[Key, list[Transform]] = {}
         """Transforms by their source format."""
@@ -182,7 +184,7 @@ class TransformGraph:
             )
         if self.record(key) is None:
             self._records[key] = record
-            first = self._types.setdefault(record_to_meaning(record), key)
+            first = self._firsts[key] = self._types.setdefault(record_to_meaning(record), key)
             self._formats.setdefault(first, []).append(key)
 
     def add_transform(self, transform: Transform) -> None:
@@ -218,8 +220,7 @@ class TransformGraph:
 
     def type_of(self, key: Key) -> Key:
         """The format that represents a format's record type: the first described one; itself if none is described."""
-        record = self.record(key)
-        return key if record is None else self._types[record_to_meaning(record)]
+        return self._firsts.get(key, key)
 
     def formats_of(self, key: Key) -> tuple[Key, ...]:
         """All formats of a format's record type, in the order of adding."""

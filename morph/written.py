@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterable
 from dataclasses import replace
+from functools import lru_cache
 
 import ecode
 from ecode.analysis.bounds import flat_statements
@@ -77,10 +79,19 @@ def copied_fields(program: ecode.Program) -> dict[Path, Path]:
 def assigned_fields(program: ecode.Program) -> dict[Path, Path]:
     """The fields of a transform's output that only one statement writes, by assigning a field of the input or an
     element of it; and that field. The statement may convert the value, and may not run."""
-    writes = [n for n in walk(program.typed.body) if isinstance(n, Assign | CompoundAssign | CopyRecord | AddressOf)]
-    paths = [_path(node.place, ecode.Mode.OUT) for node in writes]
-    pairs = ((path, _copied(node)) for path, node in zip(paths, writes, strict=True) if paths.count(path) == 1)
-    return {path: source for path, source in pairs if path and source}
+    times = Counter(path for path, _, _ in _writes(program))
+    return {path: source for path, source, _ in _writes(program) if path and source and times[path] == 1}
+
+
+@lru_cache(maxsize=256)
+def _writes(program: ecode.Program) -> tuple[tuple[Path, Path | None, tuple[str, ...]], ...]:
+    """For each write to the output: its field, the field of the input that it only copies, the arrays it resizes."""
+    return tuple(
+        (path, _copied(node), tuple(node.resizes) if isinstance(node, Assign | CompoundAssign) else ())
+        for node in walk(program.typed.body)
+        if isinstance(node, Assign | CompoundAssign | CopyRecord | AddressOf)
+        and (path := _path(node.place, ecode.Mode.OUT)) is not None
+    )
 
 
 def _written(program: ecode.Program, lacking: Collection[Path]) -> tuple[set[Path], set[Path], set[Path]]:
@@ -88,19 +99,13 @@ def _written(program: ecode.Program, lacking: Collection[Path]) -> tuple[set[Pat
     whole: set[Path] = set()
     sized: set[Path] = set()
     holes: set[Path] = set()
-    for node in walk(program.typed.body):
-        if not isinstance(node, Assign | CompoundAssign | CopyRecord | AddressOf):
-            continue
-        path = _path(node.place, ecode.Mode.OUT)
-        if path is None:
-            continue
-        if (source := _copied(node)) is not None:
+    for path, source, resizes in _writes(program):
+        if source is not None:
             if any(source[: len(one)] == one for one in lacking):
                 continue
             holes |= {path + one[len(source) :] for one in lacking if one[: len(source)] == source}
         whole.add(path)
-        if isinstance(node, Assign | CompoundAssign):
-            sized |= {(*path[:-1], name) for name in node.resizes}
+        sized.update((*path[:-1], name) for name in resizes)
     return whole, sized, holes
 
 

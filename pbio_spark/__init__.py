@@ -13,6 +13,7 @@ its first use, which keeps the import light. The packages below import only thos
     errors     `PbioError`, with a stable code and the facts that help to locate the problem
     extras     optional libraries, and what to install if one is missing
     keywords   misspelled keyword arguments
+    text       untrusted names made printable, aligned columns
     storage    local disks and object stores: paths, listing, exclusive creation, errors
     formats    the layout of a sender's records, byte for byte, and their record type
     wire       files and records in plain Python: the oracle for everything compiled
@@ -28,7 +29,7 @@ its first use, which keeps the import light. The packages below import only thos
     source     the Spark data sources "pbio" and "bp5"
     tables     files as rows and tables, without Spark
     functions  records in binary columns of a DataFrame
-    explore    pictures of the evolution of formats and of the flow through channels
+    explore    `describe`; pictures of the evolution of formats and of the flow through channels
     testing    hypothesis strategies of formats and records
     cli        the `pbio` command
 
@@ -86,6 +87,8 @@ if TYPE_CHECKING:
     from pbio_spark.channels import Subscription as Subscription
     from pbio_spark.channels import derivations_to_arrow as derivations_to_arrow
     from pbio_spark.errors import PbioError as PbioError
+    from pbio_spark.explore.description import FormatDescription as FormatDescription
+    from pbio_spark.explore.description import describe as describe
     from pbio_spark.formats.evolve import evolve as evolve
     from pbio_spark.formats.format import Format as Format
     from pbio_spark.formats.formats_to_graph import formats_to_graph as formats_to_graph

@@ -114,7 +114,7 @@ def read_batches(
         PbioError: PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNKNOWN_COLUMN, PBIO_PATH_NOT_FOUND, PBIO_SEVERAL_FORMATS,
             PBIO_UNFILLED and the other planning errors at once; errors of records when their batch is read.
     """
-    listed = _listed(paths)
+    listed = listed_paths(paths)
     parsed = options_of(options, Scope.READ, ("schema", "columns"), listed[0])
     listed = locations_of(listed, options_to_strings(options))
     if parsed.reads_channels:
@@ -146,7 +146,7 @@ def read_formats(paths: Path | Sequence[Path], **storage_options: Any) -> list[F
 
     Raises PBIO_PATH_NOT_FOUND, PBIO_NOT_FFS, PBIO_BAD_OPTION.
     """
-    listed = _listed(paths)
+    listed = listed_paths(paths)
     check_storage_options(storage_options, (), is_local=not any("://" in path for path in listed))
     return list(paths_to_formats([with_options(path, storage_options) for path in listed]))
 
@@ -337,7 +337,8 @@ def _kind(value: object) -> str:
     return type(value).__name__
 
 
-def _listed(paths: Path | Sequence[Path]) -> tuple[str, ...]:
+def listed_paths(paths: Path | Sequence[Path]) -> tuple[str, ...]:
+    """One path or several, as text. Raises PBIO_BAD_PATH, PBIO_NO_PATH."""
     found: list[Any] = [paths]
     if isinstance(paths, Iterable) and not isinstance(paths, str | bytes | os.PathLike) and not hasattr(paths, "read"):
         found = list(paths)

@@ -29,7 +29,8 @@ GROUPS = {
     ),
     "Live channels": (*("LiveSubscription", "Gap", "Recording", "LiveTcp"),),
     "Gateways": ("GridProducer", "GridConsumer", "GridEvent", "ThinGateway", "ThinSender", "ThinSettings"),
-    "Errors, pictures, tests": ("PbioError", "explore", "testing"),
+    "Exploring formats": ("describe", "FormatDescription", "explore"),
+    "Errors, tests": ("PbioError", "testing"),
 }
 """The names in the order of the page; together they are `pbio_spark.__all__`."""
 
@@ -37,6 +38,7 @@ MADE_BY_OTHERS = (
     *(pbio.Sender, pbio.LiveSubscription, pbio.Gap, pbio.Recording),
     *(pbio.Format, pbio.ChannelSpace, pbio.Channel, pbio.Subscription, pbio.EagerSubscription, pbio.Event),
     *(pbio.RecordWriter, pbio.DerivationReport, pbio.DerivationVersion, pbio.GridConsumer, pbio.GridEvent),
+    pbio.FormatDescription,
 )
 """Classes that no program calls."""
 

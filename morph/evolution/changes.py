@@ -60,7 +60,7 @@ class FieldChange:
         if old is not None and new is not None:
             what = {
                 ChangeKind.RENAMED: f"renamed to {new.name}, it seems",
-                ChangeKind.RETYPED: f"{_type_text(old)} -> {_type_text(new)}",
+                ChangeKind.RETYPED: f"{type_text(old)} -> {type_text(new)}",
                 ChangeKind.UNIT: f"unit {old.notes.units or 'none'} -> {new.notes.units or 'none'}",
             }[self.kind]
         return f"{'.'.join(self.path)}: {what}{'; ' * bool(self.loss)}{self.loss}"
@@ -119,14 +119,14 @@ def _without_unit(field: Field) -> Field:
 def value_changes(path: Path, old: Field, new: Field) -> Iterator[FieldChange]:
     """How the type and the unit of one field change; not the fields inside it."""
     loss = _type_loss(_without_unit(old), _without_unit(new))
-    if loss or _type_text(old) != _type_text(new):
+    if loss or type_text(old) != type_text(new):
         yield FieldChange(ChangeKind.RETYPED, path, old, new, loss)
     if old.notes.units != new.notes.units:
         loss = f"old readers would take the numbers for {old.notes.units}"
         yield FieldChange(ChangeKind.UNIT, path, old, new, loss if old.notes.units and new.notes.units else "")
 
 
-def _type_text(field: Field) -> str:
+def type_text(field: Field) -> str:
     """Without the names of counts and structures, which mean nothing to readers."""
     looks, notes = shape(field.type), field.notes
     core = "structure" if isinstance(looks.core, str) else str(looks.core)

@@ -10,7 +10,7 @@ b: unwritten; the transform gives it no value
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from ecode.types import Field, Record, references
@@ -18,7 +18,7 @@ from morph.errors import Problem
 from morph.evolution.changes import TOO_WIDE, ChangeKind, FieldChange, field_changes, value_changes
 from morph.policy import Policy
 from morph.resolution import Rejection, Resolution
-from morph.resolver import resolve
+from morph.resolver import Resolver
 from morph.transforms import Key, Route, TransformGraph
 from morph.units import Path
 from morph.written import assigned_fields, unwritten_fields
@@ -35,26 +35,38 @@ class Compatibility:
         changes: those that remain after them.
         rejection: why old readers get no records at all; empty if they do.
         problems: of transforms that were not used.
+        answer: of MaxMatch, with the default policy.
     """
 
     route: Route
     changes: tuple[FieldChange, ...]
     rejection: str
     problems: tuple[Problem, ...]
+    answer: Resolution | Rejection
 
 
 def compatibility(old: Key, new: Key, graph: TransformGraph) -> Compatibility:
     """Raises MORPH_UNKNOWN_FORMAT, MORPH_TOO_COMPLEX."""
+    return next(compatibilities(old, [new], graph))
+
+
+def compatibilities(old: Key, news: Iterable[Key], graph: TransformGraph) -> Iterator[Compatibility]:
+    """`compatibility` for each of many formats; no comparison is made twice."""
     wanted = graph.known(old)
-    real = resolve(new, {old: wanted}, graph)
-    best = real if isinstance(real, Resolution) else resolve(new, {old: wanted}, graph, _ANY)
+    strict, lenient = Resolver({old: wanted}, graph), Resolver({old: wanted}, graph, _ANY)
+    return (_compatibility(wanted, strict.resolve(new), lenient) for new in news)
+
+
+def _compatibility(wanted: Record, real: Resolution | Rejection, lenient: Resolver) -> Compatibility:
+    graph, new = lenient.graph, real.incoming
+    best = real if isinstance(real, Resolution) else lenient.resolve(new)
     route = best.route if isinstance(best, Resolution) else ()
     reached = graph.known(route[-1].target if route else new)
     changes = [*field_changes(wanted, reached), *_of_route(route, wanted, graph)]
     rejection = real.reason if isinstance(real, Rejection) else ""
     if reached.name != wanted.name:
         rejection = f"the record is called {reached.name}, not {wanted.name}"
-    return Compatibility(route, tuple(changes), rejection, best.problems)
+    return Compatibility(route, tuple(changes), rejection, best.problems, real)
 
 
 def _of_route(route: Route, wanted: Record, graph: TransformGraph) -> Iterator[FieldChange]:

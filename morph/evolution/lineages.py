@@ -15,8 +15,9 @@ from __future__ import annotations
 
 import html
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
+from ecode.types import Record
 from morph.deprecated import lineage_formats, warn
 from morph.transforms import Key, TransformGraph
 
@@ -32,6 +33,7 @@ class Relative:
             cycle, and between types without a transform, the order of adding counts.
         older: the types that it has transforms to, in the order of adding.
         others: its other formats: the same type, laid out for other machines, or with other transforms.
+        record: the type itself, if it is described.
     """
 
     key: Key
@@ -39,6 +41,7 @@ class Relative:
     version: int
     older: tuple[Key, ...]
     others: tuple[Key, ...] = ()
+    record: Record | None = field(default=None, compare=False, repr=False)
 
     @property
     def label(self) -> str:
@@ -130,5 +133,5 @@ def lineage(graph: TransformGraph) -> Lineage:
             name = record.name if record is not None else ""
             versions[name] = versions.get(name, 0) + 1
             others = tuple(other for other in graph.formats_of(key) if other != key)
-            relatives.append(Relative(key, name, versions[name], older[key], others))
+            relatives.append(Relative(key, name, versions[name], older[key], others, record))
     return Lineage(tuple(relatives))

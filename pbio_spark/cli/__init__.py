@@ -9,6 +9,7 @@ convert    `pbio convert`: records as Parquet, CSV, JSON lines or Arrow, and JSO
 tables     the files of columns that `convert` writes
 from_json  JSON lines as records
 matching   `pbio diff`, `pbio match`, `pbio lineage`: which format reaches which
+report     `pbio report`: versions, changes, readers and layouts as one HTML page
 generate   `pbio generate c`: a header with which a C program writes records
 hexdump    `pbio hexdump`: one place, byte by byte
 bp5        `pbio bp5`: ADIOS2's BP5 folders
@@ -42,6 +43,7 @@ from pbio_spark.cli import (
     index,
     jar,
     matching,
+    report,
     space,
     verify,
 )
@@ -65,6 +67,7 @@ for verb in (
     matching.match,
     matching.lineage,
     check.check,
+    report.report,
     verify.verify,
     index.index,
     convert.convert,

@@ -6,7 +6,7 @@ import inspect
 import math
 import sys
 import tempfile
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import fields
 from functools import cache, wraps
@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Annotated, Any, BinaryIO, TypeAlias, get_type_
 
 import typer
 
-from ecode.errors import valid_text
 from pbio_spark.errors import PbioError, after_record
 from pbio_spark.quantities import parse_duration, parse_size
 from pbio_spark.storage.compressed import decompressed
@@ -26,6 +25,8 @@ from pbio_spark.storage.files import saved_text
 from pbio_spark.storage.globs import is_hidden
 from pbio_spark.storage.listing import SPACE, PathEntry, find_entry, folder_entries, space_above
 from pbio_spark.storage.locations import locate
+from pbio_spark.text import printable as printable
+from pbio_spark.text import table as table
 from pbio_spark.wire import Item, ItemKind, Scanner, refuse_bp_folder
 
 if TYPE_CHECKING:
@@ -331,39 +332,9 @@ def coded(error: OSError) -> Exception:
         return made
 
 
-def printable(text: str) -> str:
-    """The text without characters that control a terminal: names and strings are untrusted.
-
-    >>> printable("a\\x1b[2Jb")
-    'a\\\\x1b[2Jb'
-    """
-    text = valid_text(text)
-    if text.isprintable():
-        return text
-    return "".join(c if c.isprintable() else c.encode("unicode_escape").decode() for c in text)
-
-
 def printable_lines(text: str) -> str:
     """`print` for text of several lines."""
     return "\n".join(map(printable, text.split("\n")))
-
-
-def table(headers: tuple[str, ...], rows: Sequence[tuple[str, ...]], right: str = "") -> str:
-    """Aligned columns; columns whose header is a word of `right` are aligned right.
-
-    >>> print(table(("name", "records"), [("reading", "12"), ("alarm", "1204")], right="records"))
-    name     records
-    reading       12
-    alarm       1204
-    """
-    widths = [max(map(len, column)) for column in zip(headers, *rows, strict=True)]
-    return "\n".join(
-        "  ".join(
-            cell.rjust(width) if header in right.split() else cell.ljust(width)
-            for header, cell, width in zip(headers, line, widths, strict=True)
-        ).rstrip()
-        for line in (headers, *rows)
-    )
 
 
 @contextmanager

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 import math
 import os
-from collections.abc import Mapping
-from dataclasses import replace
 from functools import cache
 from typing import Annotated, Any
 
@@ -17,7 +15,7 @@ import typer
 
 from ecode.suggest import did_you_mean
 from ecode.types import NO_NOTES, Record, references
-from morph import FFS, Policy, Rejection, Resolution, Resolver, TransformGraph, compare, edit_script
+from morph import FFS, Policy, Resolution, Resolver, compare, edit_script
 from morph import lineage as graph_to_lineage
 from morph.evolution.edits import Edit, Move, Remove
 from morph.evolution.renames import suspected_renames
@@ -26,6 +24,7 @@ from morph.transforms import record_to_meaning
 from pbio_spark.cli.console import Files, each_file, printable, printable_lines, said_type, table
 from pbio_spark.cli.formats import FoundFormats, logical
 from pbio_spark.errors import PbioError
+from pbio_spark.explore.readings import as_read
 from pbio_spark.formats import Format
 from pbio_spark.formats.chosen import split_choice
 from pbio_spark.formats.formats_to_graph import formats_to_graph, versions
@@ -87,7 +86,7 @@ def match(
     resolver = Resolver(types, graph, Policy(diff_threshold, mismatch_threshold, same_name=not any_name))
     ffs = Resolver(types, graph, FFS)
     labels = {key: one.label for one in graph_to_lineage(graph).types for key in (one.key, *one.others)}
-    answers = [_as_read(resolver.resolve(f.id.hex()), graph, types) for f in _chosen(incoming)]
+    answers = [as_read(resolver.resolve(f.id.hex()), graph, types) for f in _chosen(incoming)]
     if explain:
         for answer in answers:
             by_ffs = ffs.resolve(answer.incoming)
@@ -115,39 +114,6 @@ def match(
                 print(printable(f"{perhaps}; {RENAMED}"))
     if not all(isinstance(answer, Resolution) for answer in answers):
         raise typer.Exit(1)
-
-
-def _as_read(
-    answer: Resolution | Rejection, graph: TransformGraph, types: Mapping[str, Record]
-) -> Resolution | Rejection:
-    """An answer of MaxMatch as the plan of a read carries it out.
-
-    The plan finds fields in any case, and refuses a field whose values cannot become those of its column.
-    """
-    from pbio_spark.columns import format_to_plan, schema_to_symbols
-    from pbio_spark.formats.arrow.mapping import ColumnSpec, map_columns
-    from pbio_spark.formats.arrow.names import record_to_counts
-    from pbio_spark.formats.arrow.schema import record_to_arrow
-
-    if isinstance(answer, Rejection) or answer.comparison.is_perfect:
-        return answer
-    reached, wanted = graph.known(answer.reached), types[answer.wanted]
-    try:
-        schema = record_to_arrow(wanted)
-    except PbioError:  # only further options make columns of such a type
-        return answer
-    try:
-        symbols = schema_to_symbols(schema, (reached, wanted), {})
-        spec = ColumnSpec(schema, symbols=symbols, counts=record_to_counts(wanted))
-        format_to_plan(Format.of(reached), spec)
-    except PbioError as error:
-        said = answer.incoming, answer.name, answer.considered, answer.passed_over, answer.problems
-        return Rejection(*said, f"{error.field}: {error.reason}", error.hint or "")
-    filling = {one.name: one.field.name for one in map_columns(reached, spec) if one.field is not None}
-    top, *inner = answer.fields
-    fields = tuple(replace(one, is_present=one.is_present or one.name in filling) for one in top.fields)
-    dropped = tuple(name for name in top.dropped if name not in filling.values())
-    return replace(answer, fields=(replace(top, fields=fields, dropped=dropped), *inner))
 
 
 def lineage(

@@ -1,11 +1,20 @@
 """Pictures for notebooks: the lineage of formats, how well they match, the history of fields, the flow of events.
 
-    lineage_plot       formats and the transforms between them
+    lineage_plot       versions, what changed in each, and the transforms between them
     score_map          the mismatch ratios of all pairs, as a heat map
     presence_timeline  the fields of the versions of a record type
     channel_flow       the events of a channel space, commit by commit
 
-Every function draws into matplotlib axes and returns them; `pip install 'pbio-spark[viz]'` brings matplotlib.
+Each takes a path, draws into matplotlib axes and returns them; `pip install 'pbio-spark[viz]'` brings matplotlib.
+
+`pbio.describe` and `pbio report` need no extra:
+
+    inventory    files, a space or a store -> formats, records and bytes
+    steps        what changed from one version to the next
+    readings     who can read whom
+    survey       all of that, and the places of fields
+    description  the survey as tables
+    html         the survey as HTML
 """
 
 from pbio_spark.explore.channel_flow import channel_flow

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from pbio_spark.extras import require
+from pbio_spark.text import printable
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -31,6 +32,13 @@ def axes_of(ax: Axes | None, width: float, height: float) -> Axes:
     return made
 
 
+def with_plain_text(ax: Axes) -> Axes:
+    """The axes, in which dollar signs start no formula."""
+    for text in ax.findobj(require("matplotlib.text", "viz").Text):
+        text.set_parse_math(False)
+    return ax
+
+
 def short(key: str) -> str:
     """A shortened key: formats differ in the ends of their IDs, hardly in the beginnings; other names keep both.
 
@@ -47,7 +55,7 @@ def shortened(text: str, most: int) -> str:
     >>> shortened("a_long_name@12", 10), shortened("short", 10)
     ('a_lo…me@12', 'short')
     """
-    end = most // 2
+    text, end = printable(text), most // 2
     return text if len(text) <= most else f"{text[: most - end - 1]}…{text[-end:]}"
 
 

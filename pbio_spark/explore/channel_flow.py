@@ -2,12 +2,26 @@
 
 from __future__ import annotations
 
+import os
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from pbio_spark.explore.axes import BLUE, INK, LABEL, LIGHT_BLUE, ORANGE, PALE, axes_of, short, shortened, width_of
+from pbio_spark.explore.axes import (
+    BLUE,
+    INK,
+    LABEL,
+    LIGHT_BLUE,
+    ORANGE,
+    PALE,
+    axes_of,
+    short,
+    shortened,
+    width_of,
+    with_plain_text,
+)
 from pbio_spark.extras import require
+from pbio_spark.text import size_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -24,7 +38,9 @@ COLUMNS = 3
 COLORS = (BLUE, ORANGE, "#2f855a", "#805ad5", "#b7791f", "#c53030")
 
 
-def channel_flow(space: ChannelSpace, channels: Iterable[str] | None = None, ax: Axes | None = None) -> Axes:
+def channel_flow(
+    space: ChannelSpace | str | os.PathLike[str], channels: Iterable[str] | None = None, ax: Axes | None = None
+) -> Axes:
     """A line for each channel from its creation on, a dot for its events in each commit, larger for more.
 
     The colour of a dot is that of the events' format. A dashed arrow leads to a derived channel, labelled with how many
@@ -32,10 +48,14 @@ def channel_flow(space: ChannelSpace, channels: Iterable[str] | None = None, ax:
     subscriber has acknowledged.
 
     Args:
+        space: or its path.
         channels: the names of the channels to draw; None for all.
 
-    Raises PBIO_MISSING_EXTRA, PBIO_UNKNOWN_CHANNEL.
+    Raises PBIO_MISSING_EXTRA, PBIO_UNKNOWN_CHANNEL, PBIO_NO_SPACE.
     """
+    from pbio_spark.channels import ChannelSpace
+
+    space = space if isinstance(space, ChannelSpace) else ChannelSpace.open(space, concentrator="off")
     known = space.channels()
     infos = known[:MAX_CHANNELS] if channels is None else [space.channel(name).info for name in channels]
     infos.sort(key=lambda info: info.id)
@@ -68,7 +88,7 @@ def channel_flow(space: ChannelSpace, channels: Iterable[str] | None = None, ax:
     ax.set_xlabel("commit", fontsize=9)
     ax.spines[["top", "right", "left"]].set_visible(False)
     ax.tick_params(axis="y", length=0)
-    return ax
+    return with_plain_text(ax)
 
 
 def _keys(space: ChannelSpace, formats: Sequence[str]) -> dict[str, str]:
@@ -103,13 +123,15 @@ def _draw_events(
 ) -> None:
     """The dots of each format, and the legend of their colours; `lines` has the positions of the channels."""
     most = max(flows.values(), default=1)
-    for number, (format_id, label) in enumerate(keys.items()):
+    drawn = []
+    for number, format_id in enumerate(keys):
         dots = [(version, lines[channel], n) for (version, channel, of), n in flows.items() if of == format_id]
         x, y, counts = zip(*dots, strict=True)
         sizes = [15 + 135 * count / most for count in counts]
-        ax.scatter(x, y, s=sizes, color=COLORS[number % len(COLORS)], label=label, zorder=2)
+        drawn.append(ax.scatter(x, y, s=sizes, color=COLORS[number % len(COLORS)], zorder=2))
     if keys:
-        ax.legend(fontsize=7, loc="lower left", bbox_to_anchor=(0, 1), ncols=COLUMNS, frameon=False)
+        how: dict[str, Any] = {"loc": "lower left", "bbox_to_anchor": (0, 1), "ncols": COLUMNS, "frameon": False}
+        ax.legend(drawn, list(keys.values()), fontsize=7, **how)
 
 
 def counts_of(space: ChannelSpace, infos: Iterable[ChannelInfo]) -> dict[int, str]:
@@ -131,9 +153,7 @@ def _saved(size: int) -> str:
     >>> _saved(999), _saved(25_300), _saved(-4_000_000)
     ('999 B saved', '25.3 KB saved', '4.0 MB more')
     """
-    power = min((len(str(abs(size))) - 1) // 3, 4)
-    number = f"{abs(size) / 1000**power:.1f}" if power else str(abs(size))
-    return f"{number} {'KMGT'[power - 1] if power else ''}B {'more' if size < 0 else 'saved'}"
+    return f"{size_text(abs(size))} {'more' if size < 0 else 'saved'}"
 
 
 def flows_of(space: ChannelSpace, channels: Iterable[int], first: int, last: int) -> Counter[tuple[int, int, str]]:

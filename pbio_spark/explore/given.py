@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from typing import TypeAlias
 
 from ecode.types import Record
 from morph import Lineage, TransformGraph, lineage
 from pbio_spark.errors import PbioError
+from pbio_spark.explore.inventory import Place, take_inventory
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import formats_to_graph
 
-Paths: TypeAlias = "str | os.PathLike[str] | Sequence[str | os.PathLike[str]]"
-Formats: TypeAlias = "Paths | Iterable[Format] | TransformGraph"
-"""Files, folders or globs with formats; formats; or a graph of them."""
+Formats: TypeAlias = "Place | Iterable[Format] | TransformGraph"
+"""Files, folders, globs, a channel space or a format store; formats; or a graph of them."""
 
 _HINT = "give a path, formats such as pbio.read_formats(path) gives, a TransformGraph, or "
 
@@ -27,7 +27,9 @@ def given_to_lineage(given: Lineage | Formats) -> Lineage:
     return given if isinstance(given, Lineage) else lineage(_graph_of(given, "morph.lineage(graph)"))
 
 
-def given_to_versions(given: Mapping[str, Record] | Formats) -> dict[str, Record]:
+def given_to_versions(
+    given: Mapping[str, Record] | Formats, other: str = "a dict of record types"
+) -> dict[str, Record]:
     """Record types, oldest first; those of files, formats and graphs are called `name@version`.
 
     Raises PBIO_BAD_VALUE, PBIO_NO_SCHEMA without a format in the files, and what reading them raises.
@@ -38,16 +40,16 @@ def given_to_versions(given: Mapping[str, Record] | Formats) -> dict[str, Record
             hint = "give each version's record type: format.record, or pbio.parse_record(...)"
             raise PbioError("PBIO_BAD_VALUE", f"a version cannot be of type {wrong[0]}", hint=hint)
         return dict(given)
-    graph = _graph_of(given, "a dict of record types")
-    found = ((one.label, graph.record(one.key)) for one in lineage(graph).types)
-    return {label: record for label, record in found if record is not None}
+    return {one.label: one.record for one in lineage(_graph_of(given, other)).types if one.record is not None}
 
 
 def _graph_of(given: Formats, other: str) -> TransformGraph:
-    from pbio_spark.tables import read_formats
+    from pbio_spark.channels import ChannelSpace
 
     if isinstance(given, TransformGraph):
         return given
+    if isinstance(given, ChannelSpace):
+        return formats_to_graph(take_inventory(given, {}).formats.values())
     if isinstance(given, str | os.PathLike):
         given = [given]
     several = list(given) if isinstance(given, Iterable) else []
@@ -56,8 +58,5 @@ def _graph_of(given: Formats, other: str) -> TransformGraph:
     if not isinstance(given, Iterable) or len(formats) + len(paths) < len(several):
         reason = f"a picture of formats cannot be made from {type(given).__name__}"
         raise PbioError("PBIO_BAD_VALUE", reason, hint=_HINT + other)
-    found = read_formats(paths) if paths else []
-    if paths and not found:
-        reason = "there is no file, or none holds a format"
-        raise PbioError("PBIO_NO_SCHEMA", reason, file=os.fspath(paths[0]), hint="check the path")
+    found = take_inventory(paths, {}).formats.values() if paths else ()
     return formats_to_graph([*formats, *found])

@@ -20,6 +20,7 @@ from pbio_spark.explore.axes import (
     shortened,
     slant,
     width_of,
+    with_plain_text,
 )
 from pbio_spark.explore.given import Formats, given_to_versions
 
@@ -67,7 +68,7 @@ def presence_timeline(versions: Mapping[str, Record] | Formats, ax: Axes | None 
     ax.spines[["top", "right", "left"]].set_visible(False)
     ax.tick_params(axis="y", length=0)
     ax.set_title(KEY, fontsize=9, loc="left")
-    return ax
+    return with_plain_text(ax)
 
 
 def field_types(record: Record) -> Iterator[tuple[str, Type]]:

@@ -2,24 +2,30 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
+import morph
+from ecode.types import Record
 from morph import Scores
 from pbio_spark.errors import PbioError
-from pbio_spark.explore.axes import INK, MANY, axes_of, short, slant, width_of
+from pbio_spark.explore.axes import INK, MANY, axes_of, short, slant, width_of, with_plain_text
+from pbio_spark.explore.given import Formats, given_to_versions
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
 
-def score_map(scores: Scores, ax: Axes | None = None) -> Axes:
+def score_map(scores: Scores | Mapping[str, Record] | Formats, ax: Axes | None = None) -> Axes:
     """A row for each incoming format, a column for each wanted type; the darker, the more fields stay empty.
 
-    Raises PBIO_MISSING_EXTRA, and PBIO_BAD_VALUE for anything but scores of at least one format and type.
+    Args:
+        scores: from `morph.scores`; or record types by their labels, formats or a path, to compare all with all.
+
+    Raises PBIO_MISSING_EXTRA, PBIO_BAD_VALUE for anything else or for no type at all, and what reading a path raises.
     """
     if not isinstance(scores, Scores):
-        reason = f"expected scores, not {type(scores).__name__}"
-        raise PbioError("PBIO_BAD_VALUE", reason, hint="morph.scores(incoming, wanted) compares formats with types")
+        scores = morph.scores(given_to_versions(scores, "morph.scores(incoming, wanted)"))
     rows, columns = len(scores.incoming), len(scores.wanted)
     if not (rows and columns):
         raise PbioError("PBIO_BAD_VALUE", "the scores are empty", hint="give morph.scores at least one record type")
@@ -43,4 +49,4 @@ def score_map(scores: Scores, ax: Axes | None = None) -> Axes:
                 text = "✓" if comparison.is_perfect else f"{ratio:.2f}"
                 ax.text(x, y, text, ha="center", va="center", color="white" if ratio > 0.6 else INK, fontsize=9)
     ax.figure.colorbar(image, ax=ax, label="mismatch ratio", aspect=max(20, rows), fraction=0.05)
-    return ax
+    return with_plain_text(ax)

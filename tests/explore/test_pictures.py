@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from hypothesis import given, settings
 from matplotlib import pyplot
+from matplotlib.text import Text
 
 from ecode.types import FLOAT32, FLOAT64, INT32, Field, Pointer, Record, Ref, Struct, record
 from morph import Transform, TransformGraph, lineage, scores
@@ -22,10 +23,11 @@ from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.formats_to_graph import formats_to_graph
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record as parse_record
-from pbio_spark.tables import open_writer
+from pbio_spark.tables import open_writer, read_formats
 from pbio_spark.testing.strategies import record_types
 from tests.channels.publish.test_publisher import WIDER
 from tests.channels.spaces import COUNT
+from tests.explore.samples import odd, three
 from tests.morph.samples import flat
 
 
@@ -158,3 +160,21 @@ def test_the_flow_has_a_line_for_each_channel_and_a_dot_for_its_events_in_each_c
     assert [label.get_text() for label in channel_flow(space, ["odd"]).get_yticklabels()] == ["odd"]
     with pytest.raises(PbioError, match="PBIO_UNKNOWN_CHANNEL"):
         channel_flow(space, ["even"])
+
+
+def test_the_lineage_says_what_changed(tmp_path: Path) -> None:
+    assert [label.get_text() for label in lineage_plot(three(tmp_path)).get_yticklabels()] == [
+        "(no transform)\n\N{MINUS SIGN} flag\n+ place",
+        "~ place → places\n~ station: int32 → int64\n~ temp: C → K",
+    ]
+
+
+def test_every_picture_takes_a_path_and_draws_names_as_text(tmp_path: Path) -> None:
+    folder = odd(tmp_path / "odd")
+    space = ChannelSpace.create(tmp_path / "space")
+    form = read_formats(folder)[0]
+    space.create_channel("odd", form).submit({f.name: 1 for f in form.record.fields})
+    drawn = [draw(path) for draw in (lineage_plot, presence_timeline, score_map) for path in (folder, space.root)]
+    for ax in (*drawn, channel_flow(tmp_path / "space")):
+        ax.figure.canvas.draw()  # fails for a formula such as these names, and warns of a control character
+        assert any("<i>$a_$" in text.get_text() for text in ax.findobj(Text))

@@ -1,0 +1,62 @@
+"""`pbio report`: `pbio.describe` as one HTML page."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from typing import Annotated
+
+import typer
+
+from pbio_spark.cli.console import printable, progress_bar
+from pbio_spark.errors import PbioError
+from pbio_spark.storage.files import open_to_write
+from pbio_spark.storage.locations import locate
+
+
+def report(
+    paths: Annotated[
+        list[str], typer.Argument(metavar="PATH...", help="Files, folders, a channel space or a format store.")
+    ],
+    output: Annotated[
+        str, typer.Option("--output", "-o", metavar="FILE", help="The page, *.html, or - for stdout.")
+    ] = "report.html",
+    format_store: Annotated[
+        str | None, typer.Option(metavar="ADDRESS", help="Has the formats that the files do not describe.")
+    ] = None,
+) -> None:
+    """Write one self-contained HTML page: the versions with their machines, records and bytes; what changed at each
+    step; who can read whom; and how the bytes of a record lie.
+
+    A corrupt file is counted as far as it is valid, and is named on the page and on standard error.
+
+    \b
+    Example:
+      pbio report old.ffs readings.ffs -o report.html
+    """
+    from pbio_spark.explore.description import survey_of
+    from pbio_spark.explore.html import page
+    from pbio_spark.explore.html.markup import counted
+
+    if output != "-" and not output.lower().endswith((".html", ".htm")):
+        raise typer.BadParameter(f"--output {output!r} does not end in .html")
+    with progress_bar() as bar:
+        task = bar.add_task("formats", total=None)
+        survey = survey_of(
+            paths,
+            {"formatStore": format_store} if format_store else {},
+            lambda what, done, total: bar.update(task, description=what, completed=done, total=total),
+        )
+        text = page(survey)
+    for problem in survey.problems:
+        typer.echo(printable(problem), err=True)
+    if output == "-":
+        print(text, end="")
+        return
+    try:
+        with closing(open_to_write(*locate(output))) as file:
+            file.write(text.encode())
+    except FileNotFoundError:
+        reason = "the folder of the page does not exist"
+        raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=output, hint="make it first") from None
+    versions, records = sum(map(len, survey.families)), survey.inventory.records.total()
+    print(f"{printable(output)}: {counted(versions, 'version')}, {counted(records, 'record')}")

@@ -1,0 +1,182 @@
+"""`describe`: the versions in files, a channel space or a format store; their changes, readers and layouts.
+
+>>> import pbio_spark as pbio
+>>> old, new = (pbio.Format.of(pbio.parse_record({"Load": {"load": type_}})) for type_ in ("float32", "float64"))
+>>> describe(pbio.MemoryStore([old, new])).changes
+old     new     field  change   before   after    transform
+Load@1  Load@2  load   retyped  float32  float64
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable, Iterable, Iterator
+from functools import cached_property
+from typing import Any, TypeAlias
+
+from ecode.errors import valid_text
+from pbio_spark.explore import html
+from pbio_spark.explore.inventory import Advance, Place, take_inventory
+from pbio_spark.explore.steps import before_and_after
+from pbio_spark.explore.survey import FormatSurvey, spans_of
+from pbio_spark.extras import require
+from pbio_spark.text import printable, table
+
+_Row: TypeAlias = tuple[Any, ...]
+_ROWS, _LETTERS = 60, 48
+"""The most rows of a part as text, and the most letters of a cell."""
+
+
+class DescriptionPart:
+    """One table of a description. A notebook shows it as HTML, a terminal as text.
+
+    Attributes:
+        columns: their names.
+    """
+
+    def __init__(self, columns: str, rows: Iterable[_Row], draw: Callable[[], str]) -> None:
+        self.columns = tuple(columns.split())
+        self._rows, self._draw = [tuple(map(_valid, row)) for row in rows], draw
+
+    def __len__(self) -> int:
+        return len(self._rows)
+
+    def __iter__(self) -> Iterator[dict[str, Any]]:
+        """The rows as dicts."""
+        return (dict(zip(self.columns, row, strict=True)) for row in self._rows)
+
+    def to_pandas(self) -> Any:
+        """The table as a pandas DataFrame. Raises PBIO_MISSING_EXTRA without pandas."""
+        return require("pandas", "viz").DataFrame(self._rows, columns=list(self.columns))
+
+    def __repr__(self) -> str:
+        rows = [tuple(map(_cell, row)) for row in self._rows[:_ROWS]]
+        more = f"\nand {len(self) - _ROWS:,} more rows" * (len(self) > _ROWS)
+        return table(self.columns, rows, right="fields records bytes offset size") + more
+
+    def _repr_html_(self) -> str:
+        return self._draw()
+
+
+def _valid(value: Any) -> Any:
+    if isinstance(value, list):
+        return list(map(_valid, value))
+    return valid_text(value) if isinstance(value, str) else value
+
+
+def _cell(value: object) -> str:
+    text = "" if value is None else ", ".join(value) if isinstance(value, list) else str(value)
+    text = printable(" ".join(text.split()))
+    return text if len(text) <= _LETTERS else f"{text[: _LETTERS - 1]}…"
+
+
+class FormatDescription:
+    """What `describe` found. A notebook shows all four parts; each part has `to_pandas()`, and iterates as dicts.
+
+    A version is a record type, labelled `name@version`; it has a format for each machine.
+    """
+
+    def __init__(self, survey: FormatSurvey) -> None:
+        self._survey = survey
+
+    @cached_property
+    def versions(self) -> DescriptionPart:
+        """A row for each format: its version and machine, its records and their bytes, its files or channels."""
+        found = self._survey.inventory
+        rows = (
+            (
+                *(version.label, form.machine, form.id.hex(), sum(not f.notes.hidden for f in form.record.fields)),
+                *(found.records[form.id], found.sizes[form.id], list(found.found_in.get(form.id, ()))),
+            )
+            for version, form in self._survey.formats()
+        )
+        return self._part("versions", "version machine format_id fields records bytes found_in", rows)
+
+    @cached_property
+    def changes(self) -> DescriptionPart:
+        """A row for each change of a field from one version to the next, with the E-code that bridges the step."""
+        rows: list[_Row] = []
+        for step in self._survey.steps:
+            transform = self._survey.transform_of(step)
+            changes: list[_Row] = [(".".join(one.path), str(one.kind), *before_and_after(one)) for one in step.changes]
+            ecode = None if transform is None else transform.ecode
+            rows += [(step.old.label, step.new.label, *change, ecode) for change in changes or [(None,) * 4]]
+        return self._part("changes", "old new field change before after transform", rows)
+
+    @cached_property
+    def readers(self) -> DescriptionPart:
+        """A row for each pair of related versions: whether the reader gets the writer's records `complete`, `lossy` or
+        `rejected`, through which versions, which of its fields suffer, which fields it ignores, and why."""
+        rows = (
+            (
+                *(one.writer, one.reader, str(one.outcome), list(one.route)),
+                *(list(dict(one.lost)), list(one.ignored)),
+                "; ".join((one.why, *(f"{path}: {how}" for path, how in one.lost), *one.problems)),
+            )
+            for _, matrix in self._survey.matrices
+            for row in matrix
+            for one in row
+        )
+        return self._part("readers", "writer reader outcome route lost ignored why", rows)
+
+    @cached_property
+    def layouts(self) -> DescriptionPart:
+        """A row for each field of each format with its offset and size in bytes; padding has no `field`."""
+        rows = (
+            (version.label, form.machine, form.id.hex(), name, span.field, span.type, span.offset, span.size)
+            for version, form in self._survey.formats()
+            for name, spans in spans_of(form).items()
+            for span in spans
+        )
+        return self._part("layouts", "version machine format_id structure field type offset size", rows)
+
+    @property
+    def problems(self) -> list[str]:
+        """What could not be read or counted, such as the rest of a corrupt file."""
+        return self._survey.problems
+
+    def to_html(self) -> str:
+        """One self-contained page, as `pbio report` writes it."""
+        return html.page(self._survey)
+
+    def _part(self, name: str, columns: str, rows: Iterable[_Row]) -> DescriptionPart:
+        return DescriptionPart(columns, rows, lambda: html.for_notebook(self._survey, name))
+
+    def __repr__(self) -> str:
+        lines = [repr(self.versions), *(["", repr(self.changes)] if len(self.changes) else [])]
+        return "\n".join([*lines, *(f"problem: {printable(one)}" for one in self.problems)])
+
+    def _repr_html_(self) -> str:
+        return html.for_notebook(self._survey)
+
+
+def describe(path: Place, **options: Any) -> FormatDescription:
+    """Which versions a place holds, what changed between them, who can read whom, and how their bytes lie.
+
+    It counts the records of files in one pass without decoding them, and those of a space from its log. A file that is
+    corrupt or of another kind is listed in `problems`.
+
+    Args:
+        path: files, folders or globs; a channel space or a format store, or its address.
+        options: the reading options `formatStore`, `pathGlobFilter`, `recursiveFileLookup` (true by default),
+            `modifiedAfter`, `modifiedBefore`, `storage.*` and `kafka.*`.
+
+    Raises PBIO_PATH_NOT_FOUND, PBIO_BAD_PATH, PBIO_BAD_OPTION; PBIO_NO_SCHEMA or the first problem without a format.
+    """
+    return FormatDescription(survey_of(path, options, lambda what, done, total: None))
+
+
+def survey_of(place: Place, options: dict[str, Any], advance: Advance) -> FormatSurvey:
+    """Raises what `describe` raises."""
+    inventory = take_inventory(place, options, advance)
+    return FormatSurvey(_title(place), inventory, advance)
+
+
+def _title(place: object) -> str:
+    """A page is passed on, so a URL loses its password and its query."""
+    if isinstance(place, list | tuple):
+        return ", ".join(map(_title, place[:3])) + f" and {len(place) - 3} more" * (len(place) > 3)
+    path = place if isinstance(place, str | os.PathLike) else getattr(place, "root", "")
+    text = os.fsdecode(path)
+    return re.sub(r"(?<=://)[^/@]*:[^/@]*@|\?.*=.*", "", text) if "://" in text else text

@@ -1,0 +1,58 @@
+"""HTML in which every plain string is text."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from html import escape
+from typing import TypeAlias
+
+from pbio_spark.text import printable
+
+
+class Markup(str):
+    """HTML that is inserted as it is."""
+
+    __slots__ = ()
+
+
+Content: TypeAlias = "str | Iterable[Content] | None"
+
+
+def tag(name: str, *content: Content, **attributes: object) -> Markup:
+    """An element; classes follow its name after dots, and an attribute that is None is left out.
+
+    >>> print(tag("p.note", "a < b", tag("b", "!"), data_n='"'))
+    <p class="note" data-n="&quot;">a &lt; b<b>!</b></p>
+    """
+    name, *classes = name.split(".")
+    given = {"class": " ".join(classes) or None, **attributes}
+    said = "".join(
+        f' {key.replace("_", "-")}="{_text(str(value))}"' for key, value in given.items() if value is not None
+    )
+    return Markup(f"<{name}{said}>{joined(content)}</{name}>")
+
+
+def joined(content: Content) -> Markup:
+    if isinstance(content, str):
+        return content if isinstance(content, Markup) else Markup(_text(content))
+    return Markup("".join(map(joined, content or ())))
+
+
+def _text(text: str) -> str:
+    return escape(printable(text))
+
+
+def counted(number: int, noun: str) -> str:
+    """
+    >>> counted(1, "file"), counted(1200, "record")
+    ('1 file', '1,200 records')
+    """
+    return f"{number:,} {noun}{'s' * (number != 1)}"
+
+
+def folded(items: list[Markup], shown: int, noun: str, box: str) -> Markup:
+    """The last items, after a fold with the others if these are more than a few."""
+    if len(items) <= shown + 2:
+        return tag(box, items)
+    fold = tag("details.fold", tag("summary", counted(len(items) - shown, f"more {noun}")), tag(box, items[:-shown]))
+    return joined([fold, tag(box, items[-shown:])])

@@ -1,0 +1,72 @@
+"""The steps of a lineage: which version follows which, and what changed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from ecode.types import Field
+from morph import Lineage
+from morph.evolution.changes import ChangeKind, FieldChange, field_changes, type_text
+from morph.evolution.lineages import Relative
+
+SIGNS = {
+    ChangeKind.ADDED: "+",
+    ChangeKind.REMOVED: "\N{MINUS SIGN}",
+    ChangeKind.RENAMED: "~",
+    ChangeKind.RETYPED: "~",
+    ChangeKind.UNIT: "~",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class VersionStep:
+    """From a version to a later one."""
+
+    old: Relative
+    new: Relative
+    changes: tuple[FieldChange, ...]
+
+
+def steps_of(lineage: Lineage) -> Iterator[VersionStep]:
+    """Each version follows those that its transforms lead to; without any, the one before it of its name."""
+    by_key = {one.key: one for one in lineage.types}
+    latest: dict[str, Relative] = {}
+    for new in lineage.types:
+        olds = [by_key[key] for key in new.older if key != new.key and by_key[key].name]
+        for old in olds or ([latest[new.name]] if new.name in latest else []):
+            if old.record is not None and new.record is not None:
+                yield VersionStep(old, new, field_changes(old.record, new.record))
+        latest[new.name] = new
+
+
+def families_of(lineage: Lineage) -> list[list[Relative]]:
+    """The record types that share a name or are linked by transforms, oldest first."""
+    from networkx.utils import UnionFind
+
+    linked = UnionFind()
+    for one in lineage.types:
+        linked.union(one.key, *one.older, *([("name", one.name)] if one.name else []))
+    families: dict[object, list[Relative]] = {}
+    for one in lineage.types:
+        families.setdefault(linked[one.key], []).append(one)
+    return list(families.values())
+
+
+def before_and_after(change: FieldChange) -> tuple[str | None, str | None]:
+    """The name, the unit or the type that a change is about, in the old and in the new version."""
+
+    def said(field: Field | None) -> str | None:
+        if field is None:
+            return None
+        return {ChangeKind.RENAMED: field.name, ChangeKind.UNIT: field.notes.units}.get(change.kind, type_text(field))
+
+    return said(change.old), said(change.new)
+
+
+def in_short(change: FieldChange) -> str:
+    """A change in a few letters: `+ host`, `~ load: float32 → float64`."""
+    before, after = before_and_after(change)
+    how = {ChangeKind.ADDED: "", ChangeKind.REMOVED: "", ChangeKind.RENAMED: f" → {after}"}
+    changed = f": {before or 'no unit'} → {after or 'no unit'}"
+    return f"{SIGNS[change.kind]} {'.'.join(change.path)}{how.get(change.kind, changed)}"

@@ -1,0 +1,120 @@
+"""`FormatSurvey`: the versions of an inventory, their steps, readers and layouts, each made at first use."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import cached_property
+
+from ecode.types import Basic, Kind, Ref
+from morph import MorphError, Transform, lineage
+from morph.evolution.lineages import Relative
+from pbio_spark.explore.inventory import Advance, Inventory
+from pbio_spark.explore.readings import Reading, readings_by
+from pbio_spark.explore.steps import VersionStep, families_of, steps_of
+from pbio_spark.formats import Format
+from pbio_spark.formats.body.slots import slot_content, slot_size
+from pbio_spark.formats.formats_to_graph import formats_to_graph
+
+MOST_COMPARED = 100
+"""Of more versions of one record type, only so many of the newest are compared all with all."""
+
+
+@dataclass(frozen=True, slots=True)
+class ByteSpan:
+    """The bytes of a field in its structure; padding has neither name nor type."""
+
+    field: str | None
+    type: str | None
+    offset: int
+    size: int
+    is_pointer: bool = False
+
+
+class FormatSurvey:
+    """
+    Attributes:
+        title: the place, for people.
+        labels: the version of each format, `name@version`, by its ID in hexadecimal.
+        families: the described versions that share a name or are linked by transforms, oldest first.
+    """
+
+    def __init__(self, title: str, inventory: Inventory, advance: Advance) -> None:
+        self.title, self.inventory, self._advance = title, inventory, advance
+        self.graph = formats_to_graph(inventory.formats.values())
+        self.lineage = lineage(self.graph)
+        self.labels = {key: one.label for one in self.lineage.types for key in (one.key, *one.others)}
+        self.families = [[one for one in family if one.name] for family in families_of(self.lineage)]
+
+    def formats(self) -> Iterator[tuple[Relative, Format]]:
+        """Each format after its version."""
+        for version in (one for family in self.families for one in family):
+            for key in (version.key, *version.others):
+                yield version, self.inventory.formats[bytes.fromhex(key)]
+
+    @cached_property
+    def steps(self) -> list[VersionStep]:
+        order = {one.key: number for number, family in enumerate(self.families) for one in family}
+        return sorted(steps_of(self.lineage), key=lambda step: order[step.new.key])
+
+    def transform_of(self, step: VersionStep) -> Transform | None:
+        """The transform from the new version of a step to the old one."""
+        carried = self.graph.transforms_from(step.new.key)
+        return next((one for one in carried if self.graph.type_of(one.target) == step.old.key), None)
+
+    def flaw_of(self, transform: Transform) -> str:
+        """Why a transform cannot be used; empty if it can."""
+        try:
+            self.graph.program(transform)
+        except MorphError as error:
+            return error.reason
+        return ""
+
+    @cached_property
+    def matrices(self) -> list[tuple[list[Relative], list[list[Reading]]]]:
+        """For each family its versions, and for each of them as a writer what each reader gets."""
+        families = [family[-MOST_COMPARED:] for family in self.families]
+        done, total = 0, sum(len(family) ** 2 for family in families)
+        made = []
+        for family in families:
+            columns = []
+            for reader in family:
+                columns.append(list(readings_by(reader, family, self.graph, self.labels)))
+                self._advance("readers", done := done + len(family), total)
+            made.append((family, [list(row) for row in zip(*columns, strict=True)]))
+        return made
+
+    @property
+    def problems(self) -> list[str]:
+        """What could not be read, and what is left out."""
+        found = [f"{where}: {error.reason} [{error.code}]" for where, error in self.inventory.problems]
+        found += [
+            f"a transform leads to the format {one.key}, which is not here"
+            for one in self.lineage.types
+            if not one.name
+        ]
+        return found + [
+            f"only the newest {MOST_COMPARED} of the {len(family)} versions of {family[-1].name} are compared"
+            for family in self.families
+            if len(family) > MOST_COMPARED
+        ]
+
+
+def spans_of(form: Format) -> dict[str, list[ByteSpan]]:
+    """The bytes of each structure of a format, from the first to the last."""
+    lengths = {layout.name: layout.record_length for layout in form.structs}
+    found = {}
+    for layout, struct in zip(form.structs, form.record.structs, strict=True):
+        spans, end = list[ByteSpan](), 0
+        for place, field in sorted(zip(layout.fields, struct.fields, strict=True), key=lambda pair: pair[0].offset):
+            if place.offset > end:
+                spans.append(ByteSpan(None, None, end, place.offset - end))
+            _, content = slot_content(field.type)
+            is_in_place = isinstance(content, Ref) or (isinstance(content, Basic) and content.kind is not Kind.STRING)
+            size = slot_size(field.type, lengths, form.pointer_size)
+            spans.append(ByteSpan(field.name, str(field.type), place.offset, size, not is_in_place))
+            end = max(end, place.offset + size)
+        if layout.record_length > end:
+            spans.append(ByteSpan(None, None, end, layout.record_length - end))
+        found[layout.name] = spans
+    return found

@@ -1,0 +1,215 @@
+"""`describe` says what files, spaces and stores hold, and its matrix agrees with real reads."""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import fsspec
+import pytest
+
+import pbio_spark as pbio
+from pbio_spark import Format, PbioError
+from tests.command import Ran
+from tests.explore.samples import BACK, FIRST, ODD, SECOND, THIRD, many, odd, three, write
+
+
+def columns(part: Any, names: str) -> list[tuple[Any, ...]]:
+    return list(part.to_pandas()[names.split()].itertuples(index=False, name=None))
+
+
+def form(fields: dict[str, Any], name: str = "T") -> Format:
+    return Format.of(pbio.parse_record({name: fields}))
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return three(tmp_path_factory.mktemp("three"))
+
+
+def test_versions_have_machines_records_and_files(folder: Path) -> None:
+    assert columns(pbio.describe(folder).versions, "version machine records found_in") == [
+        ("Reading@1", "be32", 2, ["1.ffs"]),
+        ("Reading@2", "le32", 3, ["2.ffs.gz"]),
+        ("Reading@2", "le64", 4, ["3.ffs.zst"]),
+        ("Reading@3", "le64", 5, ["later/4.ffs"]),
+    ]
+    assert len(pbio.describe(folder, recursiveFileLookup=False).versions) == 3
+    assert columns(pbio.describe(folder / "*.gz").versions, "records found_in") == [(3, ["2.ffs.gz"])]
+
+
+def test_bytes_are_those_of_pbio_formats(folder: Path, request: pytest.FixtureRequest) -> None:
+    command: Callable[..., Ran] = request.getfixturevalue("pbio")
+    listed = map(json.loads, command("formats", "--json", folder).out.splitlines())
+    assert columns(pbio.describe(folder).versions, "format_id bytes") == [(one["id"], one["bytes"]) for one in listed]
+
+
+def test_each_step_has_its_changes_and_its_transform(folder: Path) -> None:
+    assert [tuple(row.values()) for row in pbio.describe(folder).changes] == [
+        ("Reading@1", "Reading@2", "flag", "removed", "int16", None, None),
+        ("Reading@1", "Reading@2", "place", "added", None, "string", None),
+        ("Reading@2", "Reading@3", "station", "retyped", "int32", "int64", BACK),
+        ("Reading@2", "Reading@3", "temp", "other unit", "C", "K", BACK),
+        ("Reading@2", "Reading@3", "place", "renamed", "place", "places", BACK),
+    ]
+
+
+def test_readers_know_what_they_lose_and_why(folder: Path) -> None:
+    rows = {(row["writer"][-1], row["reader"][-1]): row for row in pbio.describe(folder).readers}
+    assert [rows["3", "2"][name] for name in ("outcome", "route", "lost")] == ["lossy", ["Reading@2"], ["station"]]
+    assert "station: not every int64 fits int32" in rows["3", "2"]["why"]
+    assert [rows["1", "2"][name] for name in ("outcome", "lost", "ignored")] == ["lossy", ["place"], ["flag"]]
+    assert rows["2", "3"]["outcome"] == "rejected"
+    assert "the unit of temp is C, and K is wanted" in rows["2", "3"]["why"]
+    assert {rows[n, n]["outcome"] for n in "123"} == {"complete"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("sent", "outcome"),
+    [
+        ({"a": "int16", "b": "int32", "temp": "int32", "more": "int32"}, "complete"),
+        ({"a": "int32", "b": "int32", "Temp": "int32"}, "complete"),
+        ({"a": "int32", "b": "int32", "temp_k": "int64"}, "lossy"),
+        ({"a": "int32", "b": "int32", "temp": "string"}, "rejected"),
+        ({"a": "int32"}, "rejected"),
+    ],
+)
+def test_the_outcome_is_that_of_a_read(tmp_path: Path, sent: dict[str, str], outcome: str) -> None:
+    reader = form({"a": "int32", "b": "int32", "temp": "int32"})
+    write(tmp_path / "1.ffs", reader)
+    write(tmp_path / "2.ffs", form(sent))
+    [row] = [row for row in pbio.describe(tmp_path).readers if (row["writer"], row["reader"]) == ("T@2", "T@1")]
+    assert row["outcome"] == outcome
+    if outcome == "rejected":
+        with pytest.raises(PbioError):
+            pbio.read_arrow(tmp_path / "2.ffs", readerFormat=reader.record)
+    else:
+        [got] = pbio.read(tmp_path / "2.ffs", readerFormat=reader.record)
+        assert row["lost"] == [name for name, value in got.items() if value is None]
+
+
+def test_layouts_cover_every_byte_on_each_machine(folder: Path) -> None:
+    rows = [row for row in pbio.describe(folder).layouts if row["version"] == "Reading@2"]
+    assert [(row["machine"], row["field"], row["offset"], row["size"]) for row in rows] == [
+        *(("le32", "station", 0, 4), ("le32", "temp", 4, 4), ("le32", "place", 8, 4)),
+        *(("le64", "station", 0, 4), ("le64", "temp", 4, 4), ("le64", "place", 8, 8)),
+    ]
+    last = list(pbio.describe(folder / "1.ffs").layouts)[-1]
+    assert (last["field"], last["offset"], last["size"]) == (None, 10, 2)
+
+
+def test_a_space_is_counted_from_its_log(tmp_path: Path) -> None:
+    space = pbio.ChannelSpace.create(tmp_path / "space")
+    event = {"station": 1, "temp": 1, "place": "roof"}
+    for name in ("roof", "gone"):
+        space.create_channel(name, SECOND).submit([event] * 3, format=SECOND)
+    space.drop_channel("gone")
+    for given in (space, tmp_path / "space"):
+        counted = [row for row in columns(pbio.describe(given).versions, "records bytes found_in") if row[0]]
+        assert counted == [(3, 3 * len(pbio.encode(SECOND, event)), ["roof"])]
+
+
+def test_records_whose_format_is_in_a_store_need_it(tmp_path: Path) -> None:
+    write(tmp_path / "a.ffs", FIRST, 2)
+    data = (tmp_path / "a.ffs").read_bytes()
+    start = data.index(FIRST.id) - 8
+    (tmp_path / "a.ffs").write_bytes(data[:start] + data[start + 8 + len(FIRST.id) + len(FIRST.body) :])
+    with pytest.raises(PbioError, match=r"PBIO_UNKNOWN_FORMAT(.|\n)*formatStore"):
+        pbio.describe(tmp_path)
+    pbio.FolderStore(tmp_path).put(FIRST)
+    assert columns(pbio.describe(tmp_path).versions, "records found_in") == [(2, ["a.ffs"])]
+
+
+def test_a_store_has_versions_without_records(tmp_path: Path) -> None:
+    store = pbio.FolderStore(tmp_path)
+    store.put(THIRD)
+    assert SECOND.id.hex() in pbio.describe(store).problems[0]
+    store.put(SECOND)
+    for given in (store, tmp_path, tmp_path / "_formats", pbio.MemoryStore(store)):
+        found = pbio.describe(given)
+        assert columns(found.versions, "format_id records") == [(SECOND.id.hex(), 0), (THIRD.id.hex(), 0)]
+        assert (len(found.changes), found.problems) == (3, [])
+        assert "Transform to @1" in found.to_html()
+
+
+def test_a_store_supplies_the_formats_that_files_lack(tmp_path: Path) -> None:
+    write(tmp_path / "a.ffs", THIRD)
+    pbio.FolderStore(tmp_path / "_store").put(SECOND)
+    found = pbio.describe(tmp_path / "a.ffs", formatStore=str(tmp_path / "_store"))
+    assert (columns(found.versions, "version records"), found.problems) == ([("Reading@1", 0), ("Reading@2", 1)], [])
+
+
+def test_a_url_is_a_place(folder: Path) -> None:
+    memory = fsspec.filesystem("memory")
+    memory.pipe_file("/described/a.ffs.gz", (folder / "2.ffs.gz").read_bytes())
+    try:
+        assert columns(pbio.describe("memory://described").versions, "records found_in") == [(3, ["a.ffs.gz"])]
+    finally:
+        memory.rm("/described", recursive=True)
+
+
+def test_what_cannot_be_read_is_a_problem(tmp_path: Path) -> None:
+    (tmp_path / "notes.txt").write_text("These are no records.")
+    with pytest.raises(PbioError, match="PBIO_NOT_FFS"):
+        pbio.describe(tmp_path)
+    write(tmp_path / "cut.ffs", FIRST, 3)
+    (tmp_path / "cut.ffs").write_bytes((tmp_path / "cut.ffs").read_bytes()[:-2])
+    (tmp_path / "empty.ffs").touch()
+    found = pbio.describe(tmp_path)
+    assert columns(found.versions, "records") == [(2,)]
+    assert [problem.rpartition(" ")[2] for problem in found.problems] == ["[PBIO_TRUNCATED]", "[PBIO_NOT_FFS]"]
+    assert "cut.ffs" in repr(found)
+    assert "This description is incomplete" in found._repr_html_()
+
+
+def test_a_transform_may_change_the_name_and_unrelated_types_are_not_compared() -> None:
+    old = form({"a": "int32"}, "Old")
+    new = pbio.evolve(old, form({"b": "int32"}, "New"), "{ old.a = new.b; }")
+    found = pbio.describe(pbio.MemoryStore([old, form({"a": "int32"}), new]))
+    assert columns(found.readers, "writer reader outcome") == [
+        *(("Old@1", "Old@1", "complete"), ("Old@1", "New@1", "rejected")),
+        *(("New@1", "Old@1", "complete"), ("New@1", "New@1", "complete"), ("T@1", "T@1", "complete")),
+    ]
+
+
+def test_only_the_newest_of_very_many_versions_are_compared(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pbio_spark.explore.survey.MOST_COMPARED", 2)
+    found = pbio.describe(many(tmp_path, 3))
+    assert {row["writer"] for row in found.readers} == {"Telemetry@2", "Telemetry@3"}
+    assert found.problems == ["only the newest 2 of the 3 versions of Telemetry are compared"]
+
+
+def test_names_stay_text_in_tables_and_terminals(tmp_path: Path) -> None:
+    found = pbio.describe(odd(tmp_path / "odd"))
+    assert {row["field"] for row in found.layouts} == set(ODD)
+    assert "\x1b" not in repr(found) + repr(found.readers) + repr(found.layouts)
+    for shown in (found, found.versions, found.changes, found.readers, found.layouts):
+        assert "&lt;i&gt;$a_$" in shown._repr_html_()
+        assert "<img" not in shown._repr_html_()
+
+
+@pytest.mark.parametrize(
+    ("path", "options", "code"),
+    [
+        ("", {}, "PBIO_NO_SCHEMA"),
+        ("nowhere", {}, "PBIO_PATH_NOT_FOUND"),
+        (7, {}, "PBIO_BAD_PATH"),
+        ("", {"predicate": "a > 1"}, "PBIO_BAD_OPTION"),
+        ("", {"formatStor": "x"}, "PBIO_UNKNOWN_OPTION"),
+    ],
+)
+def test_wrong_arguments_are_refused(tmp_path: Path, path: Any, options: dict[str, str], code: str) -> None:
+    with pytest.raises(PbioError, match=code):
+        pbio.describe(tmp_path / path if isinstance(path, str) else path, **options)
+
+
+def test_only_to_pandas_needs_pandas(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "pandas", None)
+    found = pbio.describe(folder)
+    assert "Reading@3" in found.to_html()
+    with pytest.raises(PbioError, match="PBIO_MISSING_EXTRA"):
+        found.versions.to_pandas()

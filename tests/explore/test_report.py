@@ -1,0 +1,124 @@
+"""`pbio report` writes a page that works in a browser."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Browser, Page, sync_playwright
+
+from pbio_spark import describe
+from tests.command import Ran
+from tests.explore.samples import ODD, many, odd, three
+
+OFFLINE = "--disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-component-update"
+
+
+@pytest.fixture(scope="module")
+def browser() -> Iterator[Browser]:
+    chromium = shutil.which("chromium") or shutil.which("chromium-browser")
+    if chromium is None:
+        pytest.skip("Chromium is not on PATH; `make test` installs it where it can")
+    with sync_playwright() as playwright:
+        started = playwright.chromium.launch(executable_path=chromium, args=[*OFFLINE.split(), "--disable-sync"])
+        yield started
+        started.close()
+
+
+@pytest.fixture
+def page(browser: Browser) -> Iterator[Page]:
+    """A page that must load one file, and meet no error."""
+    opened, loaded, errors = browser.new_page(), [], []
+    opened.set_default_timeout(0)  # no limit
+    opened.on("request", lambda request: loaded.append(request.url))
+    opened.on("pageerror", lambda error: errors.append(error))
+    opened.on("console", lambda message: errors.append(message.text))
+    yield opened
+    opened.close()
+    assert (len(loaded), errors) == (1, [])
+
+
+@pytest.fixture
+def show(pbio: Callable[..., Ran], page: Page, tmp_path: Path) -> Callable[[Path], None]:
+    def run(folder: Path) -> None:
+        ran = pbio("report", folder, "-o", tmp_path / "report.html")
+        assert (ran.code, ran.err) == (0, "")
+        page.goto((tmp_path / "report.html").as_uri())
+
+    return run
+
+
+def click(page: Page, row: int, column: int) -> str:
+    """Click a cell, and return the explanation."""
+    cell = f".matrix tbody tr:nth-child({row}) td:nth-of-type({column})"
+    assert page.locator(cell).is_visible()
+    page.click(cell)
+    return why(page)
+
+
+def why(page: Page) -> str:
+    return " ".join(page.locator(".why").inner_text().split())
+
+
+def fits(page: Page, width: int) -> bool:
+    page.set_viewport_size({"width": width, "height": 900})
+    boxes = "[document.documentElement, ...document.querySelectorAll('.scroll')]"
+    return bool(page.evaluate(f"{boxes}.every(box => box.scrollWidth <= box.clientWidth)"))
+
+
+@pytest.mark.slow
+def test_a_click_on_a_cell_shows_its_explanation(show: Callable[[Path], None], page: Page, tmp_path: Path) -> None:
+    show(three(tmp_path / "three"))
+    said = click(page, 2, 3)
+    assert said.startswith("Reading@2 read as Reading@3 rejected")
+    assert "the unit of temp is C, and K is wanted" in said
+    said = click(page, 3, 2)
+    assert said.startswith("Reading@3 read as Reading@2 lossy")
+    assert "station not every int64 fits int32" in said
+    page.keyboard.press("ArrowUp")
+    assert why(page).startswith("Reading@2 read as Reading@2 complete")
+    assert fits(page, 1280)
+    assert fits(page, 400)
+
+
+@pytest.mark.slow
+def test_sixty_versions_fit_a_phone(show: Callable[[Path], None], page: Page, tmp_path: Path) -> None:
+    show(many(tmp_path, 60))
+    assert fits(page, 1280)
+    assert click(page, 41, 40).startswith("Telemetry@41 read as Telemetry@40 lossy")
+    assert fits(page, 400)
+    page.locator("select").last.select_option("Telemetry@7")
+    assert why(page).startswith("Telemetry@41 read as Telemetry@7 rejected")
+
+
+@pytest.mark.slow
+def test_names_stay_text(show: Callable[[Path], None], page: Page, tmp_path: Path) -> None:
+    show(odd(tmp_path / "<s>&amp;"))
+    assert click(page, 1, 2).startswith("<i>$a_$@1 read as <i>$a_$@2")
+    text = page.locator("main").inner_text()
+    assert [name for name in (*ODD[:-1], "a\\x1b[2J", "</pre><script>", "<s>1.ffs", "<u>") if name not in text] == []
+    assert page.title().endswith("<s>&amp;")
+    assert page.locator("img, s, u, main script").count() == 0
+
+
+@pytest.mark.slow
+def test_the_output_of_a_notebook_takes_its_ink_and_answers_clicks(page: Page, tmp_path: Path) -> None:
+    found = describe(three(tmp_path / "three"))
+    outputs = found.versions._repr_html_() + found.readers._repr_html_()
+    notebook = tmp_path / "notebook.html"
+    notebook.write_text(f'<!doctype html><meta charset="utf-8"><body style="color: #eee">{outputs}', encoding="utf-8")
+    page.goto(notebook.as_uri())
+    assert click(page, 1, 2).startswith("Reading@1 read as Reading@2 lossy")
+    assert page.evaluate("getComputedStyle(document.querySelector('td')).color") == "rgb(238, 238, 238)"
+
+
+def test_the_page_goes_to_a_page_or_to_standard_output(pbio: Callable[..., Ran], tmp_path: Path) -> None:
+    folder = three(tmp_path)
+    (folder / "notes.txt").write_text("These are no records.")
+    ran = pbio("report", folder, "-o", "-")
+    assert (ran.code, ran.out) == (0, describe(folder).to_html())
+    assert "notes.txt" in ran.err
+    assert pbio("report", folder, "-o", folder / "1.ffs").code == 2
+    assert "PBIO_PATH_NOT_FOUND" in pbio("report", folder, "-o", folder / "no" / "page.html").err

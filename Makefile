@@ -79,8 +79,9 @@ bench: $(READY)  ## Benchmarks, two things side by side; ONLY="decode encode" pi
 profile: $(READY)  ## Where the time of tasks goes; WHAT=write (or read, write-channel, stream-in, stream-out), KIND=list picks rows
 	@$(SPARK) $(BIN)/python -m benchmarks.spark.stages $(or $(WHAT),write) $(KIND)
 
-docs: $(READY)  ## Write the pages of docs/ that are generated from code
+docs: $(READY)  ## Write the generated pages of docs/, and build the manual as a site in build/site
 	@$(BIN)/python docs/reference/generate.py
+	@NO_MKDOCS_2_WARNING=1 $(BIN)/python -m mkdocs build
 
 notebooks: $(READY)  ## Run the notebooks, and store with them what they show
 	@$(SPARK) $(BIN)/python -m tests.test_notebooks

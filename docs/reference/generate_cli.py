@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import re
+import textwrap
 from collections.abc import Iterator
 from enum import EnumType
 from typing import Any, Literal, get_args, get_origin, get_type_hints
@@ -44,7 +45,9 @@ def _sections(words: str, command: Any) -> Iterator[str]:
     yield f"{'##' if below else '###'} `{words}`"
     for paragraph in inspect.cleandoc(command.help).split("\n\n"):
         if paragraph.startswith("\b"):  # lines that the help does not wrap
-            yield f"```text\n{paragraph[2:]}\n```"
+            title, _, rest = paragraph[2:].partition("\n")
+            is_code = title.startswith("Example")
+            yield f"```sh\n{textwrap.dedent(rest)}\n```" if is_code else f"```text\n{paragraph[2:]}\n```"
         else:
             yield _text(paragraph)
     hints = get_type_hints(inspect.unwrap(command.callback)) if command.callback else {}

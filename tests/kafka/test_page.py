@@ -28,9 +28,9 @@ def test_the_page_runs(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     page = PAGE.replace("localhost:9092", broker)
-    made = re.search(r"for topic in (.*?); do", page)
+    made = re.search(r"with the topics (.*?); create", page, re.DOTALL)
     assert made is not None
-    for topic in (*made[1].split(), "high"):
+    for topic in re.findall(r"`(\w+)`", made[1]):
         make(broker, topic)
     code = "".join(re.findall(r"^```python\n(.*?)^```$", page, re.DOTALL | re.MULTILINE))
     exec(compile(code, "docs/events/kafka.md", "exec"), {"spark": kafka_spark})

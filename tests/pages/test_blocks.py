@@ -1,1 +1,95 @@
-"""Every code block of the manual is run by a test."""
+"""Every code block of the manual is run by a test, or is marked as text. Pages without a test of their own run here."""
+
+from __future__ import annotations
+
+import doctest
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+
+from pbio_spark import read_arrow
+from tests.channels.conftest import endpoint
+from tests.pages.test_docs import DOCS, PROSE
+from tests.test_layers import ROOT
+
+__all__ = ["endpoint"]
+
+HERE = "tests/pages/test_blocks.py"
+RUN_BY = {
+    "README.md": {"python sh": "tests/pages/test_readme.py"},
+    "docs/bp5.md": {"python sh": "tests/pages/test_bp5.py"},
+    "docs/c-structs.md": {"c python sh": "tests/pages/test_c_structs.py"},
+    "docs/events/channels.md": {"bash python": "tests/pages/test_channels.py"},
+    "docs/events/eager-handlers.md": {"python": "tests/pages/test_eager_handlers.py"},
+    "docs/events/gateways.md": {"bash python": "tests/pages/test_gateways.py"},
+    "docs/events/kafka.md": {"python sh": "tests/kafka/test_page.py"},
+    "docs/programs/check.md": {"console": "tests/cli/test_check.py"},
+    "docs/programs/e-code.md": {"ecode json": "tests/ecode/test_pages.py"},
+    "docs/programs/matching.md": {"pycon": "tests/pages/test_matching.py"},
+    "docs/programs/python-types.md": {"pycon": "tests/values/test_python_types.py"},
+    "docs/programs/safe-filters.md": {"ecode json": "tests/ecode/test_pages.py"},
+    "docs/reference/cli.md": {"sh": "tests/cli/test_examples.py"},
+    "docs/spark/compression.md": {"pycon": "tests/source/files/test_compression.py"},
+    "docs/spark/connect.md": {"python": "tests/source/test_session.py"},
+    "docs/spark/performance.md": {"python": "tests/pages/test_performance.py"},
+    "docs/spark/pushdown.md": {"python": "tests/pushdown/test_adapter.py", "sh": HERE},
+    "docs/spark/storage.md": {"python": HERE},
+    "docs/spark/streams.md": {"python": HERE},
+    "docs/spark/troubleshooting.md": {"python sql": HERE},
+    "docs/spec/log.md": {"pycon": HERE},
+}
+"""By page, the languages of its blocks and the test that runs them."""
+
+
+def blocks(page: Path) -> list[tuple[str, str]]:
+    """The language and the text of each block."""
+    return re.findall(r"^ *```(\w*)\n(.*?)^ *```$", page.read_text(encoding="utf-8"), re.DOTALL | re.MULTILINE)
+
+
+def code(page: str, language: str) -> str:
+    return "".join(text for said, text in blocks(DOCS / page) if said == language)
+
+
+@pytest.mark.parametrize("page", [str(page.relative_to(ROOT)) for page in PROSE])
+def test_every_block_has_a_test(page: str) -> None:
+    languages = {language for language, _ in blocks(ROOT / page)} - {"text"}
+    assert languages == {language for some in RUN_BY.get(page, ()) for language in some.split()}
+
+
+def test_the_log() -> None:
+    found = doctest.testfile(str(DOCS / "spec" / "log.md"), module_relative=False)
+    assert (found.failed, found.attempted > 0) == (0, True)
+
+
+@pytest.mark.spark
+def test_the_jar(pbio, tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert pbio(*shlex.split(code("spark/pushdown.md", "sh"))[1:]).code == 0
+    assert (tmp_path / "build" / "pbio-adapter.jar").read_bytes()[:2] == b"PK"
+
+
+def test_storage(spark, endpoint) -> None:
+    names = {"spark": spark, "key": "dummy", "secret": "dummy"}
+    exec(code("spark/storage.md", "python").replace("https://minio.example:9000", endpoint), names)
+    assert list(names["space"].channels()) == []
+
+
+def test_streams(spark, tmp_path) -> None:
+    spark.sql("SELECT 1L n, 'kPa' unit").write.format("pbio").mode("append").save(str(tmp_path))
+    exec(code("spark/streams.md", "python").replace("/data/logs", str(tmp_path)), {"spark": spark})
+    assert [tuple(row) for row in spark.table("readings").collect()] == [(1, "kPa")]
+    spark.catalog.dropTempView("readings")
+
+
+def test_troubleshooting(spark, tmp_path) -> None:
+    python, sql = (code("spark/troubleshooting.md", one).replace("/data/", f"{tmp_path}/") for one in ("python", "sql"))
+    exec(python, {"spark": spark})
+    try:
+        for statement in sql.splitlines():
+            spark.sql(statement)
+        assert spark.table("fresh").count() == read_arrow(tmp_path / "readings").num_rows == 4
+    finally:
+        spark.catalog.dropTempView("fresh")
+        spark.sql("DROP TABLE IF EXISTS readings")

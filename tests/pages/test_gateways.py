@@ -26,7 +26,7 @@ def test_every_example_and_every_command_of_the_page_runs(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     blocks = re.findall(r"^```(\w+)\n(.*?)^```$", PAGE, re.DOTALL | re.MULTILINE)
-    assert {language for language, _ in blocks} <= {"python", "bash", "xml"}
+    assert {language for language, _ in blocks} <= {"python", "bash", "text"}
     names: dict[str, object] = {}
     for language, block in blocks:
         if language == "python":

@@ -30,5 +30,5 @@ def test_the_thresholds_of_the_page_are_those_of_the_policy() -> None:
     text = " ".join(PAGE.read_text(encoding="utf-8").split())
     assert re.search(r"`diff_threshold` [^.()]*\(unlimited by default\)", text)
     assert PAPER.diff_threshold == float("inf")
-    assert f"how much of the wanted type may stay empty ({PAPER.mismatch_threshold} by default)" in text
+    assert f"how much of the reader schema may stay empty ({PAPER.mismatch_threshold} by default)" in text
     assert f"`max_hops` ({PAPER.max_hops})" in text

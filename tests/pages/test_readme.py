@@ -50,5 +50,10 @@ def test_commands_and_then_examples_run(clone: Path) -> None:
     run([sys.executable, "-c", "".join(text for language, text in BLOCKS if language == "python")], clone)
 
 
-def test_every_block_is_run_or_is_a_picture() -> None:
-    assert {language for language, _ in BLOCKS} <= {"sh", "python", "text"}
+def test_the_figures_are_those_of_the_page_on_performance() -> None:
+    page = (ROOT / "docs" / "spark" / "performance.md").read_text(encoding="utf-8")
+    figures = re.findall(r"([\d.]+)\** \| `ONLY=(\w+)`", (ROOT / "README.md").read_text(encoding="utf-8"))
+    assert 0 < len(figures) <= 8
+    for figure, benchmark in figures:
+        (section,) = [part for part in page.split("\n## ") if re.search(rf'ONLY="?{benchmark}.*\n\|', part, re.DOTALL)]
+        assert f"| {figure} |" in section

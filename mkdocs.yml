@@ -36,6 +36,7 @@ nav:
   - Start: index.md
   - When to use it: why.md
   - Formats:
+      - explore.md
       - programs/matching.md
       - programs/check.md
       - programs/e-code.md
@@ -55,6 +56,7 @@ nav:
       - spark/troubleshooting.md
   - Events:
       - events/channels.md
+      - events/live.md
       - events/eager-handlers.md
       - events/gateways.md
       - events/kafka.md

@@ -19,6 +19,7 @@ from pbio_spark.storage.locations import locate
 from pbio_spark.storage.settings import with_options
 from tests.bp5.made import make
 from tests.buckets.conftest import connection, on_azure, on_s3
+from tests.pages.test_blocks import code
 from tests.selection import sample
 from tests.source import by_hand
 
@@ -231,3 +232,9 @@ def test_wrong_settings_are_errors_without_the_secret(azure, caplog, make_option
         pb.read_arrow(on_azure(azure).root, **make_options(azure, key))
     assert raised.value.code == code
     assert key not in "".join(traceback.format_exception(raised.value)) + caplog.text
+
+
+def test_the_example_of_the_page(spark, endpoint):
+    names = {"spark": spark, "key": "dummy", "secret": "dummy"}
+    exec(code("spark/storage.md", "python").replace("https://minio.example:9000", endpoint), names)
+    assert list(names["space"].channels()) == []

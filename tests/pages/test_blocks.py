@@ -4,17 +4,13 @@ from __future__ import annotations
 
 import doctest
 import re
-import shlex
 from pathlib import Path
 
 import pytest
 
 from pbio_spark import read_arrow
-from tests.channels.conftest import endpoint
 from tests.pages.test_docs import DOCS, PROSE
 from tests.test_layers import ROOT
-
-__all__ = ["endpoint"]
 
 HERE = "tests/pages/test_blocks.py"
 RUN_BY = {
@@ -24,6 +20,8 @@ RUN_BY = {
     "docs/events/channels.md": {"bash python": "tests/pages/test_channels.py"},
     "docs/events/eager-handlers.md": {"python": "tests/pages/test_eager_handlers.py"},
     "docs/events/gateways.md": {"bash python": "tests/pages/test_gateways.py"},
+    "docs/events/live.md": {"python": "tests/pages/test_live.py"},
+    "docs/explore.md": {"bash python": "tests/pages/test_explore.py"},
     "docs/events/kafka.md": {"python sh": "tests/kafka/test_page.py"},
     "docs/programs/check.md": {"console": "tests/cli/test_check.py"},
     "docs/programs/e-code.md": {"ecode json": "tests/ecode/test_pages.py"},
@@ -34,8 +32,8 @@ RUN_BY = {
     "docs/spark/compression.md": {"pycon": "tests/source/files/test_compression.py"},
     "docs/spark/connect.md": {"python": "tests/source/test_session.py"},
     "docs/spark/performance.md": {"python": "tests/pages/test_performance.py"},
-    "docs/spark/pushdown.md": {"python": "tests/pushdown/test_adapter.py", "sh": HERE},
-    "docs/spark/storage.md": {"python": HERE},
+    "docs/spark/pushdown.md": {"python": "tests/pushdown/test_adapter.py", "sh": "tests/cli/test_examples.py"},
+    "docs/spark/storage.md": {"python": "tests/buckets/test_stores.py"},
     "docs/spark/streams.md": {"python": HERE},
     "docs/spark/troubleshooting.md": {"python sql": HERE},
     "docs/spec/log.md": {"pycon": HERE},
@@ -63,17 +61,8 @@ def test_the_log() -> None:
     assert (found.failed, found.attempted > 0) == (0, True)
 
 
-@pytest.mark.spark
-def test_the_jar(pbio, tmp_path, monkeypatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    assert pbio(*shlex.split(code("spark/pushdown.md", "sh"))[1:]).code == 0
-    assert (tmp_path / "build" / "pbio-adapter.jar").read_bytes()[:2] == b"PK"
-
-
-def test_storage(spark, endpoint) -> None:
-    names = {"spark": spark, "key": "dummy", "secret": "dummy"}
-    exec(code("spark/storage.md", "python").replace("https://minio.example:9000", endpoint), names)
-    assert list(names["space"].channels()) == []
+def test_the_command_for_the_jar_is_the_example_of_its_help() -> None:
+    assert code("spark/pushdown.md", "sh") in code("reference/cli.md", "sh")
 
 
 def test_streams(spark, tmp_path) -> None:

@@ -41,12 +41,29 @@ class Codec:
     pieces: Callable[[BinaryIO], Iterator[bytes]]
 
     def compress(self, data: bytes | bytearray) -> bytes:
-        """One frame."""
+        """One frame, with a checksum of its data."""
         if self.name == "bzip2":  # of which Arrow has only streams
             return bz2.compress(data, self.level)
         import pyarrow as pa
 
-        return bytes(pa.Codec(self.name, self.level).compress(data, asbytes=True))
+        frame = bytes(pa.Codec(self.name, self.level).compress(data, asbytes=True))
+        return frame if self.name == "gzip" else _with_checksum(frame, data, self.name)
+
+
+def _with_checksum(frame: bytes, data: bytes | bytearray, codec: str) -> bytes:
+    """A frame of zstd or LZ4 with the optional checksum, which Arrow verifies but does not write."""
+    import xxhash
+
+    if frame[4] & 4:
+        return frame
+    flags = bytes([frame[4] | 4])
+    if codec == "zstd":
+        head, end, checksum = flags, 5, xxhash.xxh64_intdigest(data) & 0xFFFFFFFF
+    else:  # whose head ends with a checksum of its own
+        end, checksum = 7 + (frame[4] & 8), xxhash.xxh32_intdigest(data)
+        head = flags + frame[5 : end - 1]
+        head += bytes([xxhash.xxh32_intdigest(head) >> 8 & 0xFF])
+    return b"".join((frame[:4], head, frame[end:], checksum.to_bytes(4, "little")))
 
 
 def _inflated(stored: BinaryIO, decompressor: Any) -> Iterator[bytes]:

@@ -219,14 +219,16 @@ def decompressed(stored: BinaryIO, name: str, frames: FrameIndex | None = None) 
         stored.seek(0)
         if not (codec_of_frame(head) or SKIPPABLE.match(head)):
             return stored
-        if codec_of_name(name) is None and not _has_data(stored, name):
+        if codec_of_name(name) is None and not _starts_well(stored, name):
             return stored
     return cast(BinaryIO, Decompressed(stored, name, frames))
 
 
-def _has_data(stored: BinaryIO, name: str) -> bool:
+def _starts_well(stored: BinaryIO, name: str) -> bool:
+    """Whether a file decompresses to a first byte or, as a whole, to nothing."""
     try:
-        return bool(Decompressed(stored, name).read(1))
+        plain = Decompressed(stored, name)
+        return bool(plain.read(1)) or not plain.frames.is_truncated
     except PbioError:
         return False
     finally:

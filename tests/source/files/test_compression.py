@@ -324,3 +324,14 @@ def test_a_stream_knows_a_file_that_rotation_has_compressed(tmp_path) -> None:
     (tmp_path / "a.ffs.1.gz").write_bytes(gzip.compress(path.read_bytes()))
     path.unlink()
     assert stream.batch() == [3, 4]
+
+
+@each_suffix
+def test_a_changed_byte_in_a_written_frame_is_an_error(tmp_path, suffix) -> None:
+    path, noise = tmp_path / f"a.ffs.{suffix}", np.random.default_rng(0).integers(1 << 62, size=500)
+    with pb.open_writer(path, N) as writer:
+        writer.write(pa.record_batch([noise], SCHEMA))
+    data = path.read_bytes()
+    for at in range(len(data) // 2, len(data) // 2 + 12):
+        path.write_bytes(data[:at] + bytes([data[at] ^ 1]) + data[at + 1 :])
+        assert code_of(path) in ("PBIO_BAD_COMPRESSION", "PBIO_TRUNCATED")

@@ -136,6 +136,8 @@ class _Description:
         origin, parts = typing.get_origin(type_), typing.get_args(type_)
         if origin in (typing.Union, UnionType) and len(parts) == 2 and NoneType in parts:
             said = self.of(parts[parts[0] is NoneType], name, path)
+            if said["type"] == "enumeration":  # a pointer has no symbols; the column has the names all the same
+                return _CLASSES[str]
             return said if said["type"] == "string" else {**said, "type": f"*({said['type']})"}
         if origin is typing.Literal and len({type(part) for part in parts}) == 1:
             return self.of(type(parts[0]), name, path)

@@ -17,6 +17,7 @@ import os
 from collections.abc import Iterable, Mapping
 from typing import Any, TypeAlias
 
+import numpy as np
 import pyarrow as pa
 from cachetools import FIFOCache
 
@@ -26,12 +27,13 @@ from pbio_spark.columns import MODE_HINT, ErrorPolicy, Request, RowWriter, Selec
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.python_types import is_python_type
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.kafka.settings import NO_SETTINGS
 from pbio_spark.kafka.stores import format_of_record, to_store
 from pbio_spark.keywords import suggesting_class
 from pbio_spark.quantities import Duration
+from pbio_spark.values.objects import as_mapping
 from pbio_spark.values.python_rows import sound_rows
 from pbio_spark.values.shown import Shown
 from pbio_spark.wire import decode, encode
@@ -39,6 +41,9 @@ from pbio_spark.wire.container import legible_id
 
 AnyStore: TypeAlias = "FormatStore | str | os.PathLike[str]"
 """A store, or the address of one: a folder, or `kafka://host:port/topic`."""
+
+RecordType: TypeAlias = "Format | Record | type | np.dtype[Any]"
+"""A format, or what `Format.of` takes."""
 
 MOST_FORMATS = 1000
 """How many compiled formats a deserialiser caches."""
@@ -54,7 +59,7 @@ class PbioSerializer:
         format: of the records.
 
     Args:
-        type: the format, or a record type, which gets this machine's layout.
+        type: the format, or a record type or a dataclass, which gets this machine's layout.
         store: where readers find the format.
         beside: more formats for the store, such as old ones that the transforms of `type` lead to.
         settings: of the client, for a store in Kafka, as Spark names them without `kafka.`.
@@ -64,26 +69,26 @@ class PbioSerializer:
 
     def __init__(
         self,
-        type: Format | Record,  # noqa: A002 - as elsewhere
+        type: RecordType,  # noqa: A002 - as elsewhere
         store: AnyStore,
         *,
         beside: Iterable[Format] = (),
         settings: Mapping[str, str] = NO_SETTINGS,
     ) -> None:
-        _check(type)
-        self.format = record_to_format(type) if isinstance(type, Record) else type
+        self.format = _to_format(type)
         formats = to_store(store, settings)
         for form in (*beside, self.format):
             formats.put(form)
         self._writer = None if _shown(self.format) is None else RowWriter(self.format)
 
-    def __call__(self, value: Mapping[str, Any] | None, context: object = None) -> bytes | None:
-        """The record of a dict, whose values are as tables show them; None for None.
+    def __call__(self, value: Any, context: object = None) -> bytes | None:
+        """The record of a dict, whose values are as tables show them, or of an instance of a dataclass; None for None.
 
         Raises what `RecordWriter.write` raises.
         """
         if value is None:
             return None
+        value = as_mapping(value)
         if self._writer is None:
             return encode(self.format, dict(value))
         try:
@@ -113,15 +118,13 @@ class PbioDeserializer:
     def __init__(
         self,
         store: AnyStore,
-        type: Format | Record | None = None,  # noqa: A002
+        type: RecordType | None = None,  # noqa: A002
         *,
         settings: Mapping[str, str] = NO_SETTINGS,
         wait: Duration = 0.0,
     ) -> None:
-        if type is not None:
-            _check(type)
+        self._type = type if isinstance(type, Record | None) else _to_format(type).record
         self._formats = to_store(store, settings, wait)
-        self._type = type.record if isinstance(type, Format) else type
         self._known: FIFOCache[bytes, tuple[Format, Shown | None]] = FIFOCache(MOST_FORMATS)
         self._readers: FIFOCache[bytes, ValueReader] = FIFOCache(MOST_FORMATS)
         self._units = NO_UNITS
@@ -186,11 +189,12 @@ def _shown(form: Format) -> Shown | None:
         return None
 
 
-def _check(type_: object) -> None:
-    if not isinstance(type_, Format | Record):
+def _to_format(type_: Any) -> Format:
+    if not (isinstance(type_, Format | Record) or is_python_type(type_)):
         raise PbioError(
             "PBIO_BAD_TYPE",
             f"{str(type_)[:80]!r} is not a type of records",
-            hint="give a Format, or a Record such as parse_record({'Load': {'load': 'float64'}}); "
+            hint="give a Format, a dataclass, or a Record such as parse_record({'Load': {'load': 'float64'}}); "
             "the arguments are PbioSerializer(type, store) and PbioDeserializer(store, type)",
         )
+    return type_ if isinstance(type_, Format) else Format.of(type_)

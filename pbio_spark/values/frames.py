@@ -113,5 +113,12 @@ def _array_to_arrow(values: Any) -> pa.Array:
         values = values.astype("M8[D]" if (kind, unit) == ("M", "D") else f"{kind}8[s]")
     if kind == "V":
         return pa.array(values.tolist(), pa.binary())
+    if kind in "SU" and _has_inner_nul(values):  # where Arrow would cut the text
+        return pa.array(values.tolist()).cast(pa.string())
     array = pa.array(values.astype(values.dtype.newbyteorder("=")))
     return array.cast(pa.string()) if kind == "S" else array
+
+
+def _has_inner_nul(texts: Any) -> bool:
+    letters = np.ascontiguousarray(texts).view("u1" if texts.dtype.kind == "S" else "u4")
+    return bool(np.count_nonzero(letters) != np.char.str_len(texts).sum())

@@ -18,11 +18,16 @@ def as_mapping(value: Any) -> Any:
     if dataclasses.is_dataclass(value):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
     if isinstance(value, STRUCTURES):
-        return {name: of_ctypes(getattr(value, name)) for name, *_ in ctypes_fields(type(value))}
+        return {name: _member(getattr(value, name), type_) for name, type_, *_ in ctypes_fields(type(value))}
     is_one = isinstance(value, np.void) or (isinstance(value, np.ndarray) and not value.ndim)
     if is_one and value.dtype.names is not None:
         return {name: value[name][()] if isinstance(value, np.ndarray) else value[name] for name in value.dtype.names}
     return value
+
+
+def _member(value: Any, type_: type) -> Any:
+    """A single `char` is a number, as it is in a table."""
+    return ord(value) if type_ is ctypes.c_char else of_ctypes(value)
 
 
 def of_ctypes(value: Any) -> Any:

@@ -15,7 +15,7 @@ from ecode.types import Array, Pointer, Record, Ref, Struct, Type, references
 from pbio_spark.errors import PbioError, step_to_text
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.arrow.written import plain_schema
+from pbio_spark.formats.arrow.written import plain_column, plain_schema
 from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.values.rules import values_to_array
 
@@ -56,7 +56,7 @@ def rows_to_batch(given: Rows, form: Format | None, *, is_json: bool = False) ->
 def check_rows(given: Any) -> None:
     """Raise PBIO_BAD_VALUE for what is neither columns nor a list of rows, before it is taken apart as one."""
     hint = _row_hint(given)
-    if hasattr(given, "columns"):
+    if hasattr(type(given), "columns"):  # which a lazy frame would compute
         hint = "collect a lazy frame first; write a Spark frame with df.write.format('pbio')"
     elif isinstance(given, Iterable) and not hint:
         return
@@ -88,7 +88,7 @@ def _plain(given: pa.RecordBatch) -> pa.RecordBatch:
     columns = []
     for field, column in zip(schema, given.columns, strict=True):
         try:
-            columns.append(column if column.type == field.type else column.cast(field.type))
+            columns.append(plain_column(column))
         except pa.ArrowException as error:
             hint = "PBIO has microseconds: round the times" if pa.types.is_timestamp(field.type) else ""
             reason = f"{column.type} to {field.type}: {error}"

@@ -226,3 +226,32 @@ def test_engines_read_only_the_batches_that_they_need(tmp_path, engine) -> None:
     assert query(2) == [0, 1]
     with pytest.raises(Exception, match="PBIO_TRUNCATED"):
         query(10**6)
+
+
+def test_an_optional_enum(stored) -> None:
+    type_ = make_dataclass("Switch", [("mode", Mode | None)])
+    assert stored(type_, type_(Mode.ON), type_(None)) == [{"mode": "ON"}, {"mode": None}]
+
+
+def test_a_single_char_is_a_number(stored) -> None:
+    type_ = type("Tag", (c.BigEndianStructure,), {"_fields_": [("tag", c.c_char)]})
+    assert stored(type_, [type_(b"a"), type_(), type_(b"\xff")]) == [{"tag": 97}, {"tag": 0}, {"tag": 255}]
+
+
+def test_categories_of_polars(stored) -> None:
+    types = {"host": pl.Categorical, "modes": pl.List(pl.Enum(["ON", "OFF"]))}
+    rows = [{"host": "a", "modes": ["OFF", "ON"]}, {"host": None, "modes": []}]
+    assert stored(make_dataclass("Host", [("host", str), ("modes", list[Mode])]), pl.DataFrame(rows, types)) == rows
+
+
+@pytest.mark.parametrize("kind", ["S4", "U4"])
+def test_text_of_numpy_is_not_cut_at_a_nul(stored, kind) -> None:
+    rows = np.array([("ab",), ("a\0b",)], [("name", kind)])
+    with pytest.raises(pb.PbioError, match="NUL"):
+        stored(rows.dtype, rows)
+
+
+def test_serializers_take_a_dataclass() -> None:
+    store = pb.MemoryStore()
+    record = pb.PbioSerializer(Load, store)(Load(**LOADS[1]))
+    assert pb.PbioDeserializer(store, Load)(record) == pb.PbioDeserializer(store)(record) == LOADS[1]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
+from functools import partial
 
 import pyarrow as pa
 
@@ -54,10 +55,21 @@ def with_schema(batch: pa.RecordBatch, schema: pa.Schema) -> pa.RecordBatch:
     return pa.RecordBatch.from_arrays(columns, schema=schema)
 
 
-def _plain_type(type_: pa.DataType) -> pa.DataType:
-    is_ = pa.types
+def plain_column(column: pa.Array) -> pa.Array:
+    """A column with the type that `plain_schema` gives it. Raises what Arrow's `cast` raises."""
+    for keeps_dictionaries in (True, False):  # Arrow cannot decode a dictionary of views, as Polars has them
+        if column.type != (type_ := _plain_type(column.type, keeps_dictionaries)):
+            column = column.cast(type_)
+    return column
+
+
+def _plain_type(type_: pa.DataType, keeps_dictionaries: bool = False) -> pa.DataType:
+    is_, plain = pa.types, partial(_plain_type, keeps_dictionaries=keeps_dictionaries)
+    if is_.is_dictionary(type_) and keeps_dictionaries:
+        is_of_views = is_.is_string_view(type_.value_type) or is_.is_binary_view(type_.value_type)
+        return pa.dictionary(type_.index_type, plain(type_.value_type)) if is_of_views else type_
     if is_.is_dictionary(type_) or is_.is_run_end_encoded(type_):
-        return _plain_type(type_.value_type)
+        return plain(type_.value_type)
     if is_.is_large_string(type_) or is_.is_string_view(type_):
         return pa.string()
     if is_.is_large_binary(type_) or is_.is_binary_view(type_) or is_.is_fixed_size_binary(type_):
@@ -73,12 +85,12 @@ def _plain_type(type_: pa.DataType) -> pa.DataType:
     if is_.is_decimal(type_) and type_.precision <= 38:
         return pa.decimal128(type_.precision, type_.scale)
     if is_.is_struct(type_):
-        return pa.struct([field.with_type(_plain_type(field.type)) for field in type_])
+        return pa.struct([field.with_type(plain(field.type)) for field in type_])
     if is_.is_map(type_):
-        key, item = (field.with_type(_plain_type(field.type)) for field in (type_.key_field, type_.item_field))
+        key, item = (field.with_type(plain(field.type)) for field in (type_.key_field, type_.item_field))
         return pa.map_(key, item)
     if is_.is_list(type_) or is_.is_large_list(type_) or is_.is_fixed_size_list(type_):
-        return pa.list_(type_.value_field.with_type(_plain_type(type_.value_type)))
+        return pa.list_(type_.value_field.with_type(plain(type_.value_type)))
     return type_
 
 

@@ -103,6 +103,11 @@ def partners_of(old: Struct, new: Struct) -> dict[str, Field]:
         is_free = one.name not in by_name and old.find(other.name) is None and other.name not in renamed.values()
         if is_free and _is_alike(one, other):
             renamed.setdefault(one.name, other.name)
+    for one in (field for field in old.fields if field.notes.units and field.name not in {*by_name, *renamed}):
+        free = (field for field in new.fields if old.find(field.name) is None and field.name not in renamed.values())
+        same = [other.name for other in free if other.notes.units == one.notes.units and _is_alike(one, other)]
+        if len(same) == 1:  # moved too, but the only one with that unit
+            renamed[one.name] = same[0]
     return {f.name: by_name[name] for f in old.fields if (name := renamed.get(f.name, f.name)) in by_name}
 
 

@@ -58,6 +58,8 @@ def test_the_page_is_true(pbio, tmp_path, monkeypatch) -> None:
         ({"a": "int[]"}, {"a": "int[3]"}, ""),
         ({"a": "int"}, {}, "a: removed"),
         ({"temp": ["int", 5]}, {"temperature": "int"}, "temp: renamed to temperature"),
+        ({"rh": unit("%"), "t": "int"}, {"t": "int", "wet": unit("%")}, "rh: renamed to wet"),
+        ({"rh": unit("%"), "t": "int"}, {"t": "int", "wet": unit("%"), "full": unit("%")}, "rh: removed"),
         ({"a": "int"}, {"a": "long"}, "int32 -> int64; narrowed for"),
         ({"a": "int"}, {"a": "uint32"}, "narrowed for"),
         ({"a": "float"}, {"a": "int"}, "narrowed for"),

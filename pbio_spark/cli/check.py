@@ -17,12 +17,14 @@ from pbio_spark.cli.matching import chosen_among, declared_format, formats_besid
 from pbio_spark.cli.query import TableFlags, with_query
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.c.header import CLists
 from pbio_spark.formats.formats_to_graph import formats_to_graph
+from pbio_spark.options import values
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
 
 BREAKING, MISUSE = 1, 2
-_LISTS = ("c_include_path", "c_union_members", "c_skip_fields")
+_LISTS = {f"c_{name}" for name in CLists.__annotations__}
 
 
 @with_query("columns", "predicate", "c_header", "skip_bytes", "truncated_tail", "reader_format", "transforms")
@@ -51,8 +53,8 @@ def check(
       pbio check '{"T": {"s": "long"}}' '{"T": {"ms": "long"}}' --transform '{ old.s = new.ms / 1000; }'
     """
     machine = query.pop("machine", "native")
-    of_c = {name.removeprefix("c_"): _names(text) if name in _LISTS else text for name, text in query.items()}
     try:
+        of_c = {name.removeprefix("c_"): _names(text) if name in _LISTS else text for name, text in query.items()}
         gate = _Gate(_formats(old, machine, of_c), _formats(new, machine, of_c), _names(allow))
         if transform is not None:
             gate.add_transform(said_text(transform))
@@ -66,8 +68,11 @@ def check(
         raise typer.Exit(BREAKING)
 
 
-def _names(text: str) -> list[str]:
-    return [name.strip() for name in text.split(",") if name.strip()]
+def _names(text: str) -> tuple[str, ...]:
+    try:
+        return values.names(text)
+    except ValueError as error:
+        raise PbioError("PBIO_BAD_OPTION", f"{text[:80]!r}: {error}", hint=f"give {values.names.__doc__}") from None
 
 
 _Side = tuple[Sequence[Format], Sequence[Format]]

@@ -25,6 +25,7 @@ _FLAGS = {
     "machine": ("NAME", "The machine that wrote the raw records."),
     "skip_bytes": ("BYTES", "The bytes before the first raw record of each file."),
     "c_include_path": ("A,B", "The folders that #include reads."),
+    "c_defines": ("A,B=1", "Macros for the header, as the compiler's -D takes them."),
     "c_union_members": ("A,B", "The members of unions to read."),
     "c_skip_fields": ("A,B", "The members of the struct to leave out."),
     "c_enums_as": ("name|number", "What enums become."),

@@ -18,7 +18,7 @@ import os
 from collections.abc import Callable, Container, Iterable
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Literal, Self, cast
+from typing import TYPE_CHECKING, Any, Literal, Self, Unpack, cast
 
 from ecode.errors import valid_text
 from ecode.types import Field, Record
@@ -33,6 +33,8 @@ from pbio_spark.formats.machine import ByteOrder, Machine, machine_named
 
 if TYPE_CHECKING:
     import numpy as np
+
+    from pbio_spark.formats.c.header import CLists
 
 __all__ = ["FieldLayout", "Format", "OptInfo", "StructLayout", "check_format"]
 
@@ -154,10 +156,8 @@ class Format:
         struct: str | None = None,
         *,
         machine: str | Machine = "native",
-        include_path: Iterable[str | os.PathLike[str]] = (),
-        union_members: Iterable[str] = (),
-        skip_fields: Iterable[str] = (),
         enums_as: Literal["name", "number"] = "name",
+        **lists: Unpack[CLists],
     ) -> Format:
         """The format of a struct in a C header, as the compiler of a machine lays it out. Needs the extra `c`.
 
@@ -168,6 +168,7 @@ class Format:
             text: of the header, or its path.
             struct: its typedef or tag; by default the only struct that no other contains.
             include_path: the only folders that `#include` reads. The types of the C library are built in.
+            defines: macros, as the compiler's `-D` takes them: `NAME` or `NAME=VALUE`.
             union_members: the members of unions to read, by their paths from the record: `payload.gps`.
             skip_fields: the members to leave out, such as pointers, by their paths.
             enums_as: whether an enum has the names of its values, or is an integer.
@@ -184,7 +185,6 @@ class Format:
         from pbio_spark.formats.c.header import make_header  # which makes formats
         from pbio_spark.formats.c.structs import header_to_format
 
-        lists = {"include_path": include_path, "union_members": union_members, "skip_fields": skip_fields}
         return header_to_format(make_header(text, struct, machine, enums_as, lists))
 
     def is_called(self, names: Container[str]) -> bool:

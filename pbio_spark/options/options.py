@@ -128,6 +128,9 @@ class Options:
     c_include_path: tuple[str, ...] = option(
         values.names, (), *DECODES, doc="The folders on the driver that `#include` reads; it reads no others."
     )
+    c_defines: tuple[str, ...] = option(
+        values.names, (), *DECODES, doc="Macros for `cHeader`, as the compiler's `-D` takes them: `GPS,AXES=3`."
+    )
     c_union_members: tuple[str, ...] = option(
         values.names, (), *DECODES, doc="The members of unions to read, by their paths from the record: `payload.gps`."
     )
@@ -202,6 +205,12 @@ class Options:
         False,
         *READS,
         doc="Read files in all folders below the paths; `k=v` folders then make no columns.",
+    )
+    base_path: str | None = option(
+        values.text,
+        None,
+        *READS,
+        doc="The folder below which `k=v` folders become columns, also those that a path or a glob names.",
     )
     modified_before: float | None = option(
         values.instant, None, *READS, doc="Read only files modified before this time."

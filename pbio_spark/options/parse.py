@@ -47,7 +47,7 @@ OF_CHANNELS = frozenset(
 )
 OF_FILES = frozenset(
     {"format_store", "format_wait", "kafka", "path_glob_filter", "recursive_file_lookup"}
-    | {"modified_before", "modified_after"}
+    | {"base_path", "modified_before", "modified_after"}
     | {"ignore_missing_files", "ignore_corrupt_files", "resync", "truncated_tail", "scan_limit", "schema_inference"}
     | {"max_files_per_trigger", "max_file_age", "merge_schema"}
     | {"format_name", "max_records_per_file", "partition_columns", "partition_overwrite_mode", "index", "checksums"}
@@ -55,7 +55,7 @@ OF_FILES = frozenset(
 )
 """The options that apply only to channels, and those that apply only to files."""
 
-OF_RAW = ("c_struct", "c_include_path", "c_union_members", "c_skip_fields", "c_enums_as", "skip_bytes")
+OF_RAW = ("c_struct", "c_include_path", "c_defines", "c_union_members", "c_skip_fields", "c_enums_as", "skip_bytes")
 """The options that need `cHeader`."""
 
 OF_MATCHING = ("diff_threshold", "mismatch_threshold", "field_weights", "on_reject")

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 OF_HEADERS = (
     *("cHeader", "cStruct", "machine", "skipBytes"),
-    *("cIncludePath", "cUnionMembers", "cSkipFields", "cEnumsAs"),
+    *("cIncludePath", "cDefines", "cUnionMembers", "cSkipFields", "cEnumsAs"),
 )
 """The options that describe raw records, each of which a pattern may have for itself."""
 
@@ -124,6 +124,7 @@ def _header(options: Mapping[str, Any], pattern: str) -> CHeader:
         struct=options.get("c_struct"),
         machine=machine_named(options.get("machine", "native")),
         include_path=options.get("c_include_path", ()),
+        defines=options.get("c_defines", ()),
         union_members=options.get("c_union_members", ()),
         skip_fields=options.get("c_skip_fields", ()),
         enums_as=options.get("c_enums_as", "name"),

@@ -19,7 +19,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.storage.compressed import FrameIndex
 from pbio_spark.storage.globs import compile_glob, expand, is_glob, is_hidden, is_literal, unescape
 from pbio_spark.storage.listing import SPACE, PathEntry, find_entry, folder_entries, space_above
-from pbio_spark.storage.locations import check_key, from_where, full_path, locate
+from pbio_spark.storage.locations import check_key, from_where, full_path, like, locate
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire.container import refuse_bp_folder
 from pbio_spark.wire.hints.sidecar import sidecar_path
@@ -72,6 +72,8 @@ class ListingOptions(Protocol):
     @property
     def recursive_file_lookup(self) -> bool: ...
     @property
+    def base_path(self) -> str | None: ...
+    @property
     def modified_before(self) -> float | None: ...
     @property
     def modified_after(self) -> float | None: ...
@@ -91,7 +93,8 @@ def list_files(
         mark: the name of a file by which a folder counts as a file itself; only such folders are listed then, and the
             time and identity of each are those of this file in it.
 
-    Raises PBIO_PATH_NOT_FOUND, PBIO_BAD_PARTITIONS, PBIO_CHANNEL_SPACE, and PBIO_NOT_FFS for another format's folder.
+    Raises PBIO_PATH_NOT_FOUND, PBIO_BAD_PARTITIONS, PBIO_CHANNEL_SPACE, PBIO_NOT_FFS for another format's folder, and
+    PBIO_BAD_OPTION for a file outside `basePath`.
     """
     found: dict[str, ListedFile] = {}
     listers: list[_Lister] = []
@@ -108,6 +111,9 @@ def list_files(
     for lister in listers:
         found |= {file.path: file for file in lister.files(may_be_gone)}
     files = list(found.values())
+    if options.base_path is not None and files and not options.recursive_file_lookup:
+        _, base = locate(like(options.base_path, paths[0]))
+        files = [replace(file, partition=_below(base, file.path, is_folder=mark is not None)) for file in files]
     named = {tuple(name for name, _ in file.partition): file for file in files}
     if len(named) > 1:
         one, other, *_ = named.values()
@@ -117,6 +123,23 @@ def list_files(
             hint="load the folders one by one, or with recursiveFileLookup=true, which makes no columns from them",
         )
     return files
+
+
+def _below(base: str, path: str, *, is_folder: bool) -> tuple[tuple[str, str | None], ...]:
+    """The names and values of the `k=v` folders between a base and a file."""
+    _, plain = locate(path)
+    base = base.rstrip("/")
+    if not f"{plain}/".startswith(f"{base}/"):
+        hint = "name a folder that holds all paths"
+        raise PbioError("PBIO_BAD_OPTION", f"the path is not below the basePath {base}", file=path, hint=hint)
+    *above, own = plain[len(base) :].split("/")
+    names = [*above, own] if is_folder and not own.lower().endswith(RUNS) else above
+    return tuple(_pair(name) for name in names if "=" in name)
+
+
+def _pair(folder: str) -> tuple[str, str | None]:
+    key, _, value = folder.partition("=")
+    return unescape_name(key), None if value == NULL_PARTITION else unescape_name(value)
 
 
 def refuse_folder_of_spaces(paths: Sequence[str]) -> None:
@@ -254,9 +277,7 @@ class _Lister:
             elif self.options.recursive_file_lookup:
                 yield from self._folder(entry, (), above)
             elif "=" in name and not (self.mark is not None and name.lower().endswith(RUNS)):
-                key, _, value = name.partition("=")
-                pair = unescape_name(key), None if value == NULL_PARTITION else unescape_name(value)
-                yield from self._folder(entry, (*partition, pair), above)
+                yield from self._folder(entry, (*partition, _pair(name)), above)
             elif self.mark is not None and find_entry(self.fs, f"{entry.path}/{self.mark}") is not None:
                 yield from self._folder(entry, partition, above)
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from pbio_spark.columns import SIZE_HINT, TAIL_HINT, RawLayout, check_raw
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.c.header import CHeader
+from pbio_spark.formats import Format
 from pbio_spark.options.options import Options
 from pbio_spark.scan.listing import ListedFile, list_files
 from pbio_spark.storage.compressed import Decompressed, FrameIndex
@@ -78,20 +78,38 @@ def check_lengths(files: Sequence[ListedFile], outlines: Sequence[Outline], opti
 
     Tasks would find that too, but only the driver can ask the compiler what would fit.
     """
-    if options.c_header is None or options.truncated_tail not in (None, "error") or options.mode != "FAILFAST":
-        return
     for file, outline in zip(files, outlines, strict=True):
-        is_known = outline.is_whole and not (outline.frames is not None and outline.frames.is_truncated)
-        if file.raw is not None and is_known and (error := file.raw.misfit(outline.size, file.path)) is not None:
-            header = options.c_header.version_of(file.path).header
-            assert header is not None
-            raise _with_fitting(error, header, outline.size - file.raw.skip)
+        if outline.is_whole and (error := _misfit(file, outline.size, outline.frames, options)) is not None:
+            raise _with_fitting(error, file, outline.size, options)
 
 
-def _with_fitting(error: PbioError, header: CHeader, length: int) -> PbioError:
-    """The error with the packing and the machines whose records would fit the length."""
+def check_finished(files: Sequence[ListedFile], options: Options) -> None:
+    """The same for the files that a new stream finds finished, which would otherwise wait for the rest of a record.
+
+    One such file may be torn; a second one of the same struct says that the layout is wrong.
+    """
+    torn: set[Format] = set()
+    for file in files:
+        if file.raw is not None and (error := _misfit(file, file.size, file.frames, options)) is not None:
+            if file.raw.format in torn:
+                raise _with_fitting(error, file, file.size, options)
+            torn.add(file.raw.format)
+
+
+def _misfit(file: ListedFile, size: int, frames: FrameIndex | None, options: Options) -> PbioError | None:
+    is_tolerated = options.truncated_tail not in (None, "error") or options.mode != "FAILFAST"
+    is_cut = frames is not None and frames.is_truncated
+    return None if file.raw is None or is_tolerated or is_cut else file.raw.misfit(size, file.path)
+
+
+def _with_fitting(error: PbioError, file: ListedFile, plain: int, options: Options) -> PbioError:
+    """The error with the packing and the machines whose records would fit the plain size of the file."""
     from pbio_spark.formats.c.structs import other_sizes
 
+    assert options.c_header is not None
+    assert file.raw is not None
+    header, length = options.c_header.version_of(file.path).header, plain - file.raw.skip
+    assert header is not None
     fitting: dict[int, list[str]] = {}
     for words, size in other_sizes(header) if length > 0 else ():
         if size and length % size == 0:

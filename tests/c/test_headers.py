@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import sys
 
 import pytest
@@ -161,7 +162,18 @@ def test_what_a_record_cannot_hold_is_refused_by_name(header, reason, hint) -> N
         (FIRMWARE, {"union_members": ["at"]}, "no such member to choose or skip: 'at'"),
         ("struct a; int f(void);", {}, "defines no struct"),
         ("struct a { };", {}, "no member to read"),
-        ("struct a { char c; int x; } __packed;", {}, "the macro __packed is not defined"),
+        ("struct a { char c; int x; } PACKED;", {}, "the macro PACKED is not defined"),
+        ("typedef struct ATTR_PACKED { char c; int x; } a;", {}, "the macro ATTR_PACKED is not defined"),
+        ("typedef __packed struct { char c; int x; } a;", {}, "compilers disagree on __packed"),
+        ("typedef P struct { char c; int x; } a;", {"defines": "P=__attribute__((packed))"}, "disagree on P"),
+        ("PACK_BEGIN\nvoid f(void);\nstruct a { char c; int x; };", {"struct": "a"}, "PACK_BEGIN"),
+        ("struct b { real x; }; struct a { int x; };", {}, "with cStruct, other structs may use unknown names"),
+        ("struct b { real x; }; struct a { struct b in; };", {"struct": "a"}, "unknown type name 'real'"),
+        ("typedef struct { real x; } a;", {"struct": "a"}, "unknown type name 'real'"),
+        ("struct b { real x; }; typedef struct b a;", {"struct": "a"}, "unknown type name 'real'"),
+        ("typedef real b; struct a { b x; };", {"struct": "a"}, "unknown type name 'real'"),
+        ("enum { N = M }; struct a { char x[N + 1]; };", {"struct": "a"}, "undeclared identifier 'M'"),
+        ("#include <time.h>\ntypedef short time_t; struct a { time_t t; };", {"struct": "a"}, "redefinition"),
         ("#pragma pack(3)\nstruct a { char c; int x; };", {}, "#pragma pack"),
         ("#pragma scalar_storage_order big-endian\nstruct a { int x; };", {}, "scalar_storage_order"),
         ('struct __attribute__((scalar_storage_order("big-endian"))) a { int x; };', {}, "scalar_storage_order"),
@@ -197,3 +209,43 @@ def test_include_reads_only_the_folders_that_are_named(tmp_path) -> None:
 def test_without_libclang_the_error_names_the_extra(monkeypatch) -> None:
     monkeypatch.setitem(sys.modules, "clang.cindex", None)
     assert "pbio-spark[c]" in refusal(FIRMWARE).hint
+
+
+@pytest.mark.parametrize(
+    "header",
+    [
+        "struct a { __IO uint8_t c; __I uint32_t x; } __packed;",
+        "typedef struct __packed { char c; int x; } a;",
+        "typedef struct { char c; int x; } __PACKED a;",
+        'typedef __PACKED_STRUCT { char c; int x; } a; static_assert(sizeof(a) == 5, "");',
+    ],
+)
+def test_the_macros_of_vendors_need_no_definition(header) -> None:
+    assert Format.from_c(header, machine="cortex-m").offsets() == {"a": {"c": 0, "x": 1}}
+
+
+def test_macros_are_defined(pbio, tmp_path) -> None:
+    header = "struct a { char c[N];\n#if GPS\nint lat;\n#endif\n} PACKED(1, 2);"
+    defines = ["N=3", "GPS", "PACKED(a, b)=__attribute__((packed))"]
+    assert Format.from_c(header, defines=defines).offsets() == {"a": {"c": 0, "lat": 3}}
+    assert refusal(header, define=defines).hint == "did you mean 'defines'?"
+    assert refusal(header, defines=["-I/"]).code == "PBIO_BAD_OPTION"
+    (tmp_path / "a.h").write_text(header)
+    assert pbio("check", tmp_path / "a.h", tmp_path / "a.h", "--c-defines", json.dumps(defines)).code == 0
+
+
+def test_other_declarations_may_use_unknown_names(tmp_path) -> None:
+    (tmp_path / "driver.h").write_bytes(b"struct port { /* M\xfcller */ UART *uart;\n#define N 3\n};\r\n")
+    header = """#include <pthread.h>
+        #include "driver.h"
+        typedef struct { struct port port; pthread_mutex_t lock; } driver_t;
+        typedef status_t (*callback_t)(driver_t *);
+        static const float LARGEST = FLT_MAX;
+        struct a { char c[N]; /* unit: m */ };"""
+    assert fields(Format.from_c(header, "a", include_path=[tmp_path])) == ["c: char[3] m"]
+
+
+def test_the_types_of_posix() -> None:
+    header = "#include <sys/types.h>\nstruct a { off_t size; uid_t owner; };"
+    assert fields(Format.from_c(header, machine="i386")) == ["size: int32", "owner: uint32"]
+    assert fields(Format.from_c(header, machine="i386", defines="_FILE_OFFSET_BITS=64"))[0] == "size: int64"

@@ -4,11 +4,16 @@ from __future__ import annotations
 
 import bz2
 import gzip
+import io
 import json
+import lzma
+import os
 import pickle
 import struct
 import subprocess
 import sys
+import tarfile
+import zipfile
 from pathlib import Path
 
 import pyarrow as pa
@@ -270,3 +275,42 @@ def test_a_file_may_grow_but_not_shrink_after_planning(tmp_path) -> None:
     save(path, v1(range(2)))
     with pytest.raises(PbioError, match="PBIO_ROWS_GONE"):
         shrinking.read_all()
+
+
+def test_a_new_stream_refuses_a_layout_that_finished_files_do_not_fit(tmp_path) -> None:
+    def rows(**options) -> int:
+        made = source(tmp_path, **SPARC, **options)
+        follower = made._follower(made.schema())
+        start = follower.initial_offset()
+        tasks = follower.tasks(start, follower.latest_offset(start, TriggerLimits()))
+        return sum(part.num_rows for task in tasks for part in task())
+
+    first, second = (save(tmp_path / name, bytes(18)) for name in "ab")
+    os.utime(first, (0, first.stat().st_mtime - 3600))
+    assert rows() == 4  # one is torn, the other grows
+    os.utime(second, (0, first.stat().st_mtime))
+    with pytest.raises(PbioError, match=r"fits records of 6 bytes \(packed\)"):
+        rows()
+    assert rows(truncatedTail="wait") == 4
+
+
+def test_archives_are_not_taken_for_records(tmp_path) -> None:
+    data = v1(range(100))
+    save(tmp_path / "a.xz", lzma.compress(data))
+    with zipfile.ZipFile(tmp_path / "a.zip", "w") as archive:
+        archive.writestr("a.bin", data)
+    with tarfile.open(tmp_path / "a.tar.gz", "w:gz") as tape:
+        tape.addfile(tarfile.TarInfo("a.bin"), io.BytesIO())
+    for name in ("a.xz", "a.zip", "a.tar.gz"):
+        with pytest.raises(PbioError, match="this is an archive"):
+            pb.read_arrow(tmp_path / name, **SPARC, truncatedTail="ignore")
+    assert pb.read_arrow(save(tmp_path / "empty", gzip.compress(b"")), cHeader="struct a { int n; };").num_rows == 0
+
+
+def test_the_base_path_keeps_the_columns_of_folders(tmp_path) -> None:
+    paths = [save(tmp_path / f"site=a%2Fb/day={day}/n=1.bin", v1([day])) for day in (1, 2)]
+    for path in (paths[1], paths[1].parent, f"{tmp_path}/*/day=[2]"):
+        rows = pb.read_arrow(path, **SPARC, basePath=tmp_path).to_pylist()
+        assert rows == [{"seq": 2, "temp": 10, "site": "a/b", "day": 2}]
+    with pytest.raises(PbioError, match="not below the basePath"):
+        pb.read_arrow(paths[1], **SPARC, basePath=paths[0].parent)

@@ -6,6 +6,7 @@ Their places follow from their size. From there on they are records like any oth
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Any, BinaryIO, TypeAlias
@@ -31,6 +32,14 @@ Int64s: TypeAlias = npt.NDArray[np.int64]
 
 SIZE_HINT = "check the packing of the struct (#pragma pack, packed), machine and skipBytes"
 TAIL_HINT = "if only the last record is torn, truncatedTail=ignore leaves it out"
+_HEAD = 264
+_ARCHIVES = {
+    "xz": re.compile(rb"\xfd7zXZ\0"),
+    "7z": re.compile(rb"7z\xbc\xaf\x27\x1c"),
+    "ZIP": re.compile(rb"PK\x03\x04[\x0a-\x3f]\0..[\0-\x63]\0", re.DOTALL),
+    "tar": re.compile(rb".{257}ustar(\x000|  )", re.DOTALL),
+}
+"""Signatures that are too long for records to have by chance."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,9 +108,15 @@ class RawLayout:
 
 
 def check_raw(source: BinaryIO, name: str) -> None:
-    """Raise PBIO_BAD_OPTION for an FFS file, whose bytes would pass for raw records."""
+    """Raise PBIO_BAD_OPTION for an FFS file or an archive, whose bytes would pass for raw records."""
     source.seek(0)
-    if source.read(len(MAGIC)) == MAGIC:
+    head = source.read(_HEAD)
+    for kind, signature in _ARCHIVES.items():
+        if signature.match(head):
+            hint = "unpack it first; single files that zstd, lz4, gzip or bzip2 compressed need no unpacking"
+            reason = f"this is an archive ({kind}), not a file of raw records"
+            raise PbioError("PBIO_BAD_OPTION", reason, file=name, hint=hint)
+    if head.startswith(MAGIC):
         hint = 'read it without cHeader; or, beside raw files, map its pattern to null: {"*.ffs": null, "*": header}'
         raise PbioError("PBIO_BAD_OPTION", "this is an FFS file, not one of raw records", file=name, hint=hint)
 

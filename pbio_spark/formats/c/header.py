@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
-from typing import Any, Literal
+from typing import Any, Literal, TypedDict
 
+from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.c.unpacking import Unpacking
 from pbio_spark.formats.format import Format
@@ -29,6 +30,7 @@ class CHeader:
     struct: str | None = None
     machine: Machine = MACHINES["native"]
     include_path: tuple[str, ...] = ()
+    defines: tuple[str, ...] = ()
     union_members: tuple[str, ...] = ()
     skip_fields: tuple[str, ...] = ()
     enums_as: Literal["name", "number"] = "name"
@@ -54,6 +56,15 @@ class CStruct:
     name: str
 
 
+class CLists(TypedDict, total=False):
+    """The arguments of `Format.from_c` that are lists."""
+
+    include_path: Iterable[str | os.PathLike[str]]
+    defines: Iterable[str]
+    union_members: Iterable[str]
+    skip_fields: Iterable[str]
+
+
 def make_header(
     said: str | os.PathLike[str], struct: str | None, machine: str | Machine, enums_as: str, lists: Mapping[str, Any]
 ) -> CHeader:
@@ -67,6 +78,9 @@ def make_header(
         raise PbioError("PBIO_BAD_OPTION", f"enums_as cannot be {enums_as!r:.80}", hint="give name or number")
     chosen: dict[str, Any] = {"struct": struct, "machine": machine_named(machine), "enums_as": enums_as}
     for name, given in lists.items():
+        if name not in CLists.__annotations__:
+            near = did_you_mean(name, [*CLists.__annotations__, *chosen])
+            raise PbioError("PBIO_BAD_OPTION", f"Format.from_c has no argument {name!r}", hint=near or None)
         listed = list(given) if isinstance(given, Iterable) and not isinstance(given, str) else [given]
         if isinstance(given, Mapping) or not all(isinstance(one, str | os.PathLike) for one in listed):
             raise PbioError("PBIO_BAD_OPTION", f"{name} cannot be {given!r:.80}", hint="give a list of strings")

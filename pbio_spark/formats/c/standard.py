@@ -70,6 +70,15 @@ typedef long time_t;
 typedef long long time_t;
 #endif
 struct timespec { time_t tv_sec; long tv_nsec; };
+struct tm {
+    int tm_sec, tm_min, tm_hour, tm_mday, tm_mon, tm_year, tm_wday, tm_yday, tm_isdst;
+#ifdef __linux__
+    long tm_gmtoff; const char *tm_zone;
+#endif
+};
+#ifdef __linux__
+typedef long clock_t;
+#endif
 """
 
 _TYPES = """
@@ -77,7 +86,29 @@ _TYPES = """
 #include <time.h>
 typedef __PTRDIFF_TYPE__ ssize_t; typedef int pid_t;
 typedef unsigned char u_char; typedef unsigned short u_short; typedef unsigned u_int; typedef unsigned long u_long;
+#ifdef __linux__
+typedef unsigned uid_t, gid_t, mode_t, useconds_t; typedef long suseconds_t;
+#if defined __LP64__ || _FILE_OFFSET_BITS == 64
+typedef int64_t off_t;
+#else
+typedef long off_t;
+#endif
+#endif
 """ + _each("typedef uint@_t u_int@_t;")
+
+_VENDORS = "".join(
+    f"#ifndef {macro.partition('(')[0]}\n#define {macro} {value}\n#endif\n"
+    for macro, value in {
+        **dict.fromkeys(("__I", "__O", "__IO", "__IM", "__OM", "__IOM"), "volatile"),
+        **dict.fromkeys(("__packed", "__PACKED"), "__attribute__((packed))"),
+        **dict.fromkeys(("__aligned(n)", "__ALIGNED(n)"), "__attribute__((aligned(n)))"),
+        "__PACKED_STRUCT": "struct __attribute__((packed))",
+        "__PACKED_UNION": "union __attribute__((packed))",
+        "__STATIC_INLINE": "static inline",
+    }.items()
+)
+"""Macros that mean the same in CMSIS, newlib, Zephyr and Linux."""
+VENDOR_PACKING = ("__packed", "__PACKED")
 
 _SIZE_T = "#include <stddef.h>\n"
 
@@ -96,6 +127,10 @@ _HEADERS = {
     "sys/time.h": "#include <sys/types.h>\nstruct timeval { time_t tv_sec; long tv_usec; };\n",
     "sys/types.h": _TYPES,
     "unistd.h": "#include <sys/types.h>\n",
+    "linux/types.h": "#include <stdint.h>\n" + _each("typedef int@_t __s@; typedef uint@_t __u@;"),
+    "sys/cdefs.h": _VENDORS,
+    **dict.fromkeys(("netinet/in.h", "arpa/inet.h", "sys/socket.h", "sys/stat.h"), "#include <sys/types.h>\n"),
+    **dict.fromkeys(("pthread.h", "semaphore.h", "setjmp.h", "stdatomic.h", "termios.h", "threads.h"), _SIZE_T),
     **dict.fromkeys(("stdlib.h", "string.h", "strings.h", "wchar.h"), _SIZE_T),
     **dict.fromkeys(("ctype.h", "errno.h", "fcntl.h", "float.h", "math.h", "signal.h"), ""),
 }
@@ -103,5 +138,5 @@ _HEADERS = {
 STANDARD_HEADERS = {name: f"#pragma once\n{text}" for name, text in _HEADERS.items()}
 """The text of each, by the name that `#include` gives."""
 
-IMPLIED = ("stdint.h", "stddef.h", "stdbool.h")
+IMPLIED = ("stdint.h", "stddef.h", "stdbool.h", "assert.h", "sys/cdefs.h")
 """Those that a header may rely on without including them."""

@@ -155,12 +155,7 @@ class Bp5Options:
         doc="Whether datasets that cannot be opened (BP3, BP4, runs that died at once) and corrupt steps are skipped "
         "with a warning, even under FAILFAST.",
     )
-    base_path: str | None = option(
-        values.text,
-        None,
-        *READS,
-        doc="The folder below which `k=v` folders become columns, also those that a path or a glob names.",
-    )
+    base_path: str | None = shared("base_path")
     max_partition_bytes: int | None = shared("max_partition_bytes")
     records_per_batch: int = shared("records_per_batch")
     max_batch_bytes: int = shared("max_batch_bytes")

@@ -23,6 +23,7 @@ from pbio_spark.scan.follow.sight import Sight, look_at, open_sight
 from pbio_spark.scan.outlines import HEAD
 from pbio_spark.scan.query.plan import Coming
 from pbio_spark.scan.query.schema import announce, is_wanted, new_format, several_formats
+from pbio_spark.scan.raw import check_finished
 from pbio_spark.scan.splits import FILE_ERRORS
 from pbio_spark.wire import TruncatedError
 
@@ -79,6 +80,8 @@ class FileFollower:
         if any(file.has_more for file in matched.gone):  # or it was renamed during the listing
             sights = self.folders.look(start)
             matched = self.match(start.files, sights)
+        if not start.files:
+            check_finished([one.file for one in sights if time.time() - one.file.modified > ABANDONED], self._options)
         lost = [file for file in matched.gone if file.has_more]
         for file in lost:
             refuse_loss(replace(file, start=None), options=self._options)

@@ -121,12 +121,18 @@ READS = {
     "transform": ("{ output.m = -input.n; }", "one", {"schema": M}, {"m": [-1]}),
     "cHeader": (BYTE, "raw", {}, {"n": [0, 1]}),
     "cStruct": ("r", "raw", {"cHeader": BYTE + "struct other { int m; };"}, {"n": [0, 1]}),
+    "cDefines": ("T=int8_t", "raw", {"cHeader": "struct r { T n; };"}, {"n": [0, 1]}),
     "cUnionMembers": ("n", "raw", {"cHeader": "union r { int8_t m, n; };"}, {"n": [0, 1]}),
     "cSkipFields": ("m", "raw", {"cHeader": "struct r { int8_t m, n; };"}, {"n": [1]}),
     "cEnumsAs": ("number", "raw", {"cHeader": "struct r { enum { A } n; };", "machine": "cortex-m"}, {"n": [0, 1]}),
     "skipBytes": (1, "raw", {"cHeader": BYTE}, {"n": [1]}),
 }
 """By option: its value, the path, other options, and the outcome."""
+
+
+@sees("basePath")
+def test_the_base_path(tmp_path):
+    assert outcome(save(tmp_path / "day=3/a", 1), basePath=tmp_path) == {"n": [1], "day": [3]}
 
 
 @sees(" ".join(READS))

@@ -34,6 +34,7 @@ markdown_extensions:
 
 nav:
   - Start: index.md
+  - Tutorial: tutorial.md
   - When to use it: why.md
   - Formats:
       - explore.md

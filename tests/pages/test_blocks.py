@@ -37,6 +37,7 @@ RUN_BY = {
     "docs/spark/streams.md": {"python": HERE},
     "docs/spark/troubleshooting.md": {"python sql": HERE},
     "docs/spec/log.md": {"pycon": HERE},
+    "docs/tutorial.md": {"c console python": "tests/pages/test_tutorial.py"},
 }
 """By page, the languages of its blocks and the test that runs them."""
 

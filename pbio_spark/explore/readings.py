@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from ecode.types import Record
-from morph import Rejection, Resolution, TransformGraph
+from morph import Problem, Rejection, Resolution, TransformGraph
 from morph.evolution.changes import TOO_WIDE, ChangeKind, FieldChange
 from morph.evolution.compatibility import Compatibility, compatibilities
 from morph.evolution.lineages import Relative
@@ -78,8 +79,15 @@ def readings_by(
             lost,
             tuple(".".join((*one.path[:-1], one.new.name)) for one in changes if one.new and one.kind in _UNREAD),
             _refusal(answer, found) if isinstance(answer, Rejection) else _acceptance(answer, writer is reader),
-            tuple(dict.fromkeys(one.reason for one in found.problems)),
+            tuple(dict.fromkeys(_problem(one, labels) for one in found.problems)),
         )
+
+
+def _problem(problem: Problem, labels: Mapping[str, str]) -> str:
+    """With versions in place of the IDs of formats that are described."""
+    names = {key: label for key, label in labels.items() if label != "?"}
+    text = f"{problem.at}: {problem.reason}"
+    return re.sub(r"\b[0-9a-f]{16,24}\b", lambda found: names.get(found[0], f"format {found[0]}"), text)
 
 
 def _is_part(change: FieldChange, renamed: tuple[str, ...]) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Callable
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
@@ -90,6 +91,12 @@ def test_the_outcome_is_that_of_a_read(tmp_path: Path, sent: dict[str, str], out
     else:
         [got] = pbio.read(tmp_path / "2.ffs", readerFormat=reader.record)
         assert row["lost"] == [name for name, value in got.items() if value is None]
+
+
+def test_a_transform_to_a_missing_format_is_named_as_unused() -> None:
+    found = pbio.describe(pbio.MemoryStore([FIRST, THIRD]))
+    [why] = [row["why"] for row in found.readers if (row["writer"], row["reader"]) == ("Reading@2", "Reading@1")]
+    assert why.endswith(f"format {SECOND.id.hex()}: its description is missing; transforms lead to it from Reading@2")
 
 
 def test_layouts_cover_every_byte_on_each_machine(folder: Path) -> None:
@@ -213,3 +220,15 @@ def test_only_to_pandas_needs_pandas(folder: Path, monkeypatch: pytest.MonkeyPat
     assert "Reading@3" in found.to_html()
     with pytest.raises(PbioError, match="PBIO_MISSING_EXTRA"):
         found.versions.to_pandas()
+
+
+def test_events_that_a_space_no_longer_keeps_do_not_count(tmp_path: Path) -> None:
+    space = pbio.ChannelSpace.create(tmp_path / "space")
+    event = {"station": 1, "temp": 1, "place": "roof"}
+    for name, keep in (("kept", "always"), ("passing", timedelta(microseconds=1))):
+        channel = space.create_channel(name, SECOND, keep=keep)
+        for _ in range(2):
+            channel.submit(event, format=SECOND)
+    space.compact()
+    space.vacuum(grace=0, linger=0)
+    assert [row for row in columns(pbio.describe(space).versions, "records found_in") if row[0]] == [(2, ["kept"])]

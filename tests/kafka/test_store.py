@@ -15,6 +15,7 @@ from typing import Any
 import pytest
 
 from ecode.types import FLOAT64, INT32, Field, record
+from pbio_spark import describe
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.layout import record_to_format
@@ -386,3 +387,11 @@ def test_a_record_type_that_a_folder_and_a_topic_keep_alike(broker: str, topic: 
         store = open_store(address)
         store.put(wide)
         assert [store.get(wide.id), *store.find([wide.id]), *store] == [wide] * 3
+
+
+def test_a_topic_is_described_in_the_order_of_its_formats(broker: str, topic: str) -> None:
+    address, formats = f"kafka://{broker}/{topic}", [form("one", fields) for fields in (1, 2, 3)]
+    for one in formats:
+        open_store(address, PATIENT).put(one)
+    found = describe(address, **{f"kafka.{name}": value for name, value in PATIENT.items()})
+    assert [row["format_id"] for row in found.versions] == [one.id.hex() for one in formats]

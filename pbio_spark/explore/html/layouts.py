@@ -30,7 +30,7 @@ def _card(label: str, form: Format) -> Markup:
         size = counted(form.struct(name).record_length, "byte") + f", {padding:,} of padding" * bool(padding)
         parts.append(tag("div.soft.size", size) if name == form.name else tag("div.soft.inner", f"{name}: {size}"))
         parts.append(tag("div.bytes", _cells(spans)))
-    return tag("div.card", parts)
+    return tag("div", parts)
 
 
 def _cells(spans: Sequence[ByteSpan]) -> Iterator[Markup]:

@@ -66,7 +66,7 @@ def _matrix(family: Sequence[Relative], rows: Sequence[Sequence[Reading]]) -> Ma
     # The cells of a dense matrix are too small for a finger.
     menus = [_menu("Written as", family, chosen.writer), _menu("Read as", family, chosen.reader)]
     why = tag("div.why", _explanation(chosen), aria_live="polite")
-    panel = tag("div.panel", tag("div.menus", menus) if size == "dense" else None, why)
+    panel = tag("div.beside", tag("div.menus", menus) if size == "dense" else None, why)
     return tag(f"div.readers.of-{size}", left, panel, tag("div.lines", lines, hidden=""))
 
 
@@ -79,22 +79,22 @@ def _explanation(one: Reading) -> Iterator[Markup]:
     yield tag("span.who", tag("b", one.writer), tag("span.soft", " read as "))
     yield tag("b.who", one.reader)
     yield tag("div.outcome", tag(f"span.chip.{one.outcome}", str(one.outcome)), " ", MEANINGS[one.outcome])
-    yield tag("div.label", "Why")
+    yield tag("div.topic", "Why")
     yield tag("div", f"{one.why[:1].upper()}{one.why[1:]}.")
     if one.route:
         route = (one.writer, *one.route)
-        yield tag("div.label", "Route")
+        yield tag("div.topic", "Route")
         yield tag("div", " → ".join(route if len(route) <= 4 else (*route[:2], "…", route[-1])))
     if one.lost:
-        yield tag("div.label", "Would be lost" if one.outcome is ReadOutcome.REJECTED else "Lost")
+        yield tag("div.topic", "Would be lost" if one.outcome is ReadOutcome.REJECTED else "Lost")
         yield from (tag("div.loss", tag("code", path), " ", tag("span.soft", how)) for path, how in one.lost[:_NAMES])
         if one.lost[_NAMES:]:
             yield tag("div.soft", f"and {len(one.lost) - _NAMES:,} more")
     if one.ignored:
-        yield tag("div.label", "Not in the reader's version")
+        yield tag("div.topic", "Not in the reader's version")
         yield from (tag("code.item", path) for path in one.ignored[:_NAMES])
         if one.ignored[_NAMES:]:
             yield tag("div.soft", f"and {len(one.ignored) - _NAMES:,} more")
     if one.problems:
-        yield tag("div.label", "Transforms that are not used")
+        yield tag("div.topic", "Transforms that are not used")
         yield from (tag("div.soft", problem) for problem in one.problems)

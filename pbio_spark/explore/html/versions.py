@@ -46,7 +46,7 @@ def versions(survey: FormatSurvey) -> Markup:
     counts = (tag("th.number", "Records"), tag("th.wide"), tag("th.number", "Bytes"), tag("th.wide", "Found in"))
     identity = tag("th.wide" if most else "th", "Format ID")
     head = tag("tr", tag("th", "Version"), tag("th", "Machine"), counts if most else None, identity)
-    if len(rows) <= max(2 * _ROWS, len(shown)):
+    if len(rows) <= 2 * max(_ROWS, len(shown)):
         return tag("div.scroll", tag("table.formats", tag("thead", head), tag("tbody", rows)))
     first, last = (tag("table.formats", tag("thead", head), tag("tbody", some)) for some in (rows, shown))
     summary = tag("summary", f"All {len(rows):,} formats, not only the newest")

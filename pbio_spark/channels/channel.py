@@ -222,7 +222,7 @@ class Channel:
         mode: Literal["FAILFAST", "DROPMALFORMED"] = "FAILFAST",
         on_reject: Literal["fail", "drop"] = "fail",
         on_unfilled: Literal["fail", "warn", "ignore"] | None = None,
-        fail_on_loss: bool | None = None,
+        fail_on_loss: bool = True,
         expire_after: Duration = EXPIRE_AFTER,
         skip_blocks: bool = True,
         modulator: Modulator | None = None,
@@ -245,8 +245,8 @@ class Channel:
             on_reject: what happens to events that reach no wanted type: an error, or nothing.
             on_unfilled: what happens to fields of the wanted types that, as far as the space knows, no event can fill:
                 by default an error at once if one looks misspelled or none is filled, else a warning when events come.
-            fail_on_loss: whether events that are no longer kept are an error, PBIO_EVENTS_GONE, or skipped; by default
-                an error, except on a live channel.
+            fail_on_loss: whether events that are no longer kept are an error, PBIO_EVENTS_GONE, or skipped. On a live
+                channel it applies to gaps, unless `on_gap` is given or `max_wait` is 0.
             expire_after: how long a named subscriber may stay away before it expires and nothing more is kept for it.
             skip_blocks: whether blocks of events are skipped unread, even damaged ones, if the values noted in data
                 files show that `filter` refuses them all.
@@ -256,14 +256,14 @@ class Channel:
             max_wait: on a live channel, whose result is a `LiveSubscription`: how long a full queue holds a source back
                 before events are lost; by default 5 s, at most 60 s.
             capacity: on a live channel, the bytes of that queue; by default 16 MiB.
-            on_gap: on a live channel, is called with each `Gap`, in the place of the lost events; by default a warning.
+            on_gap: on a live channel, is called with each `Gap`, in the place of the lost events.
 
         Raises:
             PbioError: PBIO_BAD_OPTION; PBIO_UNFILLED; PBIO_BAD_LOG if the named subscriber's file is damaged;
                     PBIO_UNKNOWN_CHANNEL if the channel was dropped and nothing of it is left to read; PBIO_EVENTS_GONE,
                     with `fail_on_loss`, if it was dropped and created again before the subscriber had read its events.
         """
-        wishes = mode, on_reject, on_unfilled, not self.is_live if fail_on_loss is None else fail_on_loss
+        wishes = mode, on_reject, on_unfilled, fail_on_loss
         options = SubscriptionOptions(start, filter, *wishes, expire_after, skip_blocks)
         return self._subscribe(handlers, name, options, modulator, demodulator, (max_wait, capacity, on_gap))
 

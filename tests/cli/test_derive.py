@@ -86,7 +86,7 @@ def test_describe_shows_state_by_producer_and_counts_by_source(pbio: Pbio, root:
     submit(root, 5)
     lines = described(pbio, root, "sums")
     at = lines.index("state for 2 producers (42 characters):")
-    assert [line.split(" ", 2)[0] for line in lines[at + 1 : at + 4]] == ["producer", "-", "p"]
+    assert [line.split(" ", 2)[0] for line in lines[at + 1 : at + 4]] == ["producer", "source:probe", "p"]
     assert '{"sum": 5}' in lines[at + 2]
     assert lines[at + 4] == "source status since seen made refused trapped bytes of"
     assert lines[at + 5].startswith("probe accepted 2 3 3 0 0 ")

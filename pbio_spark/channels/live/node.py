@@ -11,6 +11,7 @@ import os
 import threading
 import time
 import weakref
+from collections import deque
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from itertools import count
@@ -91,6 +92,7 @@ class LiveNode:
         self._links: dict[str, Link] = {}
         self._shunned: dict[str, None] = {}
         """The last processes that have left, cannot be reached, or have sent what is no message."""
+        self._expelled = deque[str](maxlen=_MOST_SHUNNED)
         self._joining, self._linking, self._reading = threading.Lock(), threading.RLock(), threading.Lock()
         self._news = threading.Condition(threading.Lock())
         self._waiting, self._is_attended, self._is_attended_now = 0, False, False
@@ -296,10 +298,15 @@ class LiveNode:
     def expel(self, process: str, reason: str) -> None:
         """Take nothing more from a process."""
         if process not in self._shunned and process != self.id:
+            self._expelled.append(process)
             log.warning("%s: the link of process %r is ended: %s", self._folder.root, process[:40], valid_text(reason))
             if (link := self.link(process)) is not None:
                 link.tell(Bye(0, reason[:1000]))
             self._lose(process, reason, is_shunned=True)
+
+    def is_expelled(self, process: str) -> bool:
+        """Whether a process has lately lost its link, which must cost no subscriber an error."""
+        return process in self._expelled
 
     def _lose(self, process: str, reason: str, *, is_shunned: bool) -> None:
         with self._linking:

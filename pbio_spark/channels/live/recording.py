@@ -144,7 +144,7 @@ def record(live: Channel, durable: AnyChannel, capacity: Size) -> Recording:
         space.create_channel(durable, live.format, exist_ok=True)
     info = space.channel(durable).info.check_durable()
     Admission(space.formats, is_foreign=True).plans(info, [live.format])  # compiled before events wait
-    subscription = live.subscribe(capacity=capacity)
+    subscription = live.subscribe(capacity=capacity, fail_on_loss=False)
     assert isinstance(subscription, LiveSubscription)
     return Recording(subscription, space.publisher, info)
 

@@ -144,7 +144,7 @@ class LiveSubscription(EagerSubscription):
         self._inlet.add(self.channel.id, self)
 
     def events(self, timeout: Duration | None = 0) -> Iterator[Event]:
-        """The events, one by one. Raises as `Subscription.deliveries` does, and for a gap with `fail_on_loss`."""
+        """The events, one by one. Raises as `Subscription.deliveries` does, also for a gap."""
         for _ in self._news(timeout, is_pulled=True):
             while (event := self._next()) is not None:
                 try:
@@ -372,10 +372,10 @@ class LiveSubscription(EagerSubscription):
         said = f"channel {self.channel.name}: lost {size} of process {gap.source[:40]!r}: {gap.reason}"
         if self._on_gap is not None:
             self._on_gap(gap)
-        if self._fail_on_loss:
-            hint = "reading again continues after the gap; a longer max_wait or a larger capacity avoids overflow"
+        elif self._fail_on_loss and self.max_wait and not self._node.is_expelled(gap.source):
+            hint = "reading again continues after the gap; with on_gap= or fail_on_loss=False it is no error"
             raise PbioError("PBIO_EVENTS_GONE", said, file=self._folder.root, hint=hint)
-        if self._on_gap is None:
+        else:
             log.warning("%s", said)
 
     def expel(self, arrival: Arrival, error: PbioError) -> None:

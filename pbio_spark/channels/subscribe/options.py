@@ -88,7 +88,7 @@ class Subscribing(TypedDict, total=False):
     mode: Literal["FAILFAST", "DROPMALFORMED"]
     on_reject: Literal["fail", "drop"]
     on_unfilled: Literal["fail", "warn", "ignore"] | None
-    fail_on_loss: bool | None
+    fail_on_loss: bool
     expire_after: Duration
     skip_blocks: bool
     max_wait: Duration | None

@@ -270,7 +270,7 @@ def tail(
     channel = open_space(root).channel(name)
     if channel.is_live:
         start, follow = "latest" if start == "earliest" else start, True
-    subscription = channel.subscribe(start=relay.start_of(start), filter=filter_)
+    subscription = channel.subscribe(start=relay.start_of(start), filter=filter_, fail_on_loss=not channel.is_live)
 
     def events(timeout: float | None) -> Iterator[Event]:
         return (event for some in subscription.deliveries(timeout) for event in some.events(time_to_text))

@@ -215,7 +215,10 @@ def describe_derivation(space: ChannelSpace, channel: Channel, *, versions: bool
     if states := state.derived.states.get(info.id):
         print(f"state for {len(states)} producers ({state.derived.sizes.get(info.id, 0)} characters):")
         kept = sorted(states.items())[:SHOWN]
-        held = [(printable(who or "-"), str(len(one.text)), printable(one.text)[:200]) for who, one in kept]
+        held = [
+            (printable(who.replace("\t", "source:") or "-"), str(len(one.text)), printable(one.text)[:200])
+            for who, one in kept
+        ]
         print(table(("producer", "size", "state"), held, right="size"))
         if len(states) > SHOWN:
             print(f"and {len(states) - SHOWN} more")

@@ -166,8 +166,8 @@ def test_a_full_queue_loses_events_and_says_how_many(live):
     assert subscription.lost == 10
 
 
-def test_with_fail_on_loss_a_gap_is_an_error_once(live):
-    with live.subscribe(capacity=1, max_wait=0.01, fail_on_loss=True) as subscription:
+def test_by_default_a_gap_is_an_error_once(live):
+    with live.subscribe(capacity=1, max_wait=0.01) as subscription:
         live.submit(sample(0))
         with pytest.raises(NotDeliveredError):
             live.submit(sample(1), delivery="sync")

@@ -100,7 +100,7 @@ def test_a_rejected_event_is_not_sent_and_parameters_apply_at_once(space, live, 
 
 def test_a_stopped_subscriber_holds_the_source_for_a_bounded_time_and_learns_what_it_lost(live, peer):
     sink = peer()
-    sink("mine = live.subscribe(max_wait=0.1)")
+    sink("mine = live.subscribe(max_wait=0.1, fail_on_loss=False)")
     live.submit(sample(0))
     os.kill(sink.process.pid, signal.SIGSTOP)
     for n in range(1, 1000):

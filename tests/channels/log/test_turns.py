@@ -33,9 +33,9 @@ def test_changes_at_every_attempt_do_not_keep_a_writer_out(
     rival = again(space)
     pack, rivals = draft.pack, []
 
-    def pack_and_change(*args: object) -> object:
+    def pack_and_change(*args: object, **more: object) -> object:
         """Whenever events have been derived, their parameters change, as long as they may."""
-        packed = pack(*args)  # type: ignore[arg-type]
+        packed = pack(*args, **more)  # type: ignore[arg-type]
         thread = threading.Thread(target=rival.set_parameters, args=("kept", {"m": float(len(rivals))}))
         rivals.append(thread)
         thread.start()

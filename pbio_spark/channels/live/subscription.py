@@ -189,7 +189,7 @@ class LiveSubscription(EagerSubscription):
         return handled
 
     def call_handlers(self) -> None:
-        """Implements `Recipient`: handle the events of this process now, unless a handler is running, which then goes on."""
+        """Implements `Recipient`: handle the events of this process now; a handler that is running goes on to them."""
         while self._handlers and self._local and self._running.acquire(False):
             try:
                 if self._is_handling or self._is_closed:
@@ -266,7 +266,7 @@ class LiveSubscription(EagerSubscription):
     # The queue
 
     def put(self, source: str, events: Events, receipt: Receipt | None, reason: str = "") -> None:
-        """Implements `Recipient`. A subscriber that has not made room in time is not waited for until it has caught up."""
+        """Implements `Recipient`. One that has not made room in time is not waited for until it has caught up."""
         with self._lock:
             if events.count and self._size >= self._capacity and not self._is_stalled:
                 self._is_full = True

@@ -73,7 +73,7 @@ lint: $(READY)  ## ruff, mypy --strict, and the direction of imports
 	@status=0; $(BIN)/ruff check --quiet . || status=1; $(BIN)/ruff format --check . || status=1; \
 	$(BIN)/mypy || status=1; $(BIN)/lint-imports --no-cache --no-logo || status=1; exit $$status
 
-bench: $(READY)  ## Benchmarks, two things side by side; ONLY="decode encode" picks some, CLOCK=cpu takes processor time
+bench: $(READY)  ## Benchmarks, two things side by side; ONLY="decode encode" picks some, CLOCK=cpu takes CPU time
 	@$(SPARK) BENCH_CLOCK=$(or $(CLOCK),wall) $(BIN)/python -m benchmarks $(ONLY)
 
 profile: $(READY)  ## Where the time of tasks goes; WHAT=write (or read, write-channel, stream-in, stream-out), KIND=list picks rows

@@ -204,13 +204,13 @@ class Resolver:
             if conflict := self._matcher.units[best.wanted].conflict(self.graph.known(best.reached)):
                 return str(conflict), "give its format a transform that converts the unit, or leave the field out"
             return (
-                f"the nearest wanted type is {best.wanted} with {describe(best.comparison)}: {best.verdict}",
-                "raise the threshold, or give its format a transform to a wanted type",
+                f"the nearest reader schema is {best.wanted} with {describe(best.comparison)}: {best.verdict}",
+                "raise the threshold, or give its format a transform to a reader schema",
             )
         names = sorted({record.name for record in self._matcher.wanted.values()})
-        near = f"the format is called {name!r}; is a wanted type misspelled?" if did_you_mean(name, names) else ""
+        near = f"the format is called {name!r}; is a reader schema misspelled?" if did_you_mean(name, names) else ""
         return (
-            f"no wanted type has the name {name!r}; wanted: {', '.join(names) or 'nothing'}",
+            f"no reader schema has the name {name!r}; wanted: {', '.join(names) or 'nothing'}",
             near or "add a transform to a type of another name, or set `same_name` to False to ignore names",
         )
 

@@ -16,7 +16,7 @@ from ecode.errors import valid_text
 
 CODES: dict[str, str] = {
     # formats
-    "PBIO_BAD_BODY": "A format body breaks a rule of the format; it is damaged or hostile.",
+    "PBIO_BAD_BODY": "A format body breaks a rule of the format; it is corrupt or hostile.",
     "PBIO_BAD_HEADER": "A C header does not compile, or lacks the struct or the member that is named.",
     "PBIO_BAD_ID": "A format ID has no known version, has the wrong length, or does not belong to its body.",
     "PBIO_BAD_LAYOUT": "A structure description cannot be a format: sizes, offsets or names contradict each other.",
@@ -34,7 +34,7 @@ CODES: dict[str, str] = {
     "PBIO_AMBIGUOUS_NAME": "A wanted name matches several fields that differ only in case, and none exactly.",
     "PBIO_CANNOT_BE_NULL": "A value is null, or no column fills a field, and the format cannot represent nulls.",
     "PBIO_BAD_PROGRAM": "A filter or transform does not compile for the records that it should run on.",
-    "PBIO_REJECTED": "Records of a format match none of the wanted record types.",
+    "PBIO_REJECTED": "Records of a format match none of the reader schemas.",
     "PBIO_TRAP": "A filter or transform fails on a record: a division by zero, an index out of range, and so on.",
     "PBIO_VALUE_BEYOND_TYPE": "A value of a record does not fit the type of its column.",
     "PBIO_INCOMPATIBLE_TYPE": "No conversion between the types of a column and its field keeps every value.",
@@ -42,8 +42,8 @@ CODES: dict[str, str] = {
     # wire
     "PBIO_BAD_ATTRIBUTES": "An attribute list is malformed, does not fit an index block, or the file has no index.",
     "PBIO_BAD_COMPRESSION": "A compressed file is corrupt: it cannot be decompressed, or fails its codec's checksum.",
-    "PBIO_BAD_INDEX": "An index block, or an earlier outline of a file, contradicts the file.",
-    "PBIO_BAD_ITEM": "The file is damaged between its records; `resync` finds the next sound one.",
+    "PBIO_BAD_INDEX": "An index block, or a sidecar index, contradicts the file.",
+    "PBIO_BAD_ITEM": "The file is corrupt between its records; `resync` finds the next valid one.",
     "PBIO_BAD_POINTER": "A pointer in a record leads out of it, or its target does not fit into the record.",
     "PBIO_BAD_RECORD": "A record's header contradicts the record or its format.",
     "PBIO_BAD_STRING": "A string in a record has no end, or is not text in the requested encoding.",
@@ -58,14 +58,14 @@ CODES: dict[str, str] = {
     "PBIO_KAFKA": "Kafka's brokers cannot be reached, or refuse a request; the error quotes them.",
     # BP5
     "PBIO_ARRAY_TOO_LARGE": "An array of a BP5 step is larger than a row or a batch can hold.",
-    "PBIO_BAD_BP5": "A BP5 folder is damaged; the error names the file, and the step, writer and variable if known.",
+    "PBIO_BAD_BP5": "A BP5 folder is corrupt; the error names the file, and the step, writer and variable if known.",
     "PBIO_NOT_BP5": "The folder was not written by ADIOS2's BP5 engine, or by an unsupported version of it.",
     "PBIO_UNSUPPORTED_BP5": "A BP5 folder uses an unsupported feature, such as the layout before ADIOS2 2.9.",
     "PBIO_UNSUPPORTED_OPERATOR": "Data was compressed by an unsupported operator.",
     # explore
     "PBIO_MISSING_EXTRA": "A function needs a library that comes with an optional extra of this package.",
     # channels
-    "PBIO_BAD_LOG": "A file of a channel space is damaged, missing, contradicts another, or belongs to another space.",
+    "PBIO_BAD_LOG": "A file of a channel space is corrupt, missing, contradicts another, or belongs to another space.",
     "PBIO_CANNOT_CREATE": "The file system cannot create a file only if it is new, so it cannot hold a channel space.",
     "PBIO_CHANNEL_EXISTS": "A channel with that name already exists.",
     "PBIO_EVENTS_GONE": "A subscriber is too far behind: events that it has not seen have been removed, or dropped.",

@@ -9,7 +9,7 @@ from pbio_spark.errors import PbioError
 
 log = logging.getLogger("pbio_spark.source")
 
-VERIFY = "`pbio bp5 verify` says what else is damaged; fromStep and toStep read the steps around it"
+VERIFY = "`pbio bp5 verify` says what else is corrupt; fromStep and toStep read the steps around it"
 CONVERT = 'convert it with `adios2_reorganize IN OUT BPFile "" BP5 ""`; ignoreCorruptFiles=true skips it'
 
 DAMAGE = frozenset(
@@ -34,7 +34,7 @@ def bad(
     >>> print(bad("the block is cut off", file="run.bp/data.0", step=5, writer=2, variable="p"))
     [PBIO_BAD_BP5] step 5, writer 2: the block is cut off
       at: run.bp/data.0, field p
-      hint: `pbio bp5 verify` says what else is damaged; fromStep and toStep read the steps around it
+      hint: `pbio bp5 verify` says what else is corrupt; fromStep and toStep read the steps around it
     """
     hint = VERIFY if code in ("PBIO_BAD_BP5", "PBIO_TRUNCATED") else None
     return PbioError(code, placed(reason, step, writer), file=file, offset=offset, field=variable, hint=hint)

@@ -42,7 +42,8 @@ def cat(
         int | None, typer.Option("-n", min=0, metavar="N", help="Show only the first N lines of each file.")
     ] = None,
     skip_bad: Annotated[
-        bool, typer.Option("--skip-bad", help="Continue after bad records and damage; report them on standard error.")
+        bool,
+        typer.Option("--skip-bad", help="Continue after bad records and corruption; report them on standard error."),
     ] = False,
     *,
     query: TableFlags,
@@ -90,7 +91,7 @@ def cat(
     if skipped:
         print(f"pbio: bad records skipped: {skipped}", file=sys.stderr)
     if damages:
-        print(f"pbio: damaged places skipped: {damages}", file=sys.stderr)
+        print(f"pbio: corrupt places skipped: {damages}", file=sys.stderr)
 
 
 def _print_rows(files: list[str], query: TableFlags, number: int | None, everything: bool, skip_bad: bool) -> None:
@@ -129,7 +130,7 @@ def _block_line(scanner: Scanner, item: Item) -> str:
     try:
         ordinals = read_block(scanner, item).ordinals
     except PbioError as error:
-        return f"index block: damaged: {printable(error.reason)}"
+        return f"index block: corrupt: {printable(error.reason)}"
     return f"index block: {len(ordinals)} records from number {ordinals.start}"
 
 

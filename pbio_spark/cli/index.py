@@ -18,10 +18,10 @@ def index(
         bool, typer.Option("--checksums", help="Add checksums, which reading in Spark and `pbio verify` compare.")
     ] = False,
 ) -> None:
-    """Write an outline beside each file, so that Spark can split a large file without walking it first, and leave out
-    blocks in which no record passes a filter.
+    """Write a sidecar index beside each file, so that Spark can split a large file without walking it first, and
+    leave out blocks in which no record passes a filter.
 
-    The outline of `a.ffs` is the hidden file `.a.ffs.outline`. It is valid until the file changes.
+    The sidecar index of `a.ffs` is the hidden file `.a.ffs.outline`. It is valid until the file changes.
 
     \b
     Example:

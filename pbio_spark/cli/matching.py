@@ -72,7 +72,7 @@ def match(
     mismatch_threshold: Annotated[float, typer.Option(min=0, max=1, help="The largest accepted Mr.")] = 0.5,
     any_name: Annotated[bool, typer.Option("--any-name", help="Match formats of different names too.")] = False,
 ) -> None:
-    """Show which wanted record type each incoming one reaches, and through which transforms.
+    """Show which reader schema each incoming one reaches, and through which transforms.
 
     FILE alone means all types in it. Transforms of all files count. Exit code 1: a type is rejected.
 

@@ -20,13 +20,14 @@ from pbio_spark.wire.resync import damage_to_text, resume
 
 def verify(
     files: Files,
-    quiet: Annotated[bool, typer.Option("--quiet", "-q", help="Print nothing about sound files.")] = False,
+    quiet: Annotated[bool, typer.Option("--quiet", "-q", help="Print nothing about valid files.")] = False,
 ) -> None:
-    """Check files to the last byte: items, formats and their IDs, records, the index; and what the outline says: the
-    checksums, and the least and greatest values of blocks, if any.
+    """Check files to the last byte: items, formats and their IDs, records, the index; and what the sidecar index says:
+    the checksums, and the min/max statistics of blocks, if any.
 
-    After damage between records, checking continues at the next item that an index or outline names or, without one, at
-    the next place where sound items follow each other; the last line says how much is damaged.
+    After corruption between records, checking continues at the next item that an index block or the sidecar index
+    names or, without one, at the next place where valid items follow each other; the last line says how much is
+    corrupt.
 
     Exit code 1: something is wrong; each line names the record and the place.
 
@@ -49,7 +50,7 @@ def verify(
             sound = False
         if sound and not quiet:
             counts = f"formats: {len(scanner.formats)}, records: {scanner.ordinal}"
-            print(f"{printable(name)}: sound ({counts}, checksums: {len(blocks) or 'none to compare'})")
+            print(f"{printable(name)}: valid ({counts}, checksums: {len(blocks) or 'none to compare'})")
         return sound
 
     each_file(files, check)
@@ -112,7 +113,7 @@ class Walk:
         self._damages.append((offset - damage, records))
         said = [
             damage_to_text(self._damages[-1:]),
-            f"sound items follow at offset {offset}" if place else "",
+            f"valid items follow at offset {offset}" if place else "",
             error.hint,
         ]
         error.hint = "; ".join(filter(None, said))
@@ -149,16 +150,16 @@ def range_problems(path: str, source: BinaryIO, outline: Outline) -> Iterator[Pb
     found, error = file_to_outline(file, source, ranged=True, points_of=outline.points)
     if error is not None or not found.ranges:
         return
-    hint = "remove the outline, or write it again with `pbio index`"
+    hint = "remove the sidecar index, or write it again with `pbio index`"
     if (found.formats, found.counts) != (outline.formats, outline.counts):
         yield PbioError(
-            "PBIO_BAD_INDEX", "the outline has other formats, or other counts of records", file=path, hint=hint
+            "PBIO_BAD_INDEX", "the sidecar index has other formats, or other counts of records", file=path, hint=hint
         )
         return
     starts = (0, *(point.offset for point in outline.points))
     for form, said, true in zip(outline.formats, outline.ranges, found.ranges, strict=True):
         for what, block in said.unlike(true):
-            reason = f"the outline is wrong about {what} of the block from offset {starts[block]} on"
+            reason = f"the sidecar index is wrong about {what} of the block from offset {starts[block]} on"
             yield PbioError("PBIO_BAD_INDEX", reason, file=path, format=form.name, offset=starts[block], hint=hint)
 
 

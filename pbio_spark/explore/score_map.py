@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 def score_map(scores: Scores | Mapping[str, Record] | Formats, ax: Axes | None = None) -> Axes:
-    """A row for each incoming format, a column for each wanted type; the darker, the more fields stay empty.
+    """A row for each incoming format, a column for each reader schema; the darker, the more fields stay empty.
 
     Args:
         scores: from `morph.scores`; or record types by their labels, formats or a path, to compare all with all.

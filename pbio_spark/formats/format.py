@@ -229,7 +229,7 @@ class Format:
                 "PBIO_BAD_ID",
                 f"the body belongs to the ID {format_id(self.body).hex()}",
                 format=self.id.hex(),
-                hint="the format store or the file is damaged or was tampered with",
+                hint="the format store or the file is corrupt or was tampered with",
             )
 
     @property

@@ -301,5 +301,5 @@ def _conflict(reason: str, path: str) -> PbioError:
         "PBIO_CANNOT_MERGE",
         reason,
         field=path,
-        hint="name the wanted record type with readerFormat, or one version with formatId",
+        hint="name the reader schema with readerFormat, or one version with formatId",
     )

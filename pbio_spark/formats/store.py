@@ -193,5 +193,5 @@ def _conflict(format: Format) -> PbioError:  # noqa: A002
         "PBIO_FORMAT_CONFLICT",
         "the store has another body with this ID",
         format=format.id.hex(),
-        hint="one of the two bodies comes from a damaged file or from another format server",
+        hint="one of the two bodies comes from a corrupt file or from another format server",
     )

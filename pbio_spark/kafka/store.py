@@ -240,7 +240,7 @@ class KafkaStore:
             f"the store has another body with this ID, at offset {known.offset} of partition {known.partition}",
             file=str(self.address),
             format=format_id.hex(),
-            hint="one of the two bodies comes from a damaged file or from another format server",
+            hint="one of the two bodies comes from a corrupt file or from another format server",
         )
 
 

@@ -162,7 +162,7 @@ class Options:
         *DECODES,
         doc="The column for bad records under `mode` PERMISSIVE; in `from_pbio` a field of the structure. Its "
         "`offset` is the item's, as `pbio hexdump --at` takes it. `length` and `bytes` are the record's, without "
-        "the 8 bytes of the item's head; for damage, they cover everything that is left out.",
+        "the 8 bytes of the item's head; for corruption, they cover everything that is left out.",
     )
     metadata_column: str | None = option(
         values.text,
@@ -226,16 +226,16 @@ class Options:
         values.boolean,
         False,
         *READS,
-        doc="Whether damage between the records of a file is tolerated, even under FAILFAST; the data after it is "
+        doc="Whether corruption between the records of a file is tolerated, even under FAILFAST; the data after it is "
         "left out.",
     )
     resync: bool = option(
         values.boolean,
         False,
         Scope.READ,
-        doc="Whether reading resumes after damage between the records of a file, at the next place where three "
-        "sound items of known formats follow each other. Without it, reading resumes at the next item of an index "
-        "or an outline.",
+        doc="Whether reading resumes after corruption between the records of a file, at the next place where three "
+        "valid items of known formats follow each other. Without it, reading resumes at the next item of an index "
+        "or a sidecar index.",
     )
     truncated_tail: Literal["error", "ignore", "wait"] | None = option(
         values.one_of("error", "ignore", "wait"),
@@ -306,20 +306,20 @@ class Options:
         values.reader_formats,
         (),
         *DECODES,
-        doc="The wanted record types: MaxMatch decides which of them, if any, each incoming format reaches through "
+        doc="The reader schemas: MaxMatch decides which of them, if any, each incoming format reaches through "
         "the transforms that formats carry.",
     )
     diff_threshold: float = option(
         values.count,
         math.inf,
         *DECODES,
-        doc="The most fields of an incoming type that a wanted type may lack. For `readerFormat` and channels.",
+        doc="The most fields of an incoming type that a reader schema may lack. For `readerFormat` and channels.",
     )
     mismatch_threshold: float = option(
         values.ratio,
         0.5,
         *DECODES,
-        doc="The largest share of the fields of a wanted type that may stay empty. For `readerFormat` and channels.",
+        doc="The largest share of the fields of a reader schema that may stay empty. For `readerFormat` and channels.",
     )
     field_weights: Mapping[str, float] = option(
         values.weights,
@@ -341,7 +341,7 @@ class Options:
         values.one_of("fail", "drop", "corrupt"),
         "fail",
         *DECODES,
-        doc="What happens to records that reach no wanted type: they fail the query, are left out and counted, or "
+        doc="What happens to records that reach no reader schema: they fail the query, are left out and counted, or "
         "are bad records. For `readerFormat` and channels.",
     )
     on_unfilled: Literal["fail", "warn", "ignore"] | None = option(
@@ -360,7 +360,7 @@ class Options:
         None,
         *DECODES,
         doc="E-code that selects the records to read, `{ return input.price > 75; }`: it runs before anything else "
-        "is decoded. `input` is the record as the wanted type or, without one, as the union of all versions.",
+        "is decoded. `input` is the record as the reader schema or, without one, as the union of all versions.",
     )
     transform: str | None = option(
         values.text,

@@ -160,8 +160,8 @@ def _outline(
             if known.fits(source, cuts(known.points, known.size, options)):
                 return known, None
         if known is not None and known.sums and not options.ignore_corrupt_files:
-            reason = "the file has the size and the time that its outline names, but other bytes"
-            hint = "restore the file, or rewrite its outline with `pbio index --checksums`"
+            reason = "the file has the size and the time that its sidecar index names, but other bytes"
+            hint = "restore the file, or rewrite its sidecar index with `pbio index --checksums`"
             return known, PbioError("PBIO_CHECKSUM", reason, file=file.path, hint=hint)
         stored.seek(0)
         source = decompressed(stored, file.path)

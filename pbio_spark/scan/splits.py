@@ -138,7 +138,7 @@ def _read_split(
             check_sums(split, source, before)
             parts: Iterable[tuple[int, int, int | None]] = kept_parts(split)
             if split.skips and not is_as_planned(split, source):
-                log.warning("%s has changed since its outline was made, or meanwhile: nothing is skipped", path)
+                log.warning("%s has changed since its sidecar index was made, or meanwhile: nothing is skipped", path)
                 parts = [(split.start, split.end, split.ordinal)]
             has_outline = split.file.has_sidecar and not is_stream
             earlier = EarlierFormats(source, split.file, plan, formats) if has_outline else None

@@ -36,10 +36,10 @@ MOST_SEARCHED = 1 << 24
 """How many bytes of a truncated item at the file's end are searched for sound items."""
 
 GO_ON = (
-    "everything before this offset is sound; to continue after the damage, set resync=true and mode=DROPMALFORMED or "
-    "PERMISSIVE in a batch, or use `pbio cat --skip-bad`"
+    "everything before this offset is valid; to continue after the corruption, set resync=true and mode=DROPMALFORMED "
+    "or PERMISSIVE in a batch, or use `pbio cat --skip-bad`"
 )
-_TAIL = "everything before this offset is sound; truncatedTail=ignore reads only that"
+_TAIL = "everything before this offset is valid; truncatedTail=ignore reads only that"
 LONGEST_HEAD = 20
 """Bytes of the longest head of an item, including the ID at the start of a record."""
 
@@ -237,7 +237,7 @@ class Scanner:
                 f"the format ID {item.format_id.hex()} appears again with another body",
                 file=self.window.name,
                 offset=item.offset,
-                hint="one of the two bodies is damaged; read the file up to here, or have it written again",
+                hint="one of the two bodies is corrupt; read the file up to here, or have it written again",
             )
 
     def _format(self, item: Item, body: bytes) -> Format:
@@ -268,7 +268,7 @@ class Scanner:
         place = next_sound(self.window.source, self.formats, item.offset + 1, end)
         if place is not None:
             claimed = f"the item claims {item.end - item.offset} bytes, {item.end - size} more than the file has"
-            self._fail(item.offset, f"{claimed}, but a sound item follows at offset {place}")
+            self._fail(item.offset, f"{claimed}, but a valid item follows at offset {place}")
 
     def _has_right_length(self, item: Item) -> bool:
         """Whether the header of a record and its item agree on its length."""

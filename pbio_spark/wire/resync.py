@@ -97,7 +97,7 @@ def damage_to_text(damages: Sequence[tuple[int, int | None]]) -> str:
     with_ = numbered(known, "record")
     if None in records:
         with_ = f"at least {with_}" if known else "an unknown number of records"
-    return f"damage in {numbered(len(damages), 'place')} leaves out {numbered(sum(left_out), 'byte')}, with {with_}"
+    return f"corruption in {numbered(len(damages), 'place')} leaves out {numbered(sum(left_out), 'byte')}, with {with_}"
 
 
 def numbered(count: int, noun: str) -> str:

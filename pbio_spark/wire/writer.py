@@ -210,7 +210,7 @@ class FileWriter:
                     "PBIO_FORMAT_CONFLICT",
                     "the file holds another format with this ID",
                     format=format.id.hex(),
-                    hint="one of the two bodies is damaged; write to another file",
+                    hint="one of the two bodies is corrupt; write to another file",
                 )
             return
         if self._index is not None:

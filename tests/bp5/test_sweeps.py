@@ -65,7 +65,7 @@ def test_other_versions_are_named_and_skipped_only_on_request(tmp_path: Path, mi
     assert read_bp5(middle.parent, ignoreCorruptFiles=True, schema=pa.schema([("t", pa.int64())])).num_rows == 0
     assert Stream(tmp_path, ignoreCorruptFiles="true").batch() == [0, 2]
     ran = CliRunner().invoke(app, ["verify", str(tmp_path)])
-    assert (ran.exit_code, ran.stdout.count("sound")) == (1, 2)
+    assert (ran.exit_code, ran.stdout.count("valid")) == (1, 2)
 
 
 @pytest.mark.parametrize("options", LENIENT)

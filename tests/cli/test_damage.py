@@ -41,8 +41,8 @@ def test_verify_lists_all_damage(pbio: Pbio, tmp_path: Path, known: str) -> None
     lost += [(9, 0)] if known != "outline" else []
     for size, count in lost[:3]:
         records = f"{count} record{'s' if count > 1 else ''}" if known == "index" else "an unknown number of records"
-        assert f"  hint: damage in 1 place leaves out {size} bytes, with {records}; sound items follow" in ran.err
-    assert f"damage in {len(lost)} places leaves out {sum(size for size, _ in lost)} bytes, with " in ran.err
+        assert f"  hint: corruption in 1 place leaves out {size} bytes, with {records}; valid items follow" in ran.err
+    assert f"corruption in {len(lost)} places leaves out {sum(size for size, _ in lost)} bytes, with " in ran.err
     assert ran.err.count("[PBIO_BAD_ITEM] after record 2: ") == 1
     for n, is_told in ((110, known != "nothing"), (150, known == "index")):
         which = f"record {n}" if is_told else "the record"
@@ -54,7 +54,7 @@ def test_verify_lists_all_damage(pbio: Pbio, tmp_path: Path, known: str) -> None
 def test_verify_says_that_a_file_is_sound(pbio: Pbio, readings: Path) -> None:
     ran = pbio("verify", readings)
     assert (ran.code, ran.err) == (0, "")
-    assert ran.out == f"{readings}: sound (formats: 2, records: 4, checksums: none to compare)\n"
+    assert ran.out == f"{readings}: valid (formats: 2, records: 4, checksums: none to compare)\n"
     assert pbio("verify", "-q", readings).out == ""
 
 
@@ -131,7 +131,7 @@ def test_damage_is_reported_with_the_record_before_it_and_cat_continues_after_it
         assert "--skip-bad" in ran.err
     ran = pbio("cat", "--skip-bad", readings)
     assert (ran.code, len(ran.out.splitlines())) == (0, 3)
-    assert ran.err.endswith("pbio: damaged places skipped: 1\n")
+    assert ran.err.endswith("pbio: corrupt places skipped: 1\n")
 
 
 def test_a_tail_is_told_with_the_record_before_it(pbio: Pbio, readings: Path) -> None:

@@ -196,7 +196,7 @@ def test_what_was_published_before_is_not_published_again(pbio: Pbio, root: Path
 
 def test_verify(pbio: Pbio, root: Path) -> None:
     sound = pbio("space", "verify", root)
-    assert (sound.code, sound.out) == (0, f"{root}: sound (commits: 3, channels: 2, events: 4)\n")
+    assert (sound.code, sound.out) == (0, f"{root}: valid (commits: 3, channels: 2, events: 4)\n")
     (path,) = (root / "data").iterdir()
     path.write_bytes(path.read_bytes()[:-1])
     damaged = pbio("space", "verify", root)

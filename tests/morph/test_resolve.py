@@ -77,10 +77,10 @@ def test_an_old_reader_gets_the_new_monitor() -> None:
 
 def test_a_new_reader_cannot_get_the_old_monitor_by_itself() -> None:
     answer = rejected("old", {"new": NEW}, monitors())
-    assert answer.reason == "no wanted type has the name 'MonitoringMsg'; wanted: NewMonitoringMsg"
-    assert answer.hint == "the format is called 'MonitoringMsg'; is a wanted type misspelled?"
+    assert answer.reason == "no reader schema has the name 'MonitoringMsg'; wanted: NewMonitoringMsg"
+    assert answer.hint == "the format is called 'MonitoringMsg'; is a reader schema misspelled?"
     nothing = rejected("old", {"new": NEW}, monitors(), Policy(same_name=False))
-    assert nothing.reason == ("the nearest wanted type is new with diff 3, Mr 1.00 (6 of 6): Mr over the threshold")
+    assert nothing.reason == ("the nearest reader schema is new with diff 3, Mr 1.00 (6 of 6): Mr over the threshold")
 
 
 @pytest.mark.parametrize("incoming", ["rev0", "rev1", "rev2"])
@@ -296,7 +296,7 @@ def test_what_can_be_reached_is_not_too_far() -> None:
 
 
 def test_nothing_wanted_is_a_rejection() -> None:
-    assert rejected("old", {}, monitors()).reason == "no wanted type has the name 'MonitoringMsg'; wanted: nothing"
+    assert rejected("old", {}, monitors()).reason == "no reader schema has the name 'MonitoringMsg'; wanted: nothing"
 
 
 def test_an_explanation_for_people() -> None:

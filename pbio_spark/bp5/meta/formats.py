@@ -188,7 +188,7 @@ class Formats:
         if id_ in self.conflicts:
             raise PbioError("PBIO_FORMAT_CONFLICT", f"two formats have the ID {id_.hex()}", file=self.file, hint=VERIFY)
         if id_ not in self.bodies:
-            cut = "" if self.damage is None else f", which is damaged: {self.damage.reason}"
+            cut = "" if self.damage is None else f", which is corrupt: {self.damage.reason}"
             reason = f"mmd.0 has no format {id_.hex()}{cut}"
             raise PbioError("PBIO_UNKNOWN_FORMAT", reason, file=self.file, hint=VERIFY)
         try:

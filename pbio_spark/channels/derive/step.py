@@ -66,7 +66,7 @@ _MOST_APART = 1 << 26
 MOST_SELECTED = 1 << 19
 """How many events filters process at once: they produce a few bytes for each."""
 
-DAMAGED = "the event is damaged"
+DAMAGED = "the event is corrupt"
 
 Statics: TypeAlias = "dict[str, Any]"
 

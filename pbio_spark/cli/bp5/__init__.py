@@ -160,6 +160,6 @@ def verify(folders: Folders) -> None:
                 wrong += 1
             failed |= wrong > 0
             if not wrong:
-                print(f"{printable(one.file.path)}: sound (steps: {len(one.dataset.steps)})")
+                print(f"{printable(one.file.path)}: valid (steps: {len(one.dataset.steps)})")
     if failed:
         raise typer.Exit(1)

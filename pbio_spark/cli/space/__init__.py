@@ -337,7 +337,7 @@ def verify(root: Root) -> None:
         raise typer.Exit(1)
     state = space.history.catch_up()
     events = sum(info.events for info in state.channels.values())
-    print(f"{printable(root)}: sound (commits: {state.version}, channels: {len(state.channels)}, events: {events})")
+    print(f"{printable(root)}: valid (commits: {state.version}, channels: {len(state.channels)}, events: {events})")
     if left := leftovers(space):
         print(f"data files that no commit names, of active or dead writers: {len(left)}")
     for path in space.folder.strangers():

@@ -213,8 +213,8 @@ class BatchMaker:
                     f"the file no longer matches the plan to read it in parts: {error.reason}",
                     file=error.file,
                     offset=error.offset,
-                    hint="if it has changed meanwhile, run the query again; otherwise remove the file's outline, or "
-                    "rebuild it with `pbio index`",
+                    hint="if it has changed meanwhile, run the query again; otherwise remove the file's sidecar index, "
+                    "or rebuild it with `pbio index`",
                 )
             return self.plan.errors.tail == "ignore"
         if self.plan.errors.ignore_corrupt_files:
@@ -419,4 +419,4 @@ class _LeftOut:
             log.warning("%s: %s", name, damage_to_text(self.damages))
         if self.rejected:
             count = "1 record that reaches" if self.rejected == 1 else f"{self.rejected} records that reach"
-            log.warning("%s: %s no wanted type left out", name, count)
+            log.warning("%s: %s no reader schema left out", name, count)

@@ -190,7 +190,7 @@ def compile_converter(
                 f"a column cannot hold two units: {conflict}",
                 format=f"{form.name} ({form.id.hex()})",
                 field=path_to_text(conflict.path),
-                hint="name the wanted type with readerFormat and give a transform that converts the unit, read one "
+                hint="name the reader schema with readerFormat and give a transform that converts the unit, read one "
                 "version with formatId, or leave the column out",
             )
         try:

@@ -134,11 +134,11 @@ class Bp5Options:
         values.one_of("FAILFAST", "PERMISSIVE", "DROPMALFORMED"),
         "FAILFAST",
         *READS,
-        doc="What happens to a damaged step: it fails the query, becomes a row (or rows) with its sound parts and "
+        doc="What happens to a corrupt step: it fails the query, becomes a row (or rows) with its valid parts and "
         "the reason in the corrupt-record column, or is left out.",
     )
     column_name_of_corrupt_record: str = option(
-        values.text, CORRUPT, *READS, doc="The column that describes the damage of a step under PERMISSIVE."
+        values.text, CORRUPT, *READS, doc="The column that describes the corruption of a step under PERMISSIVE."
     )
     metadata_column: str | None = option(
         values.text, None, *READS, doc="The name of a column with the origin of each row: the folder, the step."
@@ -163,7 +163,7 @@ class Bp5Options:
         values.one_of("decimal", "long", "binary"),
         "decimal",
         *READS,
-        doc=_SHARED["unsigned_long_as"].metadata["doc"].replace("makes a bad record", "is damage"),
+        doc=_SHARED["unsigned_long_as"].metadata["doc"].replace("makes a bad record", "is corruption"),
     )
     on_unfilled: Literal["fail", "warn", "ignore"] | None = option(
         values.one_of("fail", "warn", "ignore"),

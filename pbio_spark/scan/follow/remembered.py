@@ -53,7 +53,7 @@ def _unpack(text: str, texts: Sequence[int]) -> list[Any]:
         raise ValueError(str(error)) from None
     count, rest = divmod(len(data), sum(texts) + sum(np.dtype(kind).itemsize for kind in _NUMBERS))
     if rest or not stream.eof:
-        raise ValueError("the packed files are damaged")
+        raise ValueError("the packed files are corrupt")
     columns: list[list[object]] = []
     position = 0
     for size in texts:

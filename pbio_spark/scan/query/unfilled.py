@@ -163,7 +163,7 @@ class Unfilled:
         parts = []
         for (forms, is_lost), paths in groups.items():
             verb, them = ("is", "it") if len(paths) == 1 else ("are", "them")
-            why = f"which lose {them} on the way to the wanted type" if is_lost else f"whose formats lack {them}"
+            why = f"which lose {them} on the way to the reader schema" if is_lost else f"whose formats lack {them}"
             renames = "".join(_perhaps(path, forms, readers[0][0]) for path in paths)
             share = _share(forms, all_, counts)
             parts.append(f"{_quoted(paths)} {verb} null for {share}, {why}: {_which(forms, labels)}{renames}")
@@ -222,7 +222,7 @@ class Unfilled:
                     "",
                     _why_unused(types[transform.source], formats)
                     if request.targets or request.columns is not None
-                    else "name the wanted type with readerFormat or .schema(...)",
+                    else "name the reader schema with readerFormat or .schema(...)",
                 )
 
     def _fail(self, reason: str, path: str, hint: str, *, is_mistake: bool = True) -> None:
@@ -283,7 +283,7 @@ def _why_unused(source: Format, formats: Sequence[Format]) -> str:
     changes = {form: _changes(source.record, form.record) for form in formats}
     near = min(formats, key=lambda form: len(changes[form]), default=None)
     if near is None or alike:
-        return "records have other types, or reach the wanted type without it"
+        return "records have other types, or reach the reader schema without it"
     differs = "; ".join(changes[near][:NAMES_SHOWN])
     return f"no record has its source type; {near.name} ({near.id.hex()}), the nearest, differs: {differs}"
 

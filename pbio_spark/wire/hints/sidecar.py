@@ -74,7 +74,7 @@ class ChecksumBlock:
                 f"the bytes from offset {self.start} to {self.end} do not match their checksum",
                 file=file,
                 offset=self.start,
-                hint="restore the file; if the file is right, write its outline again with `pbio index --checksums`",
+                hint="restore the file; if it is right, rewrite its sidecar index with `pbio index --checksums`",
             )
 
 

@@ -30,7 +30,7 @@ def test_ls_schema_cat_and_verify(run: Path) -> None:
     assert said("schema") == ["step BIGINT, t BIGINT, x ARRAY<DOUBLE>"]
     assert [json.loads(line) for line in said("cat", "-n", "1")] == [{"step": 0, "t": 0, "x": [0.0, 1.0, 2.0]}]
     assert len(said("cat", "--rows", "elements", "-v", "x")) == 6
-    assert said("verify") == [f"{run}: sound (steps: 2)"]
+    assert said("verify") == [f"{run}: valid (steps: 2)"]
 
 
 def test_verify_tells_what_is_wrong(run: Path) -> None:

@@ -82,7 +82,7 @@ def test_only_the_damaged_records_are_lost(caplog: pytest.LogCaptureFixture) -> 
     lost = {30, 31, 120}
     assert numbers(damaged(*lost), resync=True) == [n for n in range(COUNT) if n not in lost]
     size = sum(ITEMS[n].end - ITEMS[n].offset for n in lost)
-    assert f"damage in 2 places leaves out {size} bytes, with an unknown number of records" in caplog.text
+    assert f"corruption in 2 places leaves out {size} bytes, with an unknown number of records" in caplog.text
 
 
 def test_a_format_that_is_described_later_is_found() -> None:

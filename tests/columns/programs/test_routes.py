@@ -206,7 +206,7 @@ def test_what_reaches_no_target_is_refused_dropped_or_bad(caplog: pytest.LogCapt
     assert "Mr" in str(caught.value)
     assert rows(reading(far, formats, policy=Policy(), on_reject="drop"), content(formats)) == []
     (left_out,) = caplog.messages
-    assert left_out.endswith(": 3 records that reach no wanted type left out")
+    assert left_out.endswith(": 3 records that reach no reader schema left out")
     corrupt = reading(far, formats, policy=Policy(), on_reject="corrupt")
     schema = corrupt.schema.append(pa.field("bad", CORRUPT_TYPE))
     found = rows(changed(corrupt, schema=schema, mode="PERMISSIVE", corrupt_column="bad"), content(formats))

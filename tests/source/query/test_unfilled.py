@@ -203,7 +203,7 @@ def test_a_reader_that_names_all_columns_chose_none(sensors: Path, caplog: pytes
 
 def test_an_own_transform_that_no_record_goes_through(sensors: Path) -> None:
     up = json.dumps([{"from": "sensor@1", "to": "sensor@2", "ecode": "{ to.temperature_k = from.temp; }"}])
-    assert "name the wanted type with readerFormat or .schema" in str(refused(sensors, transforms=up))
+    assert "name the reader schema with readerFormat or .schema" in str(refused(sensors, transforms=up))
     gone = json.dumps(
         [{"from": {"sensor": {"tt": "float64"}}, "to": "sensor@2", "ecode": "{ to.temperature_k = from.tt; }"}]
     )
@@ -222,7 +222,7 @@ def test_a_program_that_never_writes_a_column(tmp_path: Path, caplog: pytest.Log
     assert load(tmp_path, readerFormat="sensor@1")[0]["quality"] == 1
     (said,) = caplog.messages
     assert "'temperature_k' is null for 1 of 1 records, whose formats lack it" in said
-    assert "'place' is null for 1 of 1 records, which lose it on the way to the wanted type" in said
+    assert "'place' is null for 1 of 1 records, which lose it on the way to the reader schema" in said
     made = columns(a=LongType(), b=LongType())
     assert refused(tmp_path, schema=made, transform="{ output.a = input.id; }").field == "$.b"
 

@@ -82,7 +82,7 @@ def options() -> str:
     of_pbio, of_bp5 = ({entry.name: entry for entry in fields(table)} for table in (Options, Bp5Options))
     for name in of_pbio | of_bp5:
         if name in TOPICS:
-            lines += ["", f"## {TOPICS[name]}", "", "| option | default | value | applies to | meaning |"]
+            lines += ["", f"## {TOPICS[name]}", "", "| option | meaning | default | value | applies to |"]
             lines.append("| --- | --- | --- | --- | --- |")
         pbio, bp5 = of_pbio.get(name), of_bp5.get(name)
         entry = pbio or bp5
@@ -92,8 +92,8 @@ def options() -> str:
             assert (bp5.default, bp5.metadata["parse"].__doc__) == (entry.default, entry.metadata["parse"].__doc__)
             scopes.append("bp5: " + ", ".join(scope for scope in READS if scope in bp5.metadata["scopes"]))
             meaning += "" if bp5.metadata["doc"] == meaning else f" **BP5:** {bp5.metadata['doc']}"
-        cells = (f"`{option_name(name)}`", _default(entry.default), entry.metadata["parse"].__doc__, "; ".join(scopes))
-        lines.append(f"| {' | '.join(cells)} | {meaning} |")
+        cells = (meaning, _default(entry.default), entry.metadata["parse"].__doc__, "; ".join(scopes))
+        lines.append(f"| `{option_name(name)}` | {' | '.join(cells)} |")
     return "\n".join(lines) + "\n"
 
 

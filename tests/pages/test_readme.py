@@ -48,6 +48,7 @@ def test_commands_and_then_examples_run(clone: Path) -> None:
     assert "make test" in commands
     run(["sh", "-ec", commands.replace("make test", "make help | grep 'make test'")], clone)  # this is `make test`
     run([sys.executable, "-c", "".join(text for language, text in BLOCKS if language == "python")], clone)
+    assert (clone / "load.png").read_bytes().startswith(b"\x89PNG")
 
 
 def test_the_figures_are_those_of_the_page_on_performance() -> None:

@@ -83,7 +83,7 @@ def option_facts():
     (page,) = TREE.glob("docs/**/options.md")
     for line in page.read_text("utf-8").splitlines():
         if line.startswith("| `"):
-            name, default, values, applies = (cell.strip() for cell in line.split("|")[1:5])
+            name, _, default, values, applies = (cell.strip() for cell in line.split("|")[1:-1])
             words = re.findall(r"`(\w+)`", values) if values.startswith("`") else []
             facts = words + [f"default {default.strip('`')}"] * bool(default)
             of_pbio, _, of_bp5 = applies.partition("bp5: ")

@@ -13,6 +13,7 @@ from pathlib import Path
 import typer.main
 
 import pbio_spark
+from pbio_spark.formats.c.header import CLists
 
 PACKAGES = ("pbio_spark", "ecode", "morph")
 TREE = Path(pbio_spark.__file__).parents[1]
@@ -38,7 +39,7 @@ def signature_facts(thing):
         return
     for place, one in enumerate(inspect.signature(thing).parameters.values()):
         if keys := re.fullmatch(r"Unpack\[(\w+)\]", str(one.annotation)):
-            homes = (vars(inspect.getmodule(home)) for home in (pbio_spark.Modulator, thing))
+            homes = (vars(inspect.getmodule(home)) for home in (pbio_spark.Modulator, CLists, thing))
             yield from ChainMap(*homes)[keys[1]].__annotations__
         elif one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD):
             yield one.kind.description

@@ -7,7 +7,7 @@ doctor        checks of Java, Spark, the workers' Python and the adapter
 table         what it shares with the source "bp5"
 adapter       the optional JVM adapter, for pushdown
 hadoop        Hadoop's settings without the adapter
-reader        reading files as a batch
+reader        reading files, channels or BP5 folders as a batch
 being_read    the files that a query reads, so that it cannot overwrite them
 stream        reading files, channels or BP5 folders as a stream
 writer        writing a folder

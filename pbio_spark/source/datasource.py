@@ -6,12 +6,13 @@ Light to import, since Spark imports it in processes that may never use it; the 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import check_known, parse_options, paths_of, space_of
+from pbio_spark.source.reader import BatchReader
 from pbio_spark.source.reason_first import says_reason_first
 from pbio_spark.source.table import TableSource
 
@@ -23,9 +24,7 @@ if TYPE_CHECKING:
     from pbio_spark.options.options import Options
     from pbio_spark.pushdown.pruning import Pushdown
     from pbio_spark.scan.follower import Follower
-    from pbio_spark.source.channels.reader import ChannelReader
     from pbio_spark.source.channels.writer import ChannelStreamWriter, ChannelWriter
-    from pbio_spark.source.reader import PbioReader
     from pbio_spark.source.writer import PbioWriter
 
 
@@ -56,31 +55,35 @@ class PbioDataSource(TableSource):
     def chosen_columns(self) -> Sequence[str]:
         return self._reading.columns
 
-    def plan(self, table: pa.Schema, pushdown: Pushdown, snapshot: Any) -> PbioReader | ChannelReader:
-        from pbio_spark.scan.planning import files_to_read, scan_files
-        from pbio_spark.source.reader import PbioReader
+    def plan(self, table: pa.Schema, pushdown: Pushdown, snapshot: Any) -> BatchReader:
+        from pbio_spark.scan.planning import files_to_read, plan_partitions, scan_files
+        from pbio_spark.scan.splits import read_splits, scan_to_plan
 
         check_known(self.options, Scope.READ)
         options, is_projection = self._reading, self._inferred is None
         parallelism = 0 if self.relayed is None else self.relayed.parallelism
         if options.reads_channels:
-            from pbio_spark.source.channels.reader import ChannelReader
+            from pbio_spark.scan.channels.plan import plan_batch
 
             root = space_of(self.options)
-            return ChannelReader(
-                root,
-                options,
-                table,
-                is_projection=is_projection,
-                pushdown=pushdown,
-                latest=snapshot,
-                parallelism=parallelism,
+            read, readings, end = plan_batch(
+                root, options, table, pushdown, snapshot, parallelism, is_projection=is_projection
             )
+            return BatchReader(read, [(one, ()) for one in readings], sum(one.bytes for one in readings), end)
         scan = self._scan
         if scan is None:
             files = files_to_read(paths_of(self.options), options) if snapshot is None else snapshot
             scan = scan_files(files, options, table, pushdown)
-        return PbioReader(scan, table, is_projection=is_projection, pushdown=pushdown, parallelism=parallelism)
+        plan = scan_to_plan(scan, table, is_projection=is_projection, pushdown=pushdown)
+        found = plan_partitions(scan.files, scan.outlines, scan.options, plan, parallelism)
+        tasks = [(splits, [split.file.path for split in splits]) for splits in found]
+        paths = {path for _, its in tasks for path in its}
+        if spared := [file.path for file in scan.files if file.size and file.path not in paths]:
+            # The first task notes the files that the query need not read.
+            tasks = tasks or [((), [])]
+            tasks[0][1].extend(spared)
+        size = sum(split.bytes for splits in found for split in splits)
+        return BatchReader(partial(read_splits, plan, options=scan.options), tasks, size, scan.files)
 
     def streamReader(self, schema: StructType) -> DataSourceStreamReader:  # noqa: N802 - Spark's name
         from pbio_spark.source.stream import stream_reader

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from copy import copy
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from pyspark.sql.datasource import DataSource, DataSourceReader
+from pyspark.sql.datasource import DataSource
 
 from pbio_spark.errors import PbioError
 from pbio_spark.source.hadoop import complete
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
     from pbio_spark.pushdown.pruning import Pushdown
     from pbio_spark.source.adapter.relay import Relayed
+    from pbio_spark.source.reader import BatchReader
 
 
 class TableSource(DataSource):
@@ -57,8 +58,8 @@ class TableSource(DataSource):
         """The columns that options choose; none for all."""
         raise NotImplementedError
 
-    def plan(self, table: pa.Schema, pushdown: Pushdown, snapshot: Any) -> DataSourceReader:
-        """The reader, with its `size` in bytes, and a `snapshot` with which a later one reads the same data."""
+    def plan(self, table: pa.Schema, pushdown: Pushdown, snapshot: Any) -> BatchReader:
+        """The reader; `snapshot` is that of an earlier one, or None."""
         raise NotImplementedError
 
     def schema(self) -> StructType:
@@ -72,7 +73,7 @@ class TableSource(DataSource):
         self._inferred = StructType.fromJson(json.loads(arrow_to_spark_json(table)))
         return StructType.fromJson(json.loads(arrow_to_spark_json(chosen(table, names)))) if names else self._inferred
 
-    def reader(self, schema: StructType) -> DataSourceReader:
+    def reader(self, schema: StructType) -> BatchReader:
         from pbio_spark.pushdown.pruning import Pushdown
         from pbio_spark.source.arrow import spark_to_arrow
 

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
+import json
 import math
 from decimal import Decimal
 from typing import Any
 
 import pyarrow as pa
+from pyspark.sql.datasource import CaseInsensitiveDict
 
-from pbio_spark.options.options import Scope
-from pbio_spark.scan.bp5.options import parse_bp5_options
-from pbio_spark.scan.bp5.plan import scan_to_schema
-from pbio_spark.scan.bp5.scan import scan_datasets
-from pbio_spark.source.bp5.reader import Bp5Reader
+from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.source.bp5.datasource import Bp5DataSource
+from pbio_spark.source.reader import BatchReader
 
 
 def spelled(value: Any) -> Any:
@@ -30,14 +30,17 @@ def spelled(value: Any) -> Any:
     return value
 
 
+def plan(*paths: object, schema: pa.Schema | None = None, **options: object) -> tuple[BatchReader, pa.Schema]:
+    """The reader that `spark.read.format("bp5")` makes, and its columns."""
+    given = {name: str(value) for name, value in options.items()}
+    source = Bp5DataSource(CaseInsensitiveDict({**given, "paths": json.dumps(list(map(str, paths)))}))
+    schema = source.infer() if schema is None else schema
+    return source.plan(schema, Pushdown(schema), None), schema
+
+
 def read(*paths: object, schema: pa.Schema | None = None, **options: object) -> pa.Table:
     """What `spark.read.format("bp5")` reads, without Spark: all batches that its tasks would make, in order."""
-    parsed = parse_bp5_options({name: str(value) for name, value in options.items()}, Scope.READ)
-    scan = scan_datasets([str(path) for path in paths], parsed)
-    if schema is None:
-        scan = scan.surveyed()
-        schema = scan_to_schema(scan)
-    reader = Bp5Reader(scan, schema)
+    reader, schema = plan(*paths, schema=schema, **options)
     batches = [batch for partition in reader.partitions() for batch in reader.read(partition)]
     assert all(batch.schema.equals(schema) for batch in batches)
     return pa.Table.from_batches(batches, schema)

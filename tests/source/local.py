@@ -11,7 +11,7 @@ from pyspark.sql.datasource import CaseInsensitiveDict
 from pyspark.sql.types import StructType
 
 from pbio_spark.source.datasource import PbioDataSource
-from pbio_spark.source.reader import PbioReader
+from pbio_spark.source.reader import BatchReader
 
 
 def source(*paths: Path | str, **options: Any) -> PbioDataSource:
@@ -22,7 +22,7 @@ def source(*paths: Path | str, **options: Any) -> PbioDataSource:
     return PbioDataSource(CaseInsensitiveDict({**given, **where}))
 
 
-def plan(*paths: Path | str, schema: StructType | None = None, **options: Any) -> PbioReader:
+def plan(*paths: Path | str, schema: StructType | None = None, **options: Any) -> BatchReader:
     """The reader as the driver makes it."""
     data_source = source(*paths, **options)
     inferred = schema or data_source.schema()
@@ -34,7 +34,7 @@ def load(*paths: Path | str, schema: StructType | None = None, **options: Any) -
     return [row for batch in batches(plan(*paths, schema=schema, **options)) for row in batch.to_pylist()]
 
 
-def batches(reader: PbioReader) -> list[pa.RecordBatch]:
+def batches(reader: BatchReader) -> list[pa.RecordBatch]:
     found = []
     for partition in reader.partitions():
         task, place = pickle.loads(pickle.dumps((reader, partition)))

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import logging
 import time
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import chain
 
 import pyarrow as pa
@@ -14,10 +15,12 @@ import pyarrow as pa
 from morph import Rejection
 from pbio_spark.channels import (
     EVENT_TYPE,
+    OF_BATCHES,
     ChannelInfo,
     DataFiles,
     Footers,
     Piece,
+    Position,
     Stretch,
     channel_format,
     stored_format,
@@ -49,6 +52,8 @@ from pbio_spark.scan.query.schema import announce, infer_schema, new_format
 from pbio_spark.scan.query.unfilled import Unfilled
 from pbio_spark.scan.splits import gather
 from pbio_spark.scan.tasks import count_tasks, shared_out
+
+_log = logging.getLogger("pbio_spark.source")
 
 NEAR = 64 << 10
 """The most bytes between two groups that are read rather than skipped."""
@@ -265,6 +270,42 @@ class ChannelPlanner:
             yield last, Stretch.of(together, names)
 
 
+def plan_batch(
+    root: str,
+    options: Options,
+    schema: pa.Schema,
+    pushdown: Pushdown,
+    latest: Position | None,
+    parallelism: int,
+    *,
+    is_projection: bool,
+) -> tuple[Callable[[TaskReading], Iterator[pa.RecordBatch]], list[TaskReading], Position]:
+    """What reads a task of a batch, its tasks, and the end of the log. Raises what `ChannelLog` and the planner raise.
+
+    Args:
+        latest: the end of the log when the DataFrame was first read.
+    """
+    channels = ChannelLog(root, options, OF_BATCHES)
+    try:
+        latest = channels.end if latest is None else latest
+        planner = ChannelPlanner(channels, options, schema, is_projection=is_projection, pushdown=pushdown)
+        said = options.ending_offsets
+        end = latest if isinstance(said, str) else Position(*said)
+        first = channels.first("earliest")
+        if isinstance(options.starting_offsets, tuple) and not isinstance(said, str) and end < first.position:
+            reason = f"endingOffsets {end} comes before startingOffsets {first.position}"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint="exchange the two")
+        tasks = planner.partitions(channels.pieces(first, end), parallelism=parallelism)
+    except BaseException:
+        if channels.eager is not None and channels.eager.is_new:
+            channels.eager.leave()
+        raise
+    if channels.eager is not None and channels.eager.is_new:
+        _log.warning("%s: sources run this code for %r from now on, so it has no events yet", root, options.channel)
+    plans = dict(enumerate(planner.plans))
+    return partial(read_stretches, root, plans, fail_on_loss=options.fail_on_data_loss), tasks, latest
+
+
 def _with_request(plan: ReadPlan, request: Request | None) -> ReadPlan:
     return replace(plan, selection=replace(plan.selection, request=request))
 
@@ -341,6 +382,4 @@ def read_stretches(
         rows += batch.num_rows
         yield batch
     took = 1000 * (time.monotonic() - began)
-    logging.getLogger("pbio_spark.source").info(
-        "read %d events, %d stretches in %d ms", rows, len(reading.stretches), took
-    )
+    _log.info("read %d events, %d stretches in %d ms", rows, len(reading.stretches), took)

@@ -4,19 +4,20 @@ from __future__ import annotations
 
 import json
 import pickle
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from decimal import Decimal
+from functools import partial
 from typing import Any
 
 import pyarrow as pa
-from pyspark.sql.datasource import DataSourceReader, InputPartition
 from pyspark.sql.types import StructType
 
 from pbio_spark.pushdown.binding import find_column
 from pbio_spark.pushdown.predicates import Condition, Predicate, all_of, any_of, compared, negated
 from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.source.arrow import spark_to_arrow
+from pbio_spark.source.reader import BatchReader
 from pbio_spark.source.table import TableSource
 
 _OPS = {"IN": "in", "IS_NULL": "is null", "IS_NOT_NULL": "is not null", "STARTS_WITH": "starts with"}
@@ -68,9 +69,13 @@ class Relayed:
         predicate = all_of(_predicate(said, table) for said in self.filters)
         return Pushdown(pa.schema([]) if self.is_count or self.is_empty else spark_to_arrow(result), predicate)
 
-    def reader(self, inner: DataSourceReader) -> DataSourceReader:
-        note = InputPartition((f"size={inner.size};", inner.snapshot if self.keeps_snapshot else None))
-        return _Reader(inner, self.limit, self.is_count, self.is_empty, note)
+    def reader(self, inner: BatchReader) -> BatchReader:
+        """Applies the limit or the count. Its last partition is a note, which the adapter reads and takes away."""
+        note: Any = (f"size={inner.size};", inner.snapshot if self.keeps_snapshot else None)
+        # Spark adds up the counts, and the sum of none would be null.
+        tasks = [*(inner.tasks or [(None, ())] * self.is_count), note]
+        read = partial(_answer, inner.read_task, self.limit, self.is_count, self.is_empty)
+        return BatchReader(read, tasks, inner.size, inner.snapshot)
 
 
 def _predicate(said: list[Any], table: pa.Schema) -> Predicate:
@@ -92,29 +97,15 @@ def _constant(text: str, type_: pa.DataType) -> object:
     return text if pa.types.is_string(type_) else float(text) if pa.types.is_floating(type_) else int(text)
 
 
-class _Reader(DataSourceReader):
-    """Applies the limit or the count. Its last partition is a note, which the adapter reads and takes away."""
-
-    def __init__(
-        self, inner: DataSourceReader, limit: int, is_count: bool, is_empty: bool, note: InputPartition
-    ) -> None:
-        self._inner, self._limit, self._note = inner, limit, note
-        self._is_count, self._is_empty = is_count, is_empty
-
-    def __getstate__(self) -> dict[str, object]:
-        return {**self.__dict__, "_note": None}
-
-    def partitions(self) -> list[InputPartition]:
-        # Spark adds up the counts, and the sum of none would be null.
-        return [*(self._inner.partitions() or [InputPartition(None)] * self._is_count), self._note]
-
-    def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
-        batches = self._inner.read(partition)
-        if self._is_count:
-            return iter([pa.record_batch({"count": [sum(batch.num_rows for batch in batches)]})])
-        if self._is_empty:
-            batches = (pa.record_batch({"none": pa.nulls(batch.num_rows)}) for batch in batches)
-        return iter(batches) if self._limit < 0 else _first(batches, self._limit)
+def _answer(
+    read: Callable[[Any], Iterator[pa.RecordBatch]], limit: int, is_count: bool, is_empty: bool, work: Any
+) -> Iterator[pa.RecordBatch]:
+    batches = iter(()) if work is None else read(work)
+    if is_count:
+        return iter([pa.record_batch({"count": [sum(batch.num_rows for batch in batches)]})])
+    if is_empty:
+        batches = (pa.record_batch({"none": pa.nulls(batch.num_rows)}) for batch in batches)
+    return batches if limit < 0 else _first(batches, limit)
 
 
 def _first(batches: Iterable[pa.RecordBatch], rows: int) -> Iterator[pa.RecordBatch]:

@@ -1,5 +1,4 @@
 """The Spark data source "bp5".
 
 datasource  `Bp5DataSource`, which Spark calls
-reader      reading as a batch
 """

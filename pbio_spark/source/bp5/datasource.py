@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import paths_of
+from pbio_spark.source.reader import BatchReader
 from pbio_spark.source.reason_first import says_reason_first
 from pbio_spark.source.table import TableSource
 
@@ -20,7 +21,6 @@ if TYPE_CHECKING:
     from pbio_spark.pushdown.pruning import Pushdown
     from pbio_spark.scan.bp5.options import Bp5Options
     from pbio_spark.scan.follower import Follower
-    from pbio_spark.source.bp5.reader import Bp5Reader
 
 
 @says_reason_first
@@ -48,13 +48,17 @@ class Bp5DataSource(TableSource):
     def chosen_columns(self) -> Sequence[str]:
         return () if self._reading.rows == "elements" else self._reading.columns
 
-    def plan(self, table: pa.Schema, pushdown: Pushdown, snapshot: Any) -> Bp5Reader:
+    def plan(self, table: pa.Schema, pushdown: Pushdown, snapshot: Any) -> BatchReader:
         from pbio_spark.scan.bp5.options import parse_bp5_options
+        from pbio_spark.scan.bp5.plan import looked_at, plan_parts, read_parts, scan_to_wanted
         from pbio_spark.scan.bp5.scan import scan_datasets
-        from pbio_spark.source.bp5.reader import Bp5Reader
 
         options = parse_bp5_options(self.options, Scope.READ)
-        return Bp5Reader(self._scan or snapshot or scan_datasets(paths_of(self.options), options), table, pushdown)
+        scan = looked_at(self._scan or snapshot or scan_datasets(paths_of(self.options), options), table)
+        wanted = scan_to_wanted(scan, table, pushdown=pushdown)
+        tasks = [(parts, [part.dataset.path for part in parts]) for parts in plan_parts(scan, wanted)]
+        size = sum(file.size for file in scan.files)
+        return BatchReader(partial(read_parts, wanted, options=scan.options), tasks, size, scan)
 
     def writer(self, schema: StructType, overwrite: bool) -> NoReturn:
         raise _only_read()

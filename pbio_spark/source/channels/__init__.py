@@ -1,7 +1,4 @@
-"""Channels as tables and streams of Spark.
+"""Publishing Spark's tables and streams to channels.
 
-reader      reading a batch
-writer      tasks' files -> one commit, of a batch or of a micro-batch
-task        the data files of one task, which nothing refers to yet
-background  writes data files while a task continues
+writer  tasks' files -> one commit, of a batch or of a micro-batch
 """

@@ -10,13 +10,8 @@ import pytest
 
 from pbio_spark.bp5.data import flat
 from pbio_spark.bp5.folder import DatasetFolder
-from pbio_spark.options.options import Scope
-from pbio_spark.scan.bp5.options import parse_bp5_options
-from pbio_spark.scan.bp5.plan import scan_to_schema
-from pbio_spark.scan.bp5.scan import scan_datasets
-from pbio_spark.source.bp5.reader import Bp5Reader
 from tests.bp5.test_golden import GOLDEN
-from tests.bp5.values import read
+from tests.bp5.values import plan, read
 
 SETS = dict(
     [
@@ -30,8 +25,7 @@ SETS = dict(
 
 def tasks(path: Path, **options: str) -> list[list[dict[str, Any]]]:
     """The rows of each task."""
-    scan = scan_datasets([str(path)], parse_bp5_options(options, Scope.READ)).surveyed()
-    reader = Bp5Reader(scan, scan_to_schema(scan))
+    reader, _ = plan(path, schema=None, **options)
     return [[row for batch in reader.read(part) for row in batch.to_pylist()] for part in reader.partitions()]
 
 
@@ -61,10 +55,8 @@ def test_a_task_for_blocks_reads_few_files(monkeypatch: pytest.MonkeyPatch) -> N
 
     monkeypatch.setattr(DatasetFolder, "read_into", read_into)
     monkeypatch.setattr("pbio_spark.scan.bp5.plan.OPEN_COST", 0)
-    options = parse_bp5_options({"rows": "blocks", "maxPartitionBytes": "1000", "toStep": "1"}, Scope.READ)
     touched.append(set())
-    scan = scan_datasets([str(GOLDEN / "writers.bp")], options).surveyed()
-    reader = Bp5Reader(scan, scan_to_schema(scan))
+    reader, _ = plan(GOLDEN / "writers.bp", rows="blocks", maxPartitionBytes=1000, toStep=1)
     shares = 0
     for part in reader.partitions():
         touched.append(set())

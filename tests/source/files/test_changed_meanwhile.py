@@ -13,13 +13,11 @@ import pytest
 
 import pbio_spark as pbio
 from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Options
 from pbio_spark.scan import splits
 from pbio_spark.scan.changed import check_planned
 from pbio_spark.scan.listing import ListedFile
 from pbio_spark.scan.outlines import file_to_outline
 from pbio_spark.scan.planning import Split
-from pbio_spark.source.reader import PbioPartition
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import FileWriter
@@ -267,10 +265,9 @@ def test_an_object_is_another_if_its_tag_is(divided: Path, planned: str, found: 
 def test_files_are_compared_whatever_opens_them(divided: Path) -> None:
     reader = plan(divided.parent, maxPartitionBytes="5m")
     last = reader.partitions()[-1]
-    assert isinstance(last, PbioPartition)
     REWRITINGS["another of its size"](divided)
     with pytest.raises(PbioError, match=r"\[PBIO_FILE_CHANGED\]"):
-        list(splits.read_splits(reader._plan, last.splits, Options(), lambda split: splits.open_split(split)))
+        list(reader.read_task(last.value[0], opener=lambda split: splits.open_split(split)))
 
 
 @pytest.mark.parametrize("change", REWRITINGS)

@@ -12,18 +12,18 @@ import pyarrow as pa
 import pytest
 from pyspark.errors import PySparkException
 from pyspark.sql import DataFrame, SparkSession
+from pyspark.sql.types import LongType, StructType
 
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
 from pbio_spark.output.folders import FolderColumns
-from pbio_spark.scan.planning import files_to_read, scan_files
-from pbio_spark.source.reader import PbioPartition, PbioReader
 from pbio_spark.source.writer import PbioWriter, TaskMessage
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import ItemKind, Scanner, decode, read_index
 from pbio_spark.wire.hints.sidecar import outline_from_json, sidecar_path
 from tests.channels.spaces import COUNT, again, values
+from tests.source.local import plan
 
 pytestmark = pytest.mark.spark
 
@@ -181,18 +181,14 @@ def test_files_of_one_block_have_outlines_that_leave_them_out(spark: SparkSessio
     assert not [path for path in small.iterdir() if path.name.endswith(".outline")]
 
     def kept(**options: object) -> tuple[list[int], int]:
-        parsed = Options(filter="{ return input.id >= 19000 && input.id < 19990; }", **options)  # type: ignore[arg-type]
-        reader = PbioReader(
-            scan_files(files_to_read([str(tmp_path)], parsed), parsed),
-            pa.schema([("id", pa.int64())]),
-            is_projection=True,
-        )
-        splits = [split for part in reader.partitions() if isinstance(part, PbioPartition) for split in part.splits]
+        wanted = "{ return input.id >= 19000 && input.id < 19990; }"
+        reader = plan(tmp_path, schema=StructType().add("id", LongType()), filter=wanted, **options)
+        splits = [split for part in reader.partitions() for split in part.value[0]]
         batches = [batch for part in reader.partitions() for batch in reader.read(part)]
         return [value for batch in batches for value in batch["id"].to_pylist()], len(splits)
 
     assert kept() == (list(range(19_000, 19_990)), 1)
-    assert kept(skip_blocks=False) == (list(range(19_000, 19_990)), 3)
+    assert kept(skipBlocks=False) == (list(range(19_000, 19_990)), 3)
 
 
 @pytest.mark.parametrize(

@@ -30,9 +30,9 @@ def space(space: ChannelSpace) -> ChannelSpace:
 
 
 def test_small_groups_are_read_in_one_go_by_one_task(space: ChannelSpace) -> None:
-    assert [len(part.reading.stretches) for part in plan(space.root, channel="counts").partitions()] == [3]
+    assert [len(part.value[0].stretches) for part in plan(space.root, channel="counts").partitions()] == [3]
     space.compact()
-    assert [len(part.reading.stretches) for part in plan(space.root, channel="counts").partitions()] == [1]
+    assert [len(part.value[0].stretches) for part in plan(space.root, channel="counts").partitions()] == [1]
     assert numbers(space) == ALL
     assert load(space.root, channels="counts,readings", startingOffsets="5.0.1")[0]["n"] == 11
 

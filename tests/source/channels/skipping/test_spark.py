@@ -9,7 +9,6 @@ import pytest
 from pyspark.sql import SparkSession
 
 from pbio_spark.channels import ChannelSpace
-from pbio_spark.source.channels.reader import ChannelPartition
 from tests.channels.spaces import COUNT, again
 from tests.source.local import load, plan
 
@@ -32,8 +31,7 @@ def test_what_is_skipped_takes_no_task(counts: ChannelSpace, caplog: pytest.LogC
     caplog.set_level(logging.INFO, "pbio_spark.channels")
     options = {"channel": "counts", "maxPartitionBytes": 2_000, "filter": FILTER}
     (partition,) = plan(counts.root, **options).partitions()
-    assert isinstance(partition, ChannelPartition)
-    ((_, stretch),) = partition.reading.stretches
+    ((_, stretch),) = partition.value[0].stretches
     assert stretch.version == counts.history.catch_up().version
     assert (stretch.runs["stop"] - stretch.runs["first"]).sum() < 40
     assert "the filter skips 9" in caplog.text

@@ -5,19 +5,18 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-import pyarrow as pa
 import pytest
+from pyspark.sql.types import IntegerType, StructType
 
 import pbio_spark as pbio
 from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Options
-from pbio_spark.scan import planning
 from pbio_spark.source import reader as reader_module
-from pbio_spark.source.reader import PbioPartition, PbioReader
+from pbio_spark.source.reader import BatchReader
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.hints.sidecar import read_sidecar, write_sidecar
 from tests.source.files.skipping.made import FORMATS, FS, index
+from tests.source.local import plan
 
 LARGE = [number // 4 for number in range(364, 400)]
 
@@ -33,10 +32,9 @@ def ordered(tmp_path: Path) -> Path:
     return path
 
 
-def reader_of(folder: Path, **options: object) -> PbioReader:
-    parsed = Options(filter="{ return input.a > 90; }", max_partition_bytes=2_000, **options)  # type: ignore[arg-type]
-    scan = planning.scan_files(planning.files_to_read([str(folder)], parsed), parsed)
-    return PbioReader(scan, pa.schema([("a", pa.int32())]), is_projection=True)
+def reader_of(folder: Path, least: int = 90, **options: object) -> BatchReader:
+    given = {"filter": f"{{ return input.a > {least}; }}", "maxPartitionBytes": 2_000, **options}
+    return plan(folder, schema=StructType().add("a", IntegerType()), **given)
 
 
 def test_a_file_without_rows_takes_no_task_and_small_remains_take_one(ordered: Path) -> None:
@@ -45,25 +43,23 @@ def test_a_file_without_rows_takes_no_task_and_small_remains_take_one(ordered: P
             for value in range(300):
                 writer.data(FORMATS[3], {"a": value % 90, "s": "x"})
         index(ordered.parent / f"b{number}.ffs")
-    whole = reader_of(ordered.parent, skip_blocks=False)
+    whole = reader_of(ordered.parent, skipBlocks=False)
     assert len(whole.partitions()) > 20
     few = reader_of(ordered.parent)
     (partition,) = few.partitions()
-    assert isinstance(partition, PbioPartition)
-    assert [(split.file.path, split.start, split.end) for split in partition.splits] == [
+    splits, noted = partition.value
+    assert [(split.file.path, split.start, split.end) for split in splits] == [
         (str(ordered), 0, ordered.stat().st_size)
     ]
-    assert partition.splits[0].bytes < ordered.stat().st_size / 5
-    assert [Path(path).name for path in partition.spared] == [f"b{number}.ffs" for number in range(5)]
+    assert splits[0].bytes < ordered.stat().st_size / 5
+    assert [Path(path).name for path in noted] == ["a.ffs", *(f"b{number}.ffs" for number in range(5))]
     assert [value for batch in few.read(partition) for value in batch["a"].to_pylist()] == LARGE
 
 
 def test_where_all_files_are_spared_one_task_notes_them(ordered: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     noted: list[str] = []
     monkeypatch.setattr(reader_module, "note_files", noted.extend)
-    parsed = Options(filter="{ return input.a > 500; }", max_partition_bytes=1_000)
-    scan = planning.scan_files(planning.files_to_read([str(ordered)], parsed), parsed)
-    reader = PbioReader(scan, pa.schema([("a", pa.int32())]), is_projection=True)
+    reader = reader_of(ordered, 500, maxPartitionBytes=1_000)
     (partition,) = reader.partitions()
     assert list(reader.read(partition)) == []
     assert noted == [str(ordered)]

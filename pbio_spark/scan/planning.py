@@ -26,7 +26,7 @@ from pbio_spark.scan.query.request import is_request
 from pbio_spark.scan.query.schema import check_names, infer_schema, wanted_formats
 from pbio_spark.scan.raw import check_lengths, list_with_layouts
 from pbio_spark.scan.skipping import Pruner, Skip, counted_rows, joined, log_skips, with_skips
-from pbio_spark.scan.tasks import LEAST_BYTES, count_tasks, shared_out
+from pbio_spark.scan.tasks import LEAST_BYTES, count_tasks, filled, shared_out
 from pbio_spark.wire.hints.sidecar import ChecksumBlock, Outline, Point
 
 OPEN_COST = 4 << 20
@@ -133,15 +133,7 @@ def _kept_splits(
 
 def pack(splits: Iterable[Split], options: Options) -> list[tuple[Split, ...]]:
     """Splits in their order, grouped into partitions of about `maxPartitionBytes`."""
-    partitions: list[list[Split]] = []
-    room = 0
-    for split in splits:
-        if split.cost > room or not partitions:
-            partitions.append([])
-            room = (options.max_partition_bytes or PARTITION_BYTES) + OPEN_COST
-        partitions[-1].append(split)
-        room -= split.cost
-    return [tuple(partition) for partition in partitions]
+    return filled(splits, lambda split: split.cost, (options.max_partition_bytes or PARTITION_BYTES) + OPEN_COST)
 
 
 def _splits(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
 
 from pbio_spark.columns import ReadPlan
@@ -34,3 +34,20 @@ def shared_out(items: Sequence[T], sizes: Sequence[int], tasks: int) -> list[lis
         groups.setdefault(min((start + size // 2) * tasks // total, tasks - 1), []).append(item)
         start += size
     return list(groups.values())
+
+
+def filled(items: Iterable[T], size_of: Callable[[T], int], most: int) -> list[tuple[T, ...]]:
+    """Items in their order, in groups of at most that size, or of one item.
+
+    >>> filled([9, 1, 2, 2], int, 4)
+    [(9,), (1, 2), (2,)]
+    """
+    groups: list[list[T]] = []
+    room = 0
+    for item in items:
+        if (size := size_of(item)) > room or not groups:
+            groups.append([])
+            room = most
+        groups[-1].append(item)
+        room -= size
+    return list(map(tuple, groups))

@@ -32,6 +32,7 @@ from pbio_spark.scan.bp5.series import check_records, series_fields, series_kind
 from pbio_spark.scan.partitions import partition_schema, partition_values, with_tested_folders
 from pbio_spark.scan.query.plan import check_special, options_to_pushdown
 from pbio_spark.scan.query.schema import check_names
+from pbio_spark.scan.tasks import filled
 
 PARTITION_BYTES = 128 << 20
 OPEN_COST = 1 << 20
@@ -281,16 +282,8 @@ class _Sized:
 def plan_parts(scan: DatasetScan, wanted: Wanted) -> list[tuple[DatasetPart, ...]]:
     """The parts that tasks read: ranges of steps of about `maxPartitionBytes`; small ones share a part."""
     most = scan.options.max_partition_bytes or PARTITION_BYTES
-    partitions: list[list[DatasetPart]] = []
-    room = 0
-    for sized in _parts(scan, wanted, most):
-        cost = sized.size + OPEN_COST
-        if cost > room or not partitions:
-            partitions.append([])
-            room = most + OPEN_COST
-        partitions[-1].append(sized.part)
-        room -= cost
-    return [tuple(partition) for partition in partitions]
+    tasks = filled(_parts(scan, wanted, most), lambda sized: sized.size + OPEN_COST, most + OPEN_COST)
+    return [tuple(sized.part for sized in task) for task in tasks]
 
 
 def _parts(scan: DatasetScan, wanted: Wanted, most: int) -> Iterator[_Sized]:

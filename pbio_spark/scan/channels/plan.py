@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import time
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -345,21 +346,15 @@ def _share(pieces: Sequence[Piece], most: int) -> list[list[Piece]]:
     All events of a producer are in one partition (DESIGN decision 19). Producers that appear together stay together,
     since their events are adjacent. Events without a producer have no order to keep.
     """
-    sizes: dict[tuple[object, ...], int] = {}
-    owners = [_owner(piece) for piece in pieces]
-    for piece, owner in zip(pieces, owners, strict=True):
-        sizes[owner] = sizes.get(owner, 0) + piece.bytes
-    total = sum(sizes.values())
-    count = -(-total // most)
-    places: dict[tuple[object, ...], int] = {}
-    before = 0
-    for owner, size in sizes.items():
-        places[owner] = (before + size // 2) * count // max(total, 1)
-        before += size
-    partitions: dict[int, list[Piece]] = {}
-    for piece, owner in zip(pieces, owners, strict=True):
-        partitions.setdefault(places[owner], []).append(piece)
-    return [partitions[place] for place in sorted(partitions)]
+    sizes = Counter[tuple[object, ...]]()
+    for piece in pieces:
+        sizes[_owner(piece)] += piece.bytes
+    groups = shared_out(list(sizes), list(sizes.values()), -(-sizes.total() // most))
+    places = {owner: place for place, owners in enumerate(groups) for owner in owners}
+    partitions: list[list[Piece]] = [[] for _ in groups]
+    for piece in pieces:
+        partitions[places[_owner(piece)]].append(piece)
+    return partitions
 
 
 def _owner(piece: Piece) -> tuple[object, ...]:

@@ -98,6 +98,7 @@ if TYPE_CHECKING:
     from pbio_spark.channels.subscribe.reading import EVENT_TYPE as EVENT_TYPE
     from pbio_spark.channels.subscribe.reading import Piece as Piece
     from pbio_spark.channels.subscribe.reading import Stretch as Stretch
+    from pbio_spark.channels.subscribe.reading import neighbours as neighbours
     from pbio_spark.channels.subscribe.skipping import Footers as Footers
     from pbio_spark.channels.subscribe.streams.eager_stream import OF_BATCHES as OF_BATCHES
     from pbio_spark.channels.subscribe.streams.eager_stream import EagerStream as EagerStream

@@ -18,7 +18,7 @@ import pyarrow as pa
 from pbio_spark.channels.commits.checked import PUT_BACK
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.subscribe.reading import Piece, Stretch, read_stretch
+from pbio_spark.channels.subscribe.reading import Piece, Stretch, neighbours, read_stretch
 from pbio_spark.columns import ReadPlan
 from pbio_spark.errors import PbioError
 from pbio_spark.wire import MAGIC
@@ -45,7 +45,7 @@ def read_together(
     Returns:
         Batches, and for each row the number of its piece. None if the groups must be read one by one.
     """
-    parts = _parts(pieces)
+    parts = neighbours(pieces, NEAR)
     try:
         if folder.is_local:
             data = [_read(folder, part) for part in parts]
@@ -64,18 +64,6 @@ def read_together(
         return [_split(batch) for batch in read_stretch(plan, stretch, io.BytesIO(b"".join(events)), "")]
     except (PbioError, FileNotFoundError):
         return None
-
-
-def _parts(pieces: Sequence[Piece]) -> list[list[Piece]]:
-    """Pieces grouped with their neighbours in the file."""
-    parts: list[list[Piece]] = []
-    for piece in pieces:
-        last = parts[-1][-1] if parts else None
-        if last is not None and last.path == piece.path and 0 <= piece.start - last.end <= NEAR:
-            parts[-1].append(piece)
-        else:
-            parts.append([piece])
-    return parts
 
 
 def _read(folder: Folder, part: Sequence[Piece]) -> bytes:

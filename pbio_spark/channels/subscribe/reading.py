@@ -389,3 +389,15 @@ class EventMaker(BatchMaker):
             "published": lambda: pa.array(runs["published"][run]).cast(_TIME),
             "derivation_version": lambda: pa.array(runs["derivation"][run], mask=runs["derivation"][run] == NO_NUMBER),
         }
+
+
+def neighbours(pieces: Iterable[Piece], near: int) -> list[list[Piece]]:
+    """Pieces grouped with their neighbours in the file, at most `near` bytes apart."""
+    parts: list[list[Piece]] = []
+    for piece in pieces:
+        last = parts[-1][-1] if parts else None
+        if last is not None and last.path == piece.path and 0 <= piece.start - last.end <= near:
+            parts[-1].append(piece)
+        else:
+            parts.append([piece])
+    return parts

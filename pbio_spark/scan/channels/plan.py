@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from itertools import chain
+from itertools import chain, groupby
 
 import pyarrow as pa
 
@@ -24,6 +24,7 @@ from pbio_spark.channels import (
     Position,
     Stretch,
     channel_format,
+    neighbours,
     stored_format,
 )
 from pbio_spark.columns import (
@@ -256,19 +257,9 @@ class ChannelPlanner:
 
     def _stretches(self, pieces: Sequence[Piece]) -> Iterator[tuple[int, Stretch]]:
         names = {info.id: info.name for info in self._log.infos.values()}
-        together: list[Piece] = []
-        last = -1
-        for piece in pieces:
-            number = self._numbers[self._log.infos[piece.group.channel].format]
-            if together and not (
-                number == last and piece.path == together[-1].path and 0 <= piece.start - together[-1].end <= NEAR
-            ):
-                yield last, Stretch.of(together, names)
-                together = []
-            together.append(piece)
-            last = number
-        if together:
-            yield last, Stretch.of(together, names)
+        for number, run in groupby(pieces, lambda piece: self._numbers[self._log.infos[piece.group.channel].format]):
+            for together in neighbours(run, NEAR):
+                yield number, Stretch.of(together, names)
 
 
 def plan_batch(

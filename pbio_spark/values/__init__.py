@@ -4,6 +4,7 @@ rules        the table: which values a column takes, and how JSON shows them
 objects      instances of Python types -> dicts
 frames       data frames, structured arrays and streams -> tables
 rows         dicts and tables -> a batch
+lists        flat elements -> nested lists
 python_rows  a batch -> dicts
 shown        one decoded record -> the same dict, without Arrow
 json_lines   lines of JSON <-> dicts

@@ -18,11 +18,11 @@ from pbio_spark.bp5.meta.index import Step
 from pbio_spark.bp5.meta.metadata import Array, Located
 from pbio_spark.bp5.meta.variables import Shape
 from pbio_spark.bp5.rows.arrow.leaves import leaf_of, natural_type
-from pbio_spark.bp5.rows.arrow.nested import nest, validity_of
 from pbio_spark.bp5.rows.finish import finish, narrowed
 from pbio_spark.bp5.rows.survey import chunks, halves
 from pbio_spark.bp5.rows.wanted import ColumnOf, DatasetPart, Wanted
 from pbio_spark.errors import PbioError
+from pbio_spark.values.lists import bitmap, nest
 
 VALUES = ("min", "max", "value")
 HEAD = 64
@@ -166,19 +166,17 @@ def _column(
             lengths = np.full(len(blocks), blocks.dimensions)
             has = np.full(len(blocks), name == "count" or blocks.variable.shape is not Shape.LOCAL_ARRAY)
             values = narrowed(pa.array(flat), pa.field(column.name, want.value_type))
-            return nest(values, [lengths], [want, want.value_type], has)
+            return nest(values, [lengths], want, has)
         case "min" | "max":
             values = blocks.least if name == "min" else blocks.most
             if values is None:
                 return pa.nulls(len(blocks), want)
             # For a block without elements, a writer stores the bounds that it began with.
-            return _leaf(values, part, wanted, blocks, want, validity_of(blocks.elements > 0))
+            return _leaf(values, part, wanted, blocks, want, bitmap(blocks.elements > 0))
     alone = replace(blocks, variable=blocks.variable._replace(shape=Shape.LOCAL_ARRAY))
     dataset = part.dataset
     elements = read_arrays(folder, alone, located.steps, dataset.kind(blocks.variable), dataset.order)
-    return nest(
-        _leaf(elements.data, part, wanted, blocks, want.value_type), [blocks.elements], [want, want.value_type], None
-    )
+    return nest(_leaf(elements.data, part, wanted, blocks, want.value_type), [blocks.elements], want, None)
 
 
 def _leaf(

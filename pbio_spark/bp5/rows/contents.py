@@ -17,9 +17,9 @@ from pbio_spark.bp5.meta.metadata import Array, Located
 from pbio_spark.bp5.meta.scalars import Scalars, lowest, read_scalars
 from pbio_spark.bp5.meta.variables import STRING, Shape
 from pbio_spark.bp5.rows.arrow.leaves import kind_of_scaled, leaf_of, scaled
-from pbio_spark.bp5.rows.arrow.nested import list_levels, nest, shape_lengths, validity_of
 from pbio_spark.bp5.rows.wanted import ColumnOf, DatasetPart, Wanted
 from pbio_spark.errors import PbioError
+from pbio_spark.values.lists import bitmap, list_levels, nest, shape_lengths
 
 
 @dataclass
@@ -86,7 +86,7 @@ def _scalars(scalars: Scalars, rows: int, want: pa.DataType, wanted: Wanted, par
         if variable.type == STRING:
             values[:] = None
         values[scalars.row] = scalars.values
-        return leaf(scaled(_native(values), scale), validity_of(present))
+        return leaf(scaled(_native(values), scale), bitmap(present))
     types = list_levels(want, 1, variable.name)
     leaf = leaf_of(shown, variable, types[1], wanted.unsigned_long_as)
     writers = np.zeros(rows, np.int64)
@@ -98,7 +98,7 @@ def _scalars(scalars: Scalars, rows: int, want: pa.DataType, wanted: Wanted, par
     has = np.zeros(len(values), np.bool_)
     place = first[scalars.row] + scalars.writer
     values[place], has[place] = scalars.values, True
-    return nest(leaf(scaled(_native(values), scale), validity_of(has)), [writers], types, writers > 0)
+    return nest(leaf(scaled(_native(values), scale), bitmap(has)), [writers], types[0], writers > 0)
 
 
 def _native(values: Array) -> Array:
@@ -121,8 +121,10 @@ def _arrays(
     leaf = leaf_of(kind_of_scaled(kind, scale), variable, types[-1], wanted.unsigned_long_as)
     elements = read_arrays(folder, blocks, steps, kind, part.dataset.order, marks=wanted.uncovered == "null")
     covered = None if elements.covered is None else elements.covered.astype(np.bool_)
-    values = leaf(scaled(elements.data, scale), validity_of(covered))
+    values = leaf(scaled(elements.data, scale), bitmap(covered))
     if not is_local:
-        return nest(values, shape_lengths(np.where(blocks.present[:, None], blocks.shape, 0)), types, blocks.present)
+        return nest(
+            values, shape_lengths(np.where(blocks.present[:, None], blocks.shape, 0).T), types[0], blocks.present
+        )
     each = np.bincount(blocks.row, minlength=rows).astype(np.int64)
-    return nest(values, [each, *shape_lengths(blocks.count)], types, blocks.present)
+    return nest(values, [each, *shape_lengths(blocks.count.T)], types[0], blocks.present)

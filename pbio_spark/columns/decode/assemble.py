@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import pairwise
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, TypeAlias
 
 import numpy as np
 import numpy.typing as npt
@@ -25,6 +24,7 @@ from pbio_spark.columns.decode.plan import (
     Text,
     is_contiguous,
 )
+from pbio_spark.values.lists import bitmap, nest, shape_lengths
 
 if TYPE_CHECKING:
     from pbio_spark.columns.decode.runner import Outputs
@@ -111,7 +111,7 @@ class _Assembler:
             items = self.build(node.item, used, marked, outputs.rows[number])
         if len(node.extents) > 1:
             extents = [outputs.array((number, f"extents{d}"), np.int32, count) for d in range(len(node.extents))]
-            return nested_lists(node.type, extents, valid, items)
+            return nest(items, shape_lengths(extents), node.type, valid)
         return pa.Array.from_buffers(node.type, count, [bitmap(valid), offsets], children=[items])
 
     def _marked(self, marks: Items, used: int, offsets: pa.Buffer, count: int) -> Mask | None:
@@ -191,32 +191,3 @@ def _is_utf8(value: bytes) -> bool:
     except UnicodeDecodeError:
         return False
     return True
-
-
-def nested_lists(
-    type_: pa.DataType, extents: Sequence[npt.NDArray[np.integer[Any]]], valid: Mask | None, items: pa.Array
-) -> pa.Array:
-    """Nested lists: `extents[d]` has the length of dimension d of each array, 0 for an absent one. After a 0 there are
-    no lists, so the extents there may be any numbers."""
-    levels = [extents[0]]
-    counts = np.ones(len(extents[0]), np.int64)
-    for outer, lengths in pairwise(extents):
-        counts *= outer
-        # A dimension has as many lists as the outer dimensions have elements.
-        levels.append(np.repeat(lengths, counts))
-    types = [type_]
-    for _ in extents[1:]:
-        types.append(types[-1].value_type)
-    for list_type, lengths in zip(reversed(types), reversed(levels), strict=True):
-        offsets = np.zeros(len(lengths) + 1, np.int32)
-        np.cumsum(lengths, out=offsets[1:])
-        validity = bitmap(valid) if list_type is type_ else None
-        items = pa.Array.from_buffers(list_type, len(lengths), [validity, pa.py_buffer(offsets)], children=[items])
-    return items
-
-
-def bitmap(mask: npt.NDArray[Any] | None) -> pa.Buffer | None:
-    """Arrow's validity bits; None if everything is valid."""
-    if mask is None or np.count_nonzero(mask) == len(mask):
-        return None
-    return pa.py_buffer(np.packbits(mask, bitorder="little"))

@@ -18,12 +18,12 @@ import pyarrow as pa
 from ecode.columns import Column
 from ecode.columns.column import ITEMS, TARGET
 from ecode.types import INT64, Array, Basic, Default, Field, Kind, Record, Ref, Struct
-from pbio_spark.columns.decode.assemble import bitmap, nested_lists
 from pbio_spark.columns.defaults import default_of
 from pbio_spark.columns.numbers import INT128, Conversion, field_to_conversion
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.mapping import ColumnSpec, FieldRule, Mapped, map_columns, refuse_type
 from pbio_spark.formats.arrow.schema import BINARY, VOID
+from pbio_spark.values.lists import bitmap, nest, shape_lengths
 from pbio_spark.values.rows import columns_to_batch
 
 Mask: TypeAlias = npt.NDArray[np.bool_] | None
@@ -232,7 +232,7 @@ class ProgramOutput:
             part = self._chars(mapped.parts[0], items, lengths, _Place(items, place.struct, None, below))
         else:
             part = self._items(mapped, array, items, _Place(items, place.struct, marks, below))
-        return nested_lists(mapped.arrow, outer, place.present, part)
+        return nest(part, shape_lengths(outer), mapped.arrow, place.present)
 
     def _list(self, mapped: Mapped, array: Array, made: Column, place: _Place) -> pa.Array:
         """An array of one dimension whose offsets the program wrote."""

@@ -12,12 +12,12 @@ from pbio_spark.bp5.folder import DatasetFolder
 from pbio_spark.bp5.meta.stacks import with_dimensions
 from pbio_spark.bp5.meta.variables import STRING, Shape, Variable
 from pbio_spark.bp5.rows.arrow.leaves import kind_of_scaled, leaf_of
-from pbio_spark.bp5.rows.arrow.nested import list_levels
 from pbio_spark.bp5.rows.survey import Survey, element_type
 from pbio_spark.bp5.rows.wanted import ColumnOf, Wanted
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
 from pbio_spark.scan.bp5.scan import DatasetScan, Scanned
+from pbio_spark.values.lists import list_levels
 
 UNIT = 1.0
 """An arbitrary scale: only its effect on the type matters here."""

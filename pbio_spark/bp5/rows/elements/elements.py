@@ -16,7 +16,6 @@ from pbio_spark.bp5.meta.index import Int64s, Step
 from pbio_spark.bp5.meta.metadata import Array
 from pbio_spark.bp5.meta.variables import CHAR, Shape
 from pbio_spark.bp5.rows.arrow.leaves import kind_of_scaled, leaf_of, scaled
-from pbio_spark.bp5.rows.arrow.nested import validity_of
 from pbio_spark.bp5.rows.contents import Content, content_to_column, read_content
 from pbio_spark.bp5.rows.elements.boxes import (
     Bools,
@@ -40,6 +39,7 @@ from pbio_spark.bp5.rows.where import Given, numbers_to_column, scalars_to_colum
 from pbio_spark.bp5.trouble import bad, placed
 from pbio_spark.errors import PbioError
 from pbio_spark.pushdown.predicates import Condition
+from pbio_spark.values.lists import bitmap
 
 Around: TypeAlias = Sequence[tuple[Box, Int64s]]
 """The parts of a box that have chosen elements, and which those are of each part."""
@@ -353,7 +353,7 @@ class _Rows:
         scale = self.part.scales.get(column.variable)
         kind = kind_of_scaled(self.part.dataset.kind(blocks.variable), scale)
         leaf = leaf_of(kind, blocks.variable, want, self.wanted.unsigned_long_as)
-        validity = validity_of(None if covered is None else covered.astype(np.bool_))
+        validity = bitmap(None if covered is None else covered.astype(np.bool_))
         try:
             return leaf(scaled(np.ascontiguousarray(values), scale), validity)
         except PbioError as error:

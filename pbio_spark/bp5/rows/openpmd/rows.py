@@ -15,7 +15,6 @@ from pbio_spark.bp5.meta.index import Int64s
 from pbio_spark.bp5.meta.metadata import Array
 from pbio_spark.bp5.meta.variables import Shape
 from pbio_spark.bp5.rows.arrow.leaves import kind_to_leaf, scaled
-from pbio_spark.bp5.rows.arrow.nested import validity_of
 from pbio_spark.bp5.rows.elements.boxes import Bools, Box, cut, ranges_may_hold, share_of
 from pbio_spark.bp5.rows.elements.reader import ArrayReader, HeldArray, read_small
 from pbio_spark.bp5.rows.finish import finish
@@ -23,6 +22,7 @@ from pbio_spark.bp5.rows.openpmd.columns import Axis, FromArray, Iteration, Orig
 from pbio_spark.bp5.rows.wanted import ColumnOf, DatasetPart, Wanted
 from pbio_spark.bp5.rows.where import Bounds, Given, numbers_to_column
 from pbio_spark.errors import PbioError
+from pbio_spark.values.lists import bitmap
 
 Values = tuple[Array, Bools | None]
 """The values of a column in a box, and which of them a block has."""
@@ -75,7 +75,7 @@ def _damage(part: DatasetPart, iteration: Iteration, wanted: Wanted, error: Pbio
 def _array(values: Values, column: ColumnOf, wanted: Wanted) -> pa.Array:
     try:
         leaf = kind_to_leaf(values[0].dtype, wanted.schema.field(column.name).type, wanted.unsigned_long_as)
-        return leaf(np.ascontiguousarray(values[0]), validity_of(values[1]))
+        return leaf(np.ascontiguousarray(values[0]), bitmap(values[1]))
     except PbioError as error:
         raise error.at(field=column.name) from None
 

@@ -1,25 +1,27 @@
-"""Flat elements and shapes -> nested Arrow lists."""
+"""Flat elements and shapes -> Arrow's nested lists and validity bits."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from itertools import pairwise
 from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
-from pbio_spark.bp5.meta.index import Int64s
 from pbio_spark.errors import PbioError
+
+Lengths = npt.NDArray[np.integer[Any]]
 
 MOST = (1 << 31) - 1
 
 
-def validity_of(present: npt.NDArray[np.bool_] | None) -> pa.Buffer | None:
-    """The validity bitmap of values; None if all are present."""
-    if present is None or present.all():
+def bitmap(mask: npt.NDArray[Any] | None) -> pa.Buffer | None:
+    """Arrow's validity bits; None if everything is valid."""
+    if mask is None or np.count_nonzero(mask) == len(mask):
         return None
-    return pa.py_buffer(np.packbits(present, bitorder="little"))
+    return pa.py_buffer(np.packbits(mask, bitorder="little"))
 
 
 def list_levels(type_: pa.DataType, levels: int, variable: str) -> list[pa.DataType]:
@@ -38,32 +40,34 @@ def list_levels(type_: pa.DataType, levels: int, variable: str) -> list[pa.DataT
     return types
 
 
-def shape_lengths(shape: Int64s) -> list[Int64s]:
-    """The lengths of all lists at each level, of arrays with these shapes.
+def shape_lengths(extents: Iterable[Lengths]) -> list[Lengths]:
+    """The lengths of all lists at each level; `extents` has, for each dimension, its length in each array.
 
-    >>> [level.tolist() for level in shape_lengths(np.array([[2, 3], [1, 2]]))]
+    After a 0 there are no lists, so the extents there may be any numbers.
+
+    >>> [level.tolist() for level in shape_lengths(np.array([[2, 1], [3, 2]]))]
     [[2, 1], [3, 3, 2]]
     """
-    levels: list[Int64s] = []
-    repeats = np.ones(len(shape), np.int64)
-    for dimension in range(shape.shape[1]):
-        levels.append(np.repeat(shape[:, dimension], repeats))
-        repeats = repeats * shape[:, dimension]
+    extents, counts = list(extents), np.ones(1, np.int64)
+    levels = extents[:1]
+    for outer, lengths in pairwise(extents):
+        counts = counts * outer
+        levels.append(np.repeat(lengths, counts))
     return levels
 
 
-def nest(
-    leaf: pa.Array, levels: Sequence[Int64s], types: Sequence[Any], present: npt.NDArray[np.bool_] | None
-) -> pa.Array:
+def nest(leaf: pa.Array, levels: Sequence[Lengths], type_: pa.DataType, present: npt.NDArray[Any] | None) -> pa.Array:
     """Nested lists.
 
     Args:
         leaf: the elements.
         levels: the lengths of the lists at each level, the outermost first.
-        types: those of each level, and of the elements.
+        type_: of the outermost lists.
         present: which of the outermost lists are not null.
     """
-    found = leaf
+    found, types = leaf, [type_]
+    for _ in levels[1:]:
+        types.append(types[-1].value_type)
     for level in reversed(range(len(levels))):
         lengths = levels[level]
         offsets = np.zeros(len(lengths) + 1, np.int64)
@@ -73,6 +77,6 @@ def nest(
             raise PbioError(
                 "PBIO_ARRAY_TOO_LARGE", reason, hint="set maxBatchBytes lower, or read it with rows=elements"
             )
-        buffers = [validity_of(present) if level == 0 else None, pa.py_buffer(offsets.astype(np.int32))]
+        buffers = [bitmap(present) if level == 0 else None, pa.py_buffer(offsets.astype(np.int32))]
         found = pa.Array.from_buffers(types[level], len(lengths), buffers, children=[found])
     return found

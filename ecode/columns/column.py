@@ -10,9 +10,8 @@ import numpy as np
 import numpy.typing as npt
 
 from ecode.errors import ParameterError
-from ecode.interpreter.convert import nest
 from ecode.semantics.arithmetic import plain
-from ecode.semantics.values import zero
+from ecode.semantics.values import nest, zero
 from ecode.typed import Structs, ValueType
 from ecode.types import STRING, Array, Basic, Pointer, Ref, static_count
 

@@ -9,6 +9,7 @@ from typing import Any
 from ecode.errors import ParameterError, TrapKind
 from ecode.interpreter.memory import PointerValue, RecordValue, StringValue, Trapped, fresh
 from ecode.semantics.arithmetic import limits, plain, round_single
+from ecode.semantics.values import nest
 from ecode.suggest import did_you_mean
 from ecode.typed import Structs, ValueType
 from ecode.types import FLOAT32, Array, Basic, Field, Kind, Pointer, Ref, Struct
@@ -234,15 +235,3 @@ def _with_nulls(plain_record: dict[str, Any], struct: Struct) -> dict[str, Any]:
             values = plain_record[field.name]
             plain_record[field.name] = [None if mark else v for v, mark in zip(values, marks[items], strict=True)]
     return plain_record
-
-
-def nest(flat: list[Any], dims: list[int]) -> list[Any]:
-    """A flat row-major list as nested lists.
-
-    >>> nest([1, 2, 3, 4, 5, 6], [2, 3])
-    [[1, 2, 3], [4, 5, 6]]
-    """
-    if len(dims) == 1:
-        return flat
-    width = math.prod(dims[1:])
-    return [nest(flat[i * width : (i + 1) * width], dims[1:]) for i in range(dims[0])]

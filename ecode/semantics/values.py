@@ -6,6 +6,9 @@ pointer is the value that it points to, or None.
 
 from __future__ import annotations
 
+from math import prod
+from typing import Any
+
 from ecode.typed import Structs, ValueType
 from ecode.types import Array, Basic, Kind, Ref, item_type
 
@@ -26,3 +29,15 @@ def zero(type_: ValueType, structs: Structs) -> object:
         case Ref():
             return {field.name: zero(field.type, structs) for field in structs[type_.name].fields}
     return None
+
+
+def nest(flat: list[Any], extents: list[int]) -> list[Any]:
+    """Nested lists from elements in order, the last index fastest.
+
+    >>> nest([1, 2, 3, 4, 5, 6], [2, 3])
+    [[1, 2, 3], [4, 5, 6]]
+    """
+    for level in reversed(range(1, len(extents))):
+        extent = extents[level]
+        flat = [flat[i * extent : (i + 1) * extent] for i in range(prod(extents[:level]))]
+    return flat

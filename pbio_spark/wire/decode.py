@@ -10,6 +10,7 @@ from math import prod
 from operator import itemgetter
 from typing import Any, NoReturn, TypeAlias
 
+from ecode.semantics.values import nest
 from ecode.types import Array, Basic, Kind, Pointer, Ref, Type
 from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format, check_format
@@ -241,18 +242,6 @@ def without_marked(value: Value, marks: Value) -> Value:
     if isinstance(value, list) and isinstance(marks, list):
         return [without_marked(part, mark) for part, mark in zip(value, marks, strict=True)]
     return None if marks else value
-
-
-def nest(flat: list[Value], extents: list[int]) -> list[Value]:
-    """Nested lists from elements in order, the last index fastest.
-
-    >>> nest([1, 2, 3, 4, 5, 6], [2, 3])
-    [[1, 2, 3], [4, 5, 6]]
-    """
-    for level in reversed(range(1, len(extents))):
-        extent = extents[level]
-        flat = [flat[i * extent : (i + 1) * extent] for i in range(prod(extents[:level]))]
-    return flat
 
 
 def empty_lists(extents: list[int]) -> int:

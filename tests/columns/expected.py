@@ -8,10 +8,10 @@ from typing import Any
 
 import pyarrow as pa
 
+from ecode.semantics.values import nest
 from ecode.types import Array, Pointer, Record
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import How, Presentation, SchemaColumn, record_to_columns
-from pbio_spark.wire.decode import nest
 
 EXACT = Context(prec=40)
 

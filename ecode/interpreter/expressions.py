@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import operator
 from collections.abc import Callable
 from typing import Any
 
@@ -20,7 +19,7 @@ from ecode.interpreter.memory import (
     spend,
 )
 from ecode.interpreter.places import address, character, location, moved, position, value_at
-from ecode.semantics.arithmetic import compute, convert, is_floating, limits, round_single, wrap
+from ecode.semantics.arithmetic import OPERATORS, compute, convert, is_floating, limits, round_single, wrap
 from ecode.typed import (
     AddressOf,
     Arithmetic,
@@ -54,15 +53,6 @@ from ecode.typed import (
     value_text,
 )
 from ecode.types import FLOAT64, STRING, Basic, Kind, Pointer
-
-_COMPARE: dict[str, Callable[[Any, Any], bool]] = {
-    "<": operator.lt,
-    "<=": operator.le,
-    ">": operator.gt,
-    ">=": operator.ge,
-    "==": operator.eq,
-    "!=": operator.ne,
-}
 
 
 class Expressions:
@@ -169,10 +159,10 @@ class Expressions:
     def combine(self, op: str, type_: Basic, at: int) -> Callable[[Any, Any], Any]:
         """A binary operator on two values of a type."""
         if is_floating(type_) and op != "/":
-            exact = {"+": operator.add, "-": operator.sub, "*": operator.mul}[op]
+            exact = OPERATORS[op]
             return exact if type_ == FLOAT64 else lambda left, right: round_single(exact(left, right))
         if type_.kind is Kind.INTEGER and op in ("+", "-", "*"):
-            whole = {"+": operator.add, "-": operator.sub, "*": operator.mul}[op]
+            whole = OPERATORS[op]
             low, high = limits(type_)
 
             def wrapped(left: int, right: int) -> int:
@@ -190,7 +180,7 @@ class Expressions:
         return computed
 
     def _compare(self, node: Compare) -> Closure:
-        left, right, compare = self.value(node.left), self.value(node.right), _COMPARE[node.op]
+        left, right, compare = self.value(node.left), self.value(node.right), OPERATORS[node.op]
         if isinstance(node.left.type, Pointer):
             op, at = node.op, node.at
 
@@ -280,4 +270,4 @@ def _compare_pointers(op: str, left: PointerValue | None, right: PointerValue | 
         return int((is_one and left.position == right.position) == (op == "=="))
     if not is_one:
         raise Trapped(TrapKind.INDEX_OUT_OF_RANGE, at)
-    return int(_COMPARE[op](left.position, right.position))
+    return int(OPERATORS[op](left.position, right.position))

@@ -16,7 +16,7 @@ from ecode.types import FLOAT32, FLOAT64, INT32, INT64, UINT32, UINT64, Basic, K
 
 Number = int | float
 
-_AS_IN_PYTHON: dict[str, Callable[[Any, Any], Any]] = {
+OPERATORS: dict[str, Callable[[Any, Any], Any]] = {
     "+": operator.add,
     "-": operator.sub,
     "*": operator.mul,
@@ -136,12 +136,12 @@ def _compute_integer(op: str, left: int, right: int, bits: int) -> int:
             return left << (right & bits - 1)
         case ">>":
             return left >> (right & bits - 1)
-    return int(_AS_IN_PYTHON[op](left, right))
+    return int(OPERATORS[op](left, right))
 
 
 def _compute_floating(op: str, left: float, right: float) -> float:
     if op != "/":
-        return float(_AS_IN_PYTHON[op](left, right))
+        return float(OPERATORS[op](left, right))
     if right != 0:
         return left / right
     if left == 0 or math.isnan(left):
@@ -151,4 +151,4 @@ def _compute_floating(op: str, left: float, right: float) -> float:
 
 def compare(op: str, left: Number, right: Number) -> int:
     """0 or 1; with NaN only `!=` is true."""
-    return int(_AS_IN_PYTHON[op](left, right))
+    return int(OPERATORS[op](left, right))

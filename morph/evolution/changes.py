@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
+from ecode.semantics.arithmetic import limits
 from ecode.types import CHAR, Basic, Field, Kind, Record, Struct, references
 from morph.comparison.convertible import DECIMAL, field_to_look, shape
 from morph.errors import check_pairs
@@ -174,7 +175,7 @@ def _holds(one: Field, other: Field) -> bool:
 
 def _range(field: Field, core: Basic) -> tuple[int, int, int]:
     """The least and the greatest whole number of a field that is exact, and its digits after the point."""
-    logical, bits = field.notes.logical or "", 8 * core.size
+    logical = field.notes.logical or ""
     if logical.startswith(DECIMAL):
         digits = [int(part) for part in logical.removeprefix(DECIMAL).rstrip(")").split(",") if part.isdecimal()]
         if len(digits) == 2 and digits[0] <= 38 >= digits[1]:
@@ -182,4 +183,4 @@ def _range(field: Field, core: Basic) -> tuple[int, int, int]:
             return -most, most, digits[1]
     if core.kind is Kind.BOOLEAN:
         return 0, 1, 0
-    return (-(1 << bits - 1), (1 << bits - 1) - 1, 0) if core.kind is Kind.INTEGER else (0, (1 << bits) - 1, 0)
+    return *limits(core), 0

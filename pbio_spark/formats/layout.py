@@ -14,6 +14,7 @@ from __future__ import annotations
 import re
 from collections.abc import Container, Iterable, Mapping
 
+from ecode.semantics.layout import align
 from ecode.types import STRING, Array, Field, Pointer, Record, Ref, Struct, Type
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.opt_info import notes_to_opt_info, renamed
@@ -70,10 +71,10 @@ def record_to_format(
         end, widest = 0, 1
         for field in structs[name].fields:
             alignment = slot_alignment(field.type, alignments, target)
-            offsets[name, field.name] = _round_up(end, alignment)
+            offsets[name, field.name] = align(end, alignment)
             end = offsets[name, field.name] + slot_size(field.type, lengths, target.pointer_size)
             widest = max(widest, alignment)
-        lengths[name], alignments[name] = _round_up(end, widest), widest
+        lengths[name], alignments[name] = align(end, widest), widest
     layouts = [
         StructLayout(
             struct.name,
@@ -153,7 +154,3 @@ def _element_size(type_: Type, lengths: Mapping[str, int], pointer_size: int) ->
     if isinstance(type_, Ref):
         return lengths.get(type_.name, 0)
     return pointer_size if type_ == STRING else type_.size
-
-
-def _round_up(number: int, multiple: int) -> int:
-    return -(-number // multiple) * multiple

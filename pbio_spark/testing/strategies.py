@@ -16,6 +16,7 @@ from typing import Any
 
 from hypothesis import strategies as st
 
+from ecode.semantics.arithmetic import limits
 from ecode.types import Array, Basic, Field, Kind, Pointer, Record, Ref, Struct, Type, references
 from pbio_spark.formats import Format, StructLayout
 from pbio_spark.formats.body.layouts import layouts_to_body
@@ -220,18 +221,15 @@ def _dims(type_: Type) -> Iterator[int | str]:
 
 def basic_values(type_: Basic) -> st.SearchStrategy[Any]:
     """The values of a basic type; a string may be None."""
-    bits = 8 * type_.size
     match type_.kind:
-        case Kind.INTEGER:
-            return st.integers(-(1 << bits - 1), (1 << bits - 1) - 1)
-        case Kind.UNSIGNED | Kind.CHAR | Kind.ENUMERATION:
-            return st.integers(0, (1 << bits) - 1)
+        case Kind.INTEGER | Kind.UNSIGNED | Kind.CHAR | Kind.ENUMERATION:
+            return st.integers(*limits(type_))
         case Kind.BOOLEAN:
             return st.booleans()
         case Kind.FLOAT if type_.size == 16:
             return st.binary(min_size=16, max_size=16)
         case Kind.FLOAT:
-            return st.floats(width=32 if bits == 32 else 64)
+            return st.floats(width=32 if type_.size == 4 else 64)
         case Kind.STRING:
             return st.none() | st.text(st.characters(exclude_characters="\0", exclude_categories=["Cs"]), max_size=9)
 

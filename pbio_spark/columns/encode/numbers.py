@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import pyarrow as pa
 
-from ecode.types import Basic, Kind, Notes
+from ecode.semantics.arithmetic import limits
+from ecode.types import INT64, UINT64, Basic, Kind, Notes
 from pbio_spark.formats.arrow.schema import TIMES, decimal_type
 
 
@@ -47,16 +48,14 @@ def number_bounds(basic: Basic, load: str) -> tuple[int | None, int | None]:
     """
     if basic.kind is Kind.FLOAT or load in ("bool", "binary"):
         return None, None
-    low, high = _range(basic.kind is Kind.INTEGER, 8 * basic.size)
+    low, high = limits(basic)
     if load == "uint64":
         return (None, None) if high == 2**64 - 1 else (0, high)
     if load == "decimal":
         # Values beyond 64 bits are found separately.
-        least, greatest = _range(high != 2**64 - 1, 64)
+        least, greatest = limits(UINT64 if high == 2**64 - 1 else INT64)
     else:
-        least, greatest = _range(load[0] != "u", int(load.lstrip("uint")))
+        least, greatest = limits(
+            Basic(Kind.UNSIGNED if load[0] == "u" else Kind.INTEGER, int(load.lstrip("uint")) // 8)
+        )
     return low if low > least else None, high if high < greatest else None
-
-
-def _range(is_signed: bool, bits: int) -> tuple[int, int]:
-    return (-(1 << bits - 1), (1 << bits - 1) - 1) if is_signed else (0, (1 << bits) - 1)

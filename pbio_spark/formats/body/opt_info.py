@@ -18,6 +18,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, fields, replace
 from typing import Any, Literal, Never, TypeAlias
 
+from ecode.semantics.arithmetic import limits
 from ecode.types import (
     CHAR,
     NO_NOTES,
@@ -284,8 +285,8 @@ def _fits(value: object, type_: Basic) -> bool:
     """Whether a whole number is a value of that integer type."""
     if not isinstance(value, int) or isinstance(value, bool):
         return False
-    bits = 8 * type_.size - (type_.kind is Kind.INTEGER)
-    return (-(1 << bits) if type_.kind is Kind.INTEGER else 0) <= value < 1 << bits
+    low, high = limits(type_)
+    return low <= value <= high
 
 
 def _bad(reason: str, field: str | None = None) -> Never:

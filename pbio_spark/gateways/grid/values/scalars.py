@@ -18,6 +18,7 @@ from typing import Any
 
 import numpy as np
 
+from ecode.semantics.arithmetic import limits
 from ecode.types import Basic, Kind
 from pbio_spark.gateways.grid.protocol.nodes import to_text
 from pbio_spark.gateways.grid.values.times import text_to_time, time_to_text
@@ -141,8 +142,7 @@ FLOAT32 = ValueSyntax("a number", _read_float32, _write_float32, exact=lambda ex
 
 def integer(type_: Basic) -> ValueSyntax:
     """Whole numbers of a basic type."""
-    bits = 8 * type_.size
-    low, high = (-(1 << bits - 1), (1 << bits - 1) - 1) if type_.kind is Kind.INTEGER else (0, (1 << bits) - 1)
+    low, high = limits(type_)
     make: Callable[[int], Any] = Decimal if type_.kind is not Kind.INTEGER and type_.size == 8 else int
     what = f"a whole number from {low} to {high}"
 

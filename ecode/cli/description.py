@@ -41,7 +41,6 @@ from ecode.types import (
     Ref,
     Struct,
     Type,
-    references,
 )
 
 BASIC: dict[str, Basic] = {
@@ -108,11 +107,4 @@ def _param(given: Mapping[str, Any], structs: Mapping[str, Struct]) -> Param:
 
 def _record(top: Struct, structs: Mapping[str, Struct]) -> Record:
     """A record type with the structures that it refers to."""
-    reached = {top.name: top}
-    waiting = [name for field in top.fields for name in references(field.type)]
-    while waiting:
-        name = waiting.pop()
-        if name not in reached:
-            reached[name] = structs[name]
-            waiting += [inner for field in structs[name].fields for inner in references(field.type)]
-    return Record(tuple(reached.values()))
+    return Record((top, *structs.values())).subrecord(top.name)

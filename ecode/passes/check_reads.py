@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ecode.errors import Category, Diagnostic, diagnostic
+from ecode.passes.check_returns import last_statement
 from ecode.typed import (
     Assign,
     Block,
@@ -62,7 +63,10 @@ class _Reads:
                 if node.otherwise is not None:
                     self.statement(node.otherwise, otherwise)
                 # A branch that returns says nothing about what follows.
-                leaving = [_returns(node.then), node.otherwise is not None and _returns(node.otherwise)]
+                leaving = [
+                    isinstance(last_statement(node.then), Return),
+                    node.otherwise is not None and isinstance(last_statement(node.otherwise), Return),
+                ]
                 both = otherwise if leaving[0] else then if leaving[1] else then & otherwise
                 written |= both
             case Loop():
@@ -101,9 +105,3 @@ class _Reads:
                 return
         for child in children(node):
             self.expression(child, written)
-
-
-def _returns(node: Statement) -> bool:
-    while isinstance(node, Block) and node.statements:
-        node = node.statements[-1]
-    return isinstance(node, Return)

@@ -25,7 +25,7 @@ def check_returns(program: TypedProgram) -> list[Diagnostic]:
     body = program.body
     if program.returns is None or (isinstance(body, Block) and not body.statements):
         return []
-    last = _last(body)
+    last = last_statement(body)
     if _ends(last):
         return []
     message = "the program must end in a return"
@@ -34,14 +34,14 @@ def check_returns(program: TypedProgram) -> list[Diagnostic]:
     return [diagnostic(program.source, last.at, Category.TYPE, message, hint)]
 
 
-def _last(statement: Statement) -> Statement:
+def last_statement(statement: Statement) -> Statement:
     while isinstance(statement, Block) and statement.statements:
         statement = statement.statements[-1]
     return statement
 
 
 def _ends(statement: Statement) -> bool:
-    statement = _last(statement)
+    statement = last_statement(statement)
     match statement:
         case Return() | Goto():
             return True

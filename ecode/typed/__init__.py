@@ -60,9 +60,7 @@ from ecode.typed.statements import StateMachine as StateMachine
 from ecode.typed.statements import Statement as Statement
 from ecode.typed.statements import TypedProgram as TypedProgram
 from ecode.typed.walking import children as children
-from ecode.typed.walking import is_array as is_array
 from ecode.typed.walking import is_of_input as is_of_input
-from ecode.typed.walking import is_record as is_record
 from ecode.typed.walking import place_text as place_text
 from ecode.typed.walking import pointed_variables as pointed_variables
 from ecode.typed.walking import rewritten as rewritten

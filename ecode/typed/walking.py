@@ -8,8 +8,7 @@ from typing import Any, TypeVar, cast
 
 from ecode.environment import Mode
 from ecode.typed.expressions import AddressOf, Expression, Read
-from ecode.typed.places import Element, FieldOf, Local, Parameter, Place, Target, Typed, ValueType, Variable
-from ecode.types import Array, Ref
+from ecode.typed.places import Element, FieldOf, Local, Parameter, Place, Target, Typed, Variable
 
 
 def children(node: Typed) -> Iterator[Typed]:
@@ -99,14 +98,6 @@ def pointed_variables(node: Typed) -> set[Variable]:
     """The variables whose address is taken in a tree."""
     roots = (root(inner.place) for inner in walk(node) if isinstance(inner, AddressOf))
     return {place.variable for place in roots if isinstance(place, Local)}
-
-
-def is_record(type_: ValueType | None) -> bool:
-    return isinstance(type_, Ref)
-
-
-def is_array(type_: ValueType | None) -> bool:
-    return isinstance(type_, Array)
 
 
 def place_text(place: Place) -> str:

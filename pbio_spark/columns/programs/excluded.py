@@ -18,7 +18,7 @@ import pyarrow as pa
 import ecode
 from ecode.analysis.bounds import Bound, program_to_bounds
 from ecode.semantics.arithmetic import limits
-from ecode.typed import FieldOf, Parameter, Read, TypedProgram, walk
+from ecode.typed import FieldOf, Read, TypedProgram, static_path, walk
 from ecode.types import FLOAT32, Array, Basic, Kind, Record
 from morph.transforms import record_to_meaning
 from morph.written import copied_fields
@@ -193,11 +193,8 @@ def _reads(program: TypedProgram, name: str) -> Iterator[tuple[Path, Basic]]:
 
 def _path(place: object, name: str) -> Path:
     """The names that lead to a place in a parameter through structures; () if others do."""
-    path: list[str] = []
-    while isinstance(place, FieldOf):
-        path.append(place.name)
-        place = place.record
-    return tuple(reversed(path)) if isinstance(place, Parameter) and place.param.name == name else ()
+    path = static_path(place) if isinstance(place, FieldOf) else None
+    return path[1:] if path and path[0] == name else ()
 
 
 def _seen(record: Record, path: Path, wanted: Basic, form: Format, names: Names) -> Seen | None:

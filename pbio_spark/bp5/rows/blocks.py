@@ -19,7 +19,7 @@ from pbio_spark.bp5.meta.metadata import Array, Located
 from pbio_spark.bp5.meta.variables import Shape
 from pbio_spark.bp5.rows.arrow.leaves import leaf_of, natural_type
 from pbio_spark.bp5.rows.finish import finish, narrowed
-from pbio_spark.bp5.rows.survey import chunks, halves
+from pbio_spark.bp5.rows.survey import apart, chunks
 from pbio_spark.bp5.rows.wanted import ColumnOf, DatasetPart, Wanted
 from pbio_spark.errors import PbioError
 from pbio_spark.values.lists import bitmap, nest
@@ -55,16 +55,13 @@ def read_block_rows(part: DatasetPart, wanted: Wanted) -> Iterator[pa.RecordBatc
 def _tolerant(
     part: DatasetPart, wanted: Wanted, folder: DatasetFolder, steps: Sequence[Step]
 ) -> Iterator[pa.RecordBatch]:
-    tells = wanted.mode == "PERMISSIVE" and part.is_first_share
+    tells, flatten = wanted.mode == "PERMISSIVE" and part.is_first_share, part.dataset.index.header.flatten
     try:
         located = part.dataset.locate(folder, steps)
     except PbioError as error:
-        if wanted.fails(error):
-            raise
-        if len(steps) > 1 and not part.dataset.index.header.flatten:
-            for step in steps:
-                yield from _tolerant(part, wanted, folder, [step])
-        elif tells:
+        for some in (parts := apart(error, steps, flatten=flatten, fails=wanted.fails)):
+            yield from _tolerant(part, wanted, folder, some)
+        if tells and not parts:
             yield finish({}, [steps[0]], part, wanted, [error])
         return
     found, errors = list[Blocks](), list[PbioError]()
@@ -72,15 +69,9 @@ def _tolerant(
         try:
             blocks = read_blocks(located, name, None, column_major=part.dataset.column_major)
         except PbioError as error:
-            if parts := halves(error, steps, flatten=part.dataset.index.header.flatten):
+            if parts := apart(error, steps, flatten=flatten, fails=wanted.fails):
                 for some in parts:
                     yield from _tolerant(part, wanted, folder, some)
-                return
-            if wanted.fails(error):
-                raise
-            if len(steps) > 1 and not located.flatten:
-                for step in steps:
-                    yield from _tolerant(part, wanted, folder, [step])
                 return
             errors.append(error)
             continue

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Container, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -305,3 +305,14 @@ def plain(value: Any) -> Any:
     if isinstance(value, float) and not math.isfinite(value):
         return str(value)
     return str(value) if isinstance(value, int) and abs(value) >= 1 << 63 else value
+
+
+def apart(
+    error: PbioError, steps: Sequence[Step], *, flatten: bool, fails: Callable[[PbioError], bool]
+) -> list[Sequence[Step]]:
+    """The parts in which to read steps again after an error; none if it is that of one row. Raises it if it `fails`."""
+    if parts := halves(error, steps, flatten=flatten):
+        return parts
+    if fails(error):
+        raise error
+    return [[step] for step in steps] if len(steps) > 1 and not flatten else []

@@ -33,7 +33,7 @@ from pbio_spark.bp5.rows.elements.counted import CountedColumns
 from pbio_spark.bp5.rows.elements.reader import ArrayReader
 from pbio_spark.bp5.rows.elements.units import Unit, as_array, part_of
 from pbio_spark.bp5.rows.finish import finish, narrowed
-from pbio_spark.bp5.rows.survey import chunks, halves
+from pbio_spark.bp5.rows.survey import apart, chunks
 from pbio_spark.bp5.rows.wanted import ColumnOf, DatasetPart, Wanted
 from pbio_spark.bp5.rows.where import Given, numbers_to_column, scalars_to_column
 from pbio_spark.bp5.trouble import bad, placed
@@ -63,16 +63,10 @@ def _tolerant(
     try:
         rows = _Rows(part, wanted, folder, steps, counted)
     except PbioError as error:
-        parts = halves(error, steps, flatten=part.dataset.index.header.flatten)
-        if not parts and wanted.fails(error):
-            raise
-        if parts:
-            for some in parts:
-                yield from _tolerant(part, wanted, folder, some, counted)
-        elif len(steps) > 1 and not part.dataset.index.header.flatten:
-            for step in steps:
-                yield from _tolerant(part, wanted, folder, [step], counted)
-        elif wanted.mode == "PERMISSIVE" and part.is_first_share:
+        parts = apart(error, steps, flatten=part.dataset.index.header.flatten, fails=wanted.fails)
+        for some in parts:
+            yield from _tolerant(part, wanted, folder, some, counted)
+        if not parts and wanted.mode == "PERMISSIVE" and part.is_first_share:
             yield _damage(part, wanted, steps[0], error)
         return
     yield from rows.batches()

@@ -35,7 +35,6 @@ from pbio_spark.wire.encode import encode as encode
 from pbio_spark.wire.hints.index import IndexBlock as IndexBlock
 from pbio_spark.wire.hints.index import IndexCheck as IndexCheck
 from pbio_spark.wire.hints.index import read_block as read_block
-from pbio_spark.wire.hints.index import read_index as read_index
 from pbio_spark.wire.jsonl import items_to_json as items_to_json
 from pbio_spark.wire.jsonl import record_to_json as record_to_json
 from pbio_spark.wire.writer import FileWriter as FileWriter

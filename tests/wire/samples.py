@@ -6,7 +6,7 @@ import io
 
 from ecode.types import CHAR, FLOAT64, INT32, STRING, Array, Field, Pointer, Ref, Struct, record
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.wire import FileWriter, attribute
+from pbio_spark.wire import FileWriter, IndexBlock, IndexCheck, ItemKind, Scanner, attribute, read_block
 
 POINT = record_to_format(record("point", [Field("x", INT32), Field("y", FLOAT64)]), "le64")
 READING = record_to_format(
@@ -41,3 +41,17 @@ def sample(indexed: bool = False) -> bytes:
             writer.data(READING, {"n": i, "v": [0.5] * i or None, "unit": "kPa" * i})
         writer.comment("last")
     return file.getvalue()
+
+
+def blocks_of(data: bytes) -> list[IndexBlock]:
+    """The index blocks of a file. Raises the first thing in which they contradict its items."""
+    scanner = Scanner(data, "f.ffs")
+    index, blocks = IndexCheck(scanner), []
+    for item in scanner.items():
+        for error in index.check(item):
+            raise error
+        if item.kind is ItemKind.INDEX:
+            blocks.append(read_block(scanner, item))
+    for error in index.end(scanner.offset):
+        raise error
+    return blocks

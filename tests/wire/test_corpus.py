@@ -20,12 +20,12 @@ from pbio_spark.wire import (
     encode,
     items_to_json,
     read_block,
-    read_index,
     record_to_json,
 )
 from tests.corpus import expected_items, ffs_files, ffs_json
 from tests.ffs.test_library import stream_to_file
 from tests.wire.json_values import json_to_values
+from tests.wire.samples import blocks_of
 
 FILES = ("generated/*.ffs", "foreign/*.ffs", "golden/file_output.*.bin", "golden/index_output.*.bin")
 STREAMS = "golden/context_test_output.*.bin"
@@ -151,8 +151,8 @@ def test_appending_makes_the_file_that_one_go_makes(path: Path) -> None:
 @pytest.mark.parametrize("path", ffs_files("generated/indexed*.ffs", "golden/index_output.*.bin"))
 def test_index_leads_to_every_item(path: Path) -> None:
     data = path.read_bytes()
-    blocks = read_index(Scanner(data))
-    assert blocks is not None
+    blocks = blocks_of(data)
+    assert blocks
     items = {item.offset: item for item in Scanner(data).items() if item.kind in (ItemKind.FORMAT, ItemKind.DATA)}
     entries = [entry for block in blocks for entry in block.entries]
     assert [(e.offset, e.format_id, e.is_data) for e in entries] == [

@@ -11,23 +11,15 @@ from pbio_spark.errors import PbioError
 from pbio_spark.wire import (
     Attribute,
     FileWriter,
-    IndexBlock,
     ItemKind,
     Scanner,
     attribute,
     attributes_to_bytes,
     items_to_json,
-    read_block,
-    read_index,
 )
-from tests.wire.samples import POINT, READING, sample
+from tests.wire.samples import POINT, READING, blocks_of, sample
 
 VALUES = {"x": 1, "y": 2.0}
-
-
-def blocks_of(data: bytes) -> list[IndexBlock]:
-    scanner = Scanner(data)
-    return [read_block(scanner, item) for item in scanner.items() if item.kind is ItemKind.INDEX]
 
 
 @pytest.mark.parametrize("attributes", [None, [], [attribute("step", 1)], [attribute("name", "x" * 100)]])
@@ -41,13 +33,13 @@ def test_blocks_lead_to_what_follows_them(count: int, attributes: list[Attribute
     data = file.getvalue()
     scanner = Scanner(data)
     items = {item.offset: item for item in scanner.items() if item.kind in (ItemKind.FORMAT, ItemKind.DATA)}
-    blocks = read_index(Scanner(data))
-    assert (blocks is None) == (count == 0)
-    entries = [entry for block in blocks or () for entry in block.entries]
+    blocks = blocks_of(data)
+    assert (not blocks) == (count == 0)
+    entries = [entry for block in blocks for entry in block.entries]
     assert [(e.offset, e.format_id, e.is_data) for e in entries] == [
         (i.offset, i.format_id, i.kind is ItemKind.DATA) for i in items.values()
     ]
-    assert sum(len(block.ordinals) for block in blocks or ()) == count
+    assert sum(len(block.ordinals) for block in blocks) == count
     lists = {e.attributes for e in entries if e.is_data}
     assert lists <= {
         b"" if attributes is None else attributes_to_bytes(attributes, order) for order in ("little", "big")
@@ -191,14 +183,14 @@ def damaged(change: str) -> bytes:
 def test_damage_is_found_and_a_scan_still_reads(change: str) -> None:
     data = damaged(change)
     with pytest.raises(PbioError, match="PBIO_BAD_INDEX") as caught:
-        read_index(Scanner(data, "f.ffs"))
+        blocks_of(data)
     assert caught.value.file == "f.ffs"
     assert caught.value.offset is not None
     assert sum(item.kind is ItemKind.DATA for item in Scanner(data).items()) == 12
 
 
 def test_plain_files_have_no_index() -> None:
-    assert read_index(Scanner(sample())) is None
+    assert blocks_of(sample()) == []
 
 
 def test_empty_attribute_lists_show() -> None:

@@ -19,10 +19,10 @@ from hypothesis import strategies as st
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.testing.strategies import formats, same_values, values
-from pbio_spark.wire import FileWriter, ItemKind, Scanner, decode, encode, items_to_json, read_index, record_to_json
+from pbio_spark.wire import FileWriter, ItemKind, Scanner, decode, encode, items_to_json, record_to_json
 from tests.corpus import ffs_files
 from tests.selection import LONG
-from tests.wire.samples import TREE, sample
+from tests.wire.samples import TREE, blocks_of, sample
 
 SEEDS = range(32)
 DAMAGED = 160_000 if LONG else 1_200
@@ -75,7 +75,7 @@ def read_all(data: bytes) -> None:
     with suppress(PbioError):
         list(items_to_json(Scanner(data)))
     with suppress(PbioError):
-        read_index(Scanner(data))
+        blocks_of(data)
     for indexed in (False, True):
         with suppress(PbioError):
             FileWriter(io.BytesIO(data), indexed=indexed, append=True).close()

@@ -10,9 +10,10 @@ from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
 
 from pbio_spark.testing.strategies import Limits, formats, same_values, values
-from pbio_spark.wire import FileWriter, ItemKind, Scanner, attribute, decode, encode, read_index, record_to_json
+from pbio_spark.wire import FileWriter, ItemKind, Scanner, attribute, decode, encode, record_to_json
 from tests.selection import LONG
 from tests.wire.json_values import json_to_values
+from tests.wire.samples import blocks_of
 
 EXAMPLES = 2000 if LONG else 48
 relaxed = settings(
@@ -55,5 +56,5 @@ def test_files_survive(data: st.DataObject, indexed: bool) -> None:
     scanner = Scanner(file.getvalue())
     items = [item for item in scanner.items() if item.kind is ItemKind.DATA]
     assert [(scanner.format_of(item), scanner.read(item)) for item in items] == written
-    blocks = read_index(Scanner(file.getvalue())) or ()
+    blocks = blocks_of(file.getvalue())
     assert [e.offset for block in blocks for e in block.entries if e.is_data] == [i.offset for i in items if indexed]

@@ -113,47 +113,6 @@ def read_block(scanner: Scanner, item: Item) -> IndexBlock:
     return block_from_bytes(scanner.window.read(item.offset, item.end - item.offset), item.offset, scanner.window.name)
 
 
-def read_index(scanner: Scanner, limit: int | None = None) -> tuple[IndexBlock, ...] | None:
-    """All blocks of an indexed file, found without walking its records; None if it has no index, or more than `limit`.
-
-    The scanner must be at the start of the file. The blocks are not compared with the items.
-
-    Raises:
-        PbioError: PBIO_BAD_INDEX if the chain of blocks is broken or does not reach the end of the file, a block is
-            damaged, or counts records twice or omits some; a sequential scan may still read the file.
-    """
-    window = scanner.window
-    first = next((item for item in scanner.items() if item.kind is not ItemKind.COMMENT), None)
-    if first is None or first.kind is not ItemKind.INDEX:
-        return None
-    size = window.size()
-    blocks = [read_block(scanner, first)]
-    while (offset := blocks[-1].next) != size:
-        if len(blocks) == limit:
-            return None
-        head = window.read(offset, 4)
-        if offset <= blocks[-1].offset or len(head) < 4 or head[0] != ItemKind.INDEX:
-            raise PbioError(
-                "PBIO_BAD_INDEX",
-                f"offset {offset} should hold the next block, but the file ends at {size}",
-                file=window.name,
-                offset=blocks[-1].offset,
-            )
-        length = int.from_bytes(head[1:])
-        blocks.append(block_from_bytes(window.read(offset, length), offset, window.name))
-    ordinal = 0
-    for block in blocks:
-        if block.first != ordinal:
-            raise PbioError(
-                "PBIO_BAD_INDEX",
-                f"the block's first record is {block.first}, not {ordinal}",
-                file=window.name,
-                offset=block.offset,
-            )
-        ordinal = block.ordinals.stop
-    return tuple(blocks)
-
-
 def last_block(scanner: Scanner, end: int) -> range:
     """The bytes of the last index block that starts before `end`, as the chain of blocks says; none without one.
 

@@ -20,10 +20,11 @@ from pbio_spark.options.options import Options
 from pbio_spark.output.folders import FolderColumns
 from pbio_spark.source.writer import PbioWriter, TaskMessage
 from pbio_spark.storage.version import FileVersion
-from pbio_spark.wire import ItemKind, Scanner, decode, read_index
+from pbio_spark.wire import ItemKind, Scanner, decode
 from pbio_spark.wire.hints.sidecar import outline_from_json, sidecar_path
 from tests.channels.spaces import COUNT, again, values
 from tests.source.local import plan
+from tests.wire.samples import blocks_of
 
 pytestmark = pytest.mark.spark
 
@@ -150,7 +151,7 @@ def test_bad_partition_columns(columns: str, reason: str) -> None:
 def test_an_ffs_index(spark: SparkSession, tmp_path: Path) -> None:
     numbers(spark, 30).write.format("pbio").mode("append").option("index", "ffs").save(str(tmp_path))
     (file,) = files_in(tmp_path)
-    blocks = read_index(Scanner(file.read_bytes()))
+    blocks = blocks_of(file.read_bytes())
     assert blocks is not None
     assert blocks[-1].ordinals.stop == 30
     assert records_in(file) == [{"n": n, "t": f"t{n}"} for n in range(30)]

@@ -27,9 +27,9 @@ from pbio_spark.options.from_python import options_to_strings
 from pbio_spark.options.options import Options, Scope, declared_formats
 from pbio_spark.options.parse import parse_options
 from pbio_spark.output.write_format import formats_to_write
+from pbio_spark.scan.query.naming import store_of
 from pbio_spark.scan.query.plan import Coming, QueryPlanner
 from pbio_spark.scan.query.schema import check_names, infer_schema, is_wanted, several_formats
-from pbio_spark.scan.query.store import store_of
 from pbio_spark.source.arrow import spark_to_arrow
 from pbio_spark.source.compat import arrow_function
 from pbio_spark.source.reason_first import reason_first

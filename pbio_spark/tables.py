@@ -41,7 +41,7 @@ from pbio_spark.pushdown.pruning import Pushdown, chosen
 from pbio_spark.scan.outlines import paths_to_formats
 from pbio_spark.scan.planning import files_to_read, plan_partitions, scan_files, scan_to_schema
 from pbio_spark.scan.python_rows import batches_to_rows
-from pbio_spark.scan.query.store import store_of
+from pbio_spark.scan.query.naming import store_of
 from pbio_spark.scan.splits import read_splits, scan_to_plan
 from pbio_spark.storage.errors import into_what_is_there, translated
 from pbio_spark.storage.files import open_to_write

@@ -17,9 +17,8 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.options.options import Options, machine_of, name_of, nulls_of, option_name
 from pbio_spark.scan.listing import ListedFile, list_files
 from pbio_spark.scan.outlines import outline_files, paths_to_formats
-from pbio_spark.scan.query.naming import find_format
+from pbio_spark.scan.query.naming import find_format, store_of
 from pbio_spark.scan.query.schema import check_names, formats_with_records, infer_schema
-from pbio_spark.scan.query.store import store_of
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import AZURE, like, locate
 

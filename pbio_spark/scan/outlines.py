@@ -32,7 +32,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.options.options import Options
 from pbio_spark.scan.listing import ListedFile, list_files
-from pbio_spark.scan.query.store import store_of
+from pbio_spark.scan.query.naming import store_of
 from pbio_spark.scan.raw import raw_outline
 from pbio_spark.storage.compressed import decompressed, frames_of
 from pbio_spark.storage.files import opened_as_stored

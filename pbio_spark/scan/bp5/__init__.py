@@ -6,7 +6,6 @@ scan       paths -> datasets, their content, and the possible columns
 resolve    names given by the user -> names of variables
 elements   rows=elements: the columns of elements
 series     the options species and mesh: the iterations and columns of an openPMD series
-names      the names of added columns, which give way to variables
 selection  the option where -> a compiled program
 fitting    whether variables fit the types of columns
 plan       what to read, and the parts for tasks

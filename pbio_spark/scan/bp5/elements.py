@@ -15,8 +15,7 @@ from pbio_spark.bp5.meta.variables import Shape
 from pbio_spark.bp5.rows.survey import Survey, columns_of
 from pbio_spark.bp5.rows.wanted import ColumnOf
 from pbio_spark.errors import PbioError
-from pbio_spark.scan.bp5.names import free_name
-from pbio_spark.scan.bp5.options import STEP, Bp5Options
+from pbio_spark.scan.bp5.options import STEP, Bp5Options, free_name
 from pbio_spark.scan.bp5.resolve import resolve
 
 MOST_COLUMNS = 4096

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Container, Mapping
 from dataclasses import dataclass, field, fields, replace
 from datetime import tzinfo
 from typing import Any, Literal
@@ -244,3 +244,18 @@ def _with_series(options: Bp5Options) -> Bp5Options:
 def _other_rows(name: str, options: Bp5Options, hint: str) -> PbioError:
     rows = "an openPMD series" if options.rows == "series" else f"rows={options.rows}"
     return PbioError("PBIO_BAD_OPTION", f"option {name!r} does not apply to {rows}", hint=hint)
+
+
+def free_name(name: str, taken: Container[str], asked: Collection[str] = ()) -> str:
+    """The name of a column that the source adds. One that a dataset uses itself gets `_` before it.
+
+    Args:
+        taken: other names, in lower case.
+        asked: the columns of a schema, in lower case. It may have been found when other names were taken.
+
+    >>> free_name("Seed", {"seed", "_seed"}), free_name("step", set(), {"_step"})
+    ('__Seed', '_step')
+    """
+    while name.lower() in taken or (f"_{name}".lower() in asked and f"_{name}".lower() not in taken):
+        name = f"_{name}"
+    return name

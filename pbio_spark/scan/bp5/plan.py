@@ -22,8 +22,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.scan.bp5.elements import check_shapes, element_fields, plan_elements
 from pbio_spark.scan.bp5.fitting import check_blocks, check_fixed, check_variables
-from pbio_spark.scan.bp5.names import free_name
-from pbio_spark.scan.bp5.options import CORRUPT, STEP, Bp5Options
+from pbio_spark.scan.bp5.options import CORRUPT, STEP, Bp5Options, free_name
 from pbio_spark.scan.bp5.pruning import pushed_down, wanted_steps
 from pbio_spark.scan.bp5.resolve import resolve
 from pbio_spark.scan.bp5.scan import DatasetScan, Scanned, is_ignored

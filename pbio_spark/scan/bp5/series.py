@@ -19,8 +19,7 @@ from pbio_spark.bp5.rows.survey import agreed, merged_type
 from pbio_spark.bp5.rows.wanted import Wanted
 from pbio_spark.bp5.trouble import DAMAGE, warn_once
 from pbio_spark.errors import PbioError
-from pbio_spark.scan.bp5.names import free_name
-from pbio_spark.scan.bp5.options import Bp5Options
+from pbio_spark.scan.bp5.options import Bp5Options, free_name
 
 Iterations = tuple[tuple[Iteration, ...], ...]
 """Those of each dataset."""

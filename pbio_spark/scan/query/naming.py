@@ -22,8 +22,9 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import versions
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
+from pbio_spark.formats.store import FormatStore
+from pbio_spark.kafka.stores import open_store
 from pbio_spark.options.options import Options, declared_formats
-from pbio_spark.scan.query.store import store_of
 
 SHOWN = 8
 """The most versions that an error lists."""
@@ -168,3 +169,10 @@ def _bare(record: Record) -> Record:
     """A record type without notes."""
     meant = record_to_meaning(record)
     return Record(tuple(Struct(s.name, tuple(replace(f, notes=NO_NOTES) for f in s.fields)) for s in meant.structs))
+
+
+def store_of(options: Options) -> FormatStore | None:
+    """The format store that options name, if any. Raises what `open_store` raises."""
+    if options.format_store is None:
+        return None
+    return open_store(options.format_store, options.kafka, options.format_wait)

@@ -31,9 +31,9 @@ from pbio_spark.options.options import Options
 from pbio_spark.pushdown.binding import bound
 from pbio_spark.pushdown.predicates import Predicate, all_of
 from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.scan.query.naming import store_of
 from pbio_spark.scan.query.request import options_to_request
 from pbio_spark.scan.query.schema import presentation_of
-from pbio_spark.scan.query.store import store_of
 from pbio_spark.scan.query.unfilled import Unfilled
 
 FUSED, FUSED_COLUMN = 1 << 30, 32 << 20

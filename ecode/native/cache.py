@@ -73,14 +73,7 @@ def save(key: str, kernel: Kernel) -> None:
         return
     content = kernel.symbol.encode() + b"\0" + kernel.code
     try:
-        handle, temporary = tempfile.mkstemp(dir=cache)
-        try:
-            with os.fdopen(handle, "wb") as file:
-                file.write(hashlib.sha256(content).digest() + content)
-            os.replace(temporary, cache / key)
-        except BaseException:
-            os.unlink(temporary)  # of a full disk, for one
-            raise
+        write_whole(cache / key, hashlib.sha256(content).digest() + content)
     except OSError as error:
         _warn(str(error))
 
@@ -93,3 +86,15 @@ def _warn(why: str) -> None:
             "that this user alone can write, or to nothing to do without",
             why,
         )
+
+
+def write_whole(path: Path, content: bytes) -> None:
+    """Write a file that only its owner reads, whole or not at all. Raises OSError."""
+    handle, temporary = tempfile.mkstemp(dir=path.parent)
+    try:
+        with os.fdopen(handle, "wb") as file:
+            file.write(content)
+        os.replace(temporary, path)
+    except BaseException:
+        os.unlink(temporary)  # of a full disk, for one
+        raise

@@ -11,7 +11,6 @@ from __future__ import annotations
 import hashlib
 import logging
 import os
-import tempfile
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
@@ -25,7 +24,7 @@ from typing import BinaryIO
 
 import numpy as np
 
-from ecode.native.cache import folder
+from ecode.native.cache import folder, write_whole
 from pbio_spark.columns import BatchLimits, Chunker, RangeFinder, RawChunker, Resumption
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -312,11 +311,7 @@ def _recall(file: ListedFile) -> Outline | None:
 
 def _remember(file: ListedFile, outline: Outline) -> None:
     with suppress(OSError):
-        path = _memory(file)
-        handle, temporary = tempfile.mkstemp(dir=path.parent)
-        with os.fdopen(handle, "w") as stream:
-            stream.write(outline_to_json(outline))
-        os.replace(temporary, path)
+        write_whole(_memory(file), outline_to_json(outline).encode())
 
 
 def _memory(file: ListedFile) -> Path:

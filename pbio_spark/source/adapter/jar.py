@@ -19,7 +19,7 @@ from py4j.protocol import Py4JError
 from pyspark import SparkContext
 from pyspark.find_spark_home import _find_spark_home
 
-from ecode.native.cache import folder
+from ecode.native.cache import folder, write_whole
 from pbio_spark.errors import PbioError
 from pbio_spark.source.compat import VERSION
 
@@ -36,16 +36,10 @@ def adapter_jar() -> Path:
     if not zipfile.is_zipfile(path):
         content = _jar(relay, columnar)
         try:
-            _save(path, content)
+            write_whole(path, content)
         except OSError:  # a cache that is full or read-only
-            _save(path := Path(tempfile.mkdtemp()) / path.name, content)
+            write_whole(path := Path(tempfile.mkdtemp()) / path.name, content)
     return path
-
-
-def _save(path: Path, content: bytes) -> None:
-    with tempfile.NamedTemporaryFile(dir=path.parent, delete=False) as file:
-        file.write(content)
-    os.replace(file.name, path)
 
 
 def _jar(relay: str, columnar: str) -> bytes:

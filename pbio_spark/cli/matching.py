@@ -13,7 +13,6 @@ from typing import Annotated, Any
 
 import typer
 
-from ecode.suggest import did_you_mean
 from ecode.types import NO_NOTES, Record, references
 from morph import FFS, Policy, Resolution, Resolver, compare, edit_script
 from morph import lineage as graph_to_lineage
@@ -23,10 +22,9 @@ from morph.explain import describe
 from morph.transforms import record_to_meaning
 from pbio_spark.cli.console import Files, each_file, printable, printable_lines, said_type, table
 from pbio_spark.cli.formats import FoundFormats, logical
-from pbio_spark.errors import PbioError
 from pbio_spark.explore.readings import as_read
 from pbio_spark.formats import Format
-from pbio_spark.formats.chosen import split_choice
+from pbio_spark.formats.chosen import only_choice, split_choice, unknown_choice
 from pbio_spark.formats.formats_to_graph import formats_to_graph, versions
 
 RENAMED = "map it with fieldAliases if it means the same in the same unit, else with a transform"
@@ -133,15 +131,7 @@ def lineage(
 
 def one_format(spec: str) -> Format:
     """The one format that the name fits. Raises PBIO_SEVERAL_FORMATS, PBIO_UNKNOWN_FORMAT."""
-    chosen = _chosen(spec)
-    if len(chosen) > 1:
-        raise PbioError(
-            "PBIO_SEVERAL_FORMATS",
-            f"the name fits {len(chosen)} record types",
-            file=split_spec(spec)[0],
-            hint="name one after the path: " + " ".join(f"#{f.id.hex()}" for f in chosen),
-        )
-    return chosen[0]
+    return only_choice(_chosen(spec), "record types", split_spec(spec)[0])
 
 
 def formats_beside(spec: str) -> tuple[Format, ...]:
@@ -173,9 +163,7 @@ def chosen_among(formats: tuple[Format, ...], spec: str) -> list[Format]:
         chosen = [f for f in formats if f.id.hex() in named]
     if not chosen:
         names = list(dict.fromkeys(text for one in types for text in (one.name, one.label)))
-        reason = f"unknown format {which!r}" if names else "the file holds no format"
-        hint = did_you_mean(which, names) or (f"there are: {', '.join(names)}" if names else None)
-        raise PbioError("PBIO_UNKNOWN_FORMAT", reason, file=path, hint=hint)
+        raise unknown_choice(which, names, path)
     return list({record_to_meaning(f.record): f for f in reversed(chosen)}.values())[::-1]
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Sequence
 
 from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError
@@ -21,26 +21,24 @@ def split_choice(text: str, is_there: Callable[[str], bool]) -> tuple[str, str]:
     return (path, which) if sign else (text, "")
 
 
-def chosen_formats(formats: Iterable[Format], which: str, path: str) -> list[Format]:
-    """The formats of a name, an ID or the beginning of an ID; at least one. Raises PBIO_UNKNOWN_FORMAT."""
-    known = list(formats)
-    chosen = [f for f in known if not which or f.name == which or f.id.hex().startswith(which.lower())]
-    if not chosen:
-        names = sorted({f.name for f in known})
-        reason = f"unknown format {which!r}" if names else "the file holds no format"
-        hint = did_you_mean(which, names) or (f"there are: {', '.join(names)}" if names else None)
-        raise PbioError("PBIO_UNKNOWN_FORMAT", reason, file=path, hint=hint)
-    return chosen
+def unknown_choice(which: str, names: Sequence[str], path: str) -> PbioError:
+    """The error for a name that fits no format of a file."""
+    reason = f"unknown format {which!r}" if names else "the file holds no format"
+    hint = did_you_mean(which, names) or (f"there are: {', '.join(names)}" if names else None)
+    return PbioError("PBIO_UNKNOWN_FORMAT", reason, file=path, hint=hint)
 
 
-def chosen_format(formats: Iterable[Format], which: str, path: str) -> Format:
-    """The one format that the name fits. Raises PBIO_SEVERAL_FORMATS, PBIO_UNKNOWN_FORMAT."""
-    chosen = chosen_formats(formats, which, path)
+def only_choice(chosen: Sequence[Format], what: str, path: str) -> Format:
+    """The only format that a name fits; `what` is the word for several. Raises PBIO_SEVERAL_FORMATS."""
     if len(chosen) > 1:
-        raise PbioError(
-            "PBIO_SEVERAL_FORMATS",
-            f"the name fits {len(chosen)} formats",
-            file=path,
-            hint="name one after the path: " + " ".join(f"#{f.id.hex()}" for f in chosen),
-        )
+        hint = "name one after the path: " + " ".join(f"#{f.id.hex()}" for f in chosen)
+        raise PbioError("PBIO_SEVERAL_FORMATS", f"the name fits {len(chosen)} {what}", file=path, hint=hint)
     return chosen[0]
+
+
+def chosen_format(formats: Sequence[Format], which: str, path: str) -> Format:
+    """The one format of a name, an ID or the beginning of an ID. Raises PBIO_SEVERAL_FORMATS, PBIO_UNKNOWN_FORMAT."""
+    chosen = [f for f in formats if not which or f.name == which or f.id.hex().startswith(which.lower())]
+    if not chosen:
+        raise unknown_choice(which, sorted({f.name for f in formats}), path)
+    return only_choice(chosen, "formats", path)

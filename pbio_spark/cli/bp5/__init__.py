@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from decimal import Decimal
+from itertools import chain, islice
 from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 
 import typer
@@ -109,22 +110,11 @@ def cat(
       pbio bp5 cat -o "where={ return input.time > 2.5; }" -o mode=PERMISSIVE run.bp
     """
     from pbio_spark.values.json_lines import row_to_line
-
-    scan = _scan(folders, option, rows=rows, variables=variables, species=species, mesh=mesh)
-    for row in _first(_batches(scan), number):
-        print(row_to_line(_plain(row)))
-
-
-def _first(batches: Iterable[pa.RecordBatch], number: int | None) -> Iterator[dict[str, Any]]:
     from pbio_spark.values.python_rows import sound_rows
 
-    left = number
-    for batch in batches:
-        for row in sound_rows(batch):
-            if left == 0:
-                return
-            yield row
-            left = None if left is None else left - 1
+    scan = _scan(folders, option, rows=rows, variables=variables, species=species, mesh=mesh)
+    for row in islice(chain.from_iterable(map(sound_rows, _batches(scan))), number):
+        print(row_to_line(_plain(row)))
 
 
 def _plain(value: Any) -> Any:

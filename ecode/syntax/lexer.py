@@ -82,14 +82,10 @@ class Lexer:
 
     def __iter__(self) -> Iterator[Lexeme]:
         self._read_head()
-        while self.position < len(self.source):
-            lexeme = self._next()
-            if lexeme is not None:
-                yield lexeme
-                self._previous = lexeme.kind
+        yield from self.rest()
 
     def rest(self) -> Iterator[Lexeme]:
-        """The remaining tokens, after an Unreadable."""
+        """The remaining tokens, also after an Unreadable."""
         while self.position < len(self.source):
             lexeme = self._next()
             if lexeme is not None:

@@ -34,11 +34,11 @@ def test_nothing_leaves_the_surface(release):
 
 
 def test_breaks_are_noticed(monkeypatch):
-    monkeypatch.delattr(pbio.Channel, "submit")
+    monkeypatch.delattr(pbio.Channel, "unsubscribe")  # the last: restoring it keeps the order of the methods
     monkeypatch.setattr(pbio.Format.of, "__defaults__", None)
     monkeypatch.delitem(morph.errors.CODES, "MORPH_MAX_HOPS")
     assert breaks("0.9.0") >= {
-        ("pbio_spark:Channel.submit", "gone"),
+        ("pbio_spark:Channel.unsubscribe", "gone"),
         ("pbio_spark:Format.of", "requires machine"),
         ("error MORPH_MAX_HOPS", "gone"),
     }

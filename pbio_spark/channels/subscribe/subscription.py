@@ -78,6 +78,7 @@ class Subscription:
         position: of the next event to be delivered.
     """
 
+    position: Position
     _place = PLACES
 
     def __init__(

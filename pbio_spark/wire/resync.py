@@ -88,9 +88,9 @@ def damage_to_text(damages: Sequence[tuple[int, int | None]]) -> str:
     """What damage leaves out, from the bytes and records (None if unknown) of each place.
 
     >>> print(damage_to_text([(80, 2), (40, 1)]))
-    damage in 2 places leaves out 120 bytes, with 3 records
+    corruption in 2 places leaves out 120 bytes, with 3 records
     >>> print(damage_to_text([(80, None)]))
-    damage in 1 place leaves out 80 bytes, with an unknown number of records
+    corruption in 1 place leaves out 80 bytes, with an unknown number of records
     """
     left_out, records = zip(*damages, strict=True)
     known = sum(count for count in records if count is not None)

@@ -52,6 +52,13 @@ def _iterations(path: str, options: Bp5Options, may_be_gone: Callable[[str], boo
     before, *_, after = _ITERATION.split(path.rstrip("/").rpartition("/")[2])
     ends = (".*?" if is_glob(end) else re.escape(end).replace("%E", "bp[45]?") for end in (before, after))
     pattern = re.compile(r"([0-9]+)".join(ends))
-    found = [(file.path.rpartition("/"), file) for file in files]
-    keys = {file: (folder, int(match[1])) for (folder, _, name), file in found if (match := pattern.fullmatch(name))}
-    return sorted(keys, key=keys.__getitem__)
+    found: dict[tuple[str, int, str, str], ListedFile] = {}
+    for file in files:
+        folder, _, name = file.path.rpartition("/")
+        if match := pattern.fullmatch(name):
+            first = found.setdefault((folder, int(match[1]), name[: match.start(1)], name[match.end(1) :]), file)
+            if first is not file:
+                reason = f"two folders are iteration {int(match[1])}: {first.path.rpartition('/')[2]} and {name}"
+                hint = "they may be of two runs: remove one, or choose by a glob such as openpmd_??????.bp"
+                raise PbioError("PBIO_BAD_PATH", reason, file=path, hint=hint)
+    return [found[key] for key in sorted(found)]

@@ -156,6 +156,15 @@ def test_a_pattern_matches_numbers_only_and_in_their_order(tmp_path: Path) -> No
         read_bp5(tmp_path / "a_%T.bp", species="e")
 
 
+def test_an_iteration_with_two_paddings_is_not_read_twice(tmp_path: Path) -> None:
+    for name in ("a_10.bp", "b_10.bp", "b_000010.bp"):
+        make(tmp_path / name, [{"name": name}])
+    with pytest.raises(PbioError, match=r"PBIO_BAD_PATH.*iteration 10: b_000010.bp and b_10.bp"):
+        read_bp5(tmp_path / "b_%T.bp")
+    make(tmp_path / "c_10.bp", [{"name": "c"}])
+    assert read_bp5(tmp_path / "[ac]_%T.bp")["name"].to_pylist() == ["a_10.bp", "c"]
+
+
 @pytest.mark.parametrize("encoding", ENCODINGS)
 def test_a_restart_replaces_the_iterations_that_it_writes_again(tmp_path: Path, encoding: str) -> None:
     for access, counts in ((io.Access.create, {1: 2, 2: 5}), (io.Access.append, {2: 3, 3: 1})):
@@ -190,6 +199,36 @@ def test_axes_of_modes_and_of_fortran(
     rows = read_bp5(path, mesh="B").to_pylist()
     assert len(rows) == 2 * np.prod(shape)
     assert rows[-1].items() >= last.items()
+
+
+@pytest.fixture(scope="module")
+def lines(tmp_path_factory: pytest.TempPathFactory) -> str:
+    """Meshes along an axis called `time`: two arrays, and constants of their shape and of another."""
+    series, path = open_series(tmp_path_factory.mktemp("lines"), "file")
+    iteration = series.write_iterations()[1]
+    iteration.time = 9.0
+    for name in ("a", "time", "same", "longer"):
+        mesh = iteration.meshes[name]
+        mesh.axis_labels, mesh.grid_spacing, mesh.grid_global_offset = ["time"], [1.0], [5.0]
+        if name in ("a", "time"):
+            store(mesh[SCALAR], np.arange(2.0))
+        else:
+            constant(mesh[SCALAR], 3.0, [2 if name == "same" else 5])
+    series.close()
+    return path
+
+
+def test_an_axis_does_not_replace_an_added_column(lines: str) -> None:
+    found = read_bp5(lines, mesh="a").to_pydict()
+    assert (found["_time"], found["time"], found["a"]) == ([9.0, 9.0], [5.0, 6.0], [0.0, 1.0])
+    with pytest.raises(PbioError, match=r"PBIO_NAME_COLLISION.*an axis and a record component"):
+        read_bp5(lines, mesh="time")
+
+
+def test_a_constant_mesh_is_not_cut_to_the_shape_of_another(lines: str) -> None:
+    assert read_bp5(lines, mesh="a,same")["same"].to_pylist() == [3.0, 3.0]
+    with pytest.raises(PbioError, match=r"'longer' differ in shape: \(2,\) and \(5,\)"):
+        read_bp5(lines, mesh="a,longer")
 
 
 def test_attributes_may_be_variables(tmp_path: Path) -> None:

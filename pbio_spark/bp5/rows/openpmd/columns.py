@@ -83,6 +83,7 @@ class Iteration:
         added: by name, the columns that are not records: the iteration, its time, indexes and coordinates.
         records: the others.
         shape: that constants give; it counts if there is no array.
+        extents: by column, the shapes of the constants of meshes, which the arrays must have too.
         notes: by column, the names and values of its attributes.
         damage: why there are no columns.
     """
@@ -93,6 +94,7 @@ class Iteration:
     shape: tuple[int, ...] = (0,)
     notes: Mapping[str, Sequence[tuple[str, Any]]] = field(default_factory=dict)
     damage: PbioError | None = None
+    extents: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
 
     @property
     def columns(self) -> dict[str, Origin]:
@@ -117,7 +119,7 @@ def snapshot_to_iteration(
     components = {one.path: one for one in snapshot.components}
     shape, dimensions = _extent(snapshot.components)
     records: dict[str, Origin] = {}
-    notes = {}
+    notes, extents = {}, {}
     for path, one in components.items():
         if offsets and path[0] == "positionOffset" and ("position", *path[1:]) in components:
             continue
@@ -125,8 +127,9 @@ def snapshot_to_iteration(
             continue  # an empty component beside others
         name = valid_text("_".join(path))
         if name in records:
-            reason = f"two record components make the column {name!r}"
-            raise PbioError("PBIO_NAME_COLLISION", reason, field=name, hint="read them with rows=elements")
+            raise _collision(name, "two record components")
+        if is_mesh and one.variable is None and (extent := _shape(one)) is not None and all(extent):
+            extents[name] = extent
         offset = components.get(("positionOffset", *path[1:])) if offsets and path[0] == "position" else None
         records[name] = _record(one, offset, dataset, unit_si=unit_si)
         notes[name] = [(key, _note(note)) for key, note in one.attributes.items() if key not in ("value", "shape")]
@@ -135,9 +138,18 @@ def snapshot_to_iteration(
     if time:
         added["time"] = Repeated(np.array(time[:1]) * (_unit(snapshot.attributes, "timeUnitSI") if unit_si else 1))
     added |= {"index" if dimensions == 1 else f"index{i}": Axis(i) for i in range(dimensions)}
-    if is_mesh:
-        added |= _coordinates(snapshot.components, dimensions, unit_si=unit_si)
-    return Iteration(snapshot.steps, added, records, shape, notes)
+    for label, axis in _coordinates(snapshot.components, dimensions, unit_si=unit_si).items() if is_mesh else ():
+        # A label is the dataset's own name: like a record, it makes `time` or `index` give way.
+        columns = records if label.lower() in added else added
+        if label in columns:
+            raise _collision(label, "an axis and a record component")
+        columns[label] = axis
+    return Iteration(snapshot.steps, added, records, shape, notes, extents=extents)
+
+
+def _collision(name: str, what: str) -> PbioError:
+    reason = f"{what} make the column {name!r}"
+    return PbioError("PBIO_NAME_COLLISION", reason, field=name, hint="read them with rows=elements")
 
 
 def _note(attribute: DatasetAttribute) -> Any:

@@ -96,9 +96,10 @@ class _Rows:
         if names:
             self._open(names, folder)
         self.shape = self.readers[names[0]].shape if names else iteration.shape
-        for name, reader in self.readers.items():
-            if reader.shape != self.shape or len(self.shape) != len(iteration.shape):
-                raise differing(f"{names[0]!r} and {name!r} differ in shape: {self.shape} and {reader.shape}")
+        shapes = {name: reader.shape for name, reader in self.readers.items()}
+        for name, shape in (*shapes.items(), *iteration.extents.items()) if names else ():
+            if shape != self.shape or len(self.shape) != len(iteration.shape):
+                raise differing(f"{names[0]!r} and {name!r} differ in shape: {self.shape} and {shape}")
 
     def _open(self, names: list[str], folder: DatasetFolder) -> None:
         dataset, steps = self.part.dataset.flattened(), self.part.steps

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import repeat
 from typing import Any
 
 import numpy as np
@@ -75,10 +76,7 @@ class Dataset:
         self, folder: DatasetFolder, steps: Sequence[Step], known: Mapping[str, DatasetAttribute] | None = None
     ) -> dict[str, DatasetAttribute]:
         """The attributes after these steps; `known` are those before them. Raises what `attribute_changes` raises."""
-        found = dict(known or {})
-        for _, one in self.attribute_changes(folder, steps):
-            found[one.name] = one
-        return found
+        return {**(known or {}), **{one.name: one for _, one in self.attribute_changes(folder, steps)}}
 
     def attribute_changes(
         self, folder: DatasetFolder, steps: Sequence[Step]
@@ -90,7 +88,7 @@ class Dataset:
         file = folder.file(md.NAME)
         for step, writer, block in md.attribute_blocks(folder, steps, self.index.header):
             try:
-                yield from ((step, one) for one in parse_attributes(block, self.formats, self.order, file))
+                yield from zip(repeat(step), parse_attributes(block, self.formats, self.order, file))
             except PbioError as error:
                 error.reason = placed(f"attributes: {error.reason}", step.number, writer)
                 raise error.at(file=file) from None

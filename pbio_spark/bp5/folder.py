@@ -44,8 +44,11 @@ class DatasetFolder:
             source = self._source(name)
         except FileNotFoundError:
             return None
-        with translated(self.file(name)):
+        try:
             return source.seek(0, os.SEEK_END)
+        except Exception:
+            with translated(self.file(name)):  # entering it takes longer than the call
+                raise
 
     def read(self, name: str, offset: int, length: int) -> bytes:
         """`length` bytes from `offset` on, fewer at the end of the file.
@@ -60,13 +63,16 @@ class DatasetFolder:
         """Fill memory with the bytes from `offset` on; returns how many there were."""
         source = self._source(name)
         done = 0
-        with translated(self.file(name)):
+        try:
             source.seek(offset)
             while done < len(target):
                 count = source.readinto(target[done:])  # type: ignore[attr-defined]
                 if not count:
                     break
                 done += count
+        except Exception:
+            with translated(self.file(name)):
+                raise
         return done
 
     def all_of(self, name: str) -> bytes | None:

@@ -102,6 +102,7 @@ class _Generic:
     def __init__(self, form: Format, record: bytes, order: str, file: str) -> None:
         self.form, self.record, self.order, self.file = form, record, order, file
         self.room = room_of(len(record))
+        self.contents: dict[tuple[str, bytes], tuple[int, Any, bool]] = {}  # arrays mostly have the same units
 
     def attributes(self) -> list[DatasetAttribute]:
         ((numbers, numbers_at, strings, strings_at),) = self._structures("GenericAttributes", 0, 1)
@@ -131,30 +132,38 @@ class _Generic:
             raise bad(f"a string at {at} of {len(self.record)} bytes has no end", file=self.file)
         return self.record[at:end].decode("utf-8", "surrogateescape") if at else ""
 
-    def _name(self, at: int) -> tuple[str, int, bool]:
-        """Name, type and whether it is an array: the first character gives the latter two."""
-        stored = self._text(at)
-        if not stored:
+    def _type(self, mark: str) -> tuple[int, bool]:
+        """The type and whether it is an array, by the character before an attribute's name."""
+        if not mark:
             raise bad("an attribute has no name", file=self.file)
-        code = ord(stored[0]) - 48
+        code = ord(mark) - 48
         is_array = code > _ARRAY
         code -= _ARRAY * is_array
         if code not in NAMES:
-            raise bad(f"an attribute has the unknown type mark {stored[0]!r}", file=self.file)
-        return stored[1:], code, is_array
+            raise bad(f"an attribute has the unknown type mark {mark!r}", file=self.file)
+        return code, is_array
 
     def _number(self, name_at: int, length: int, at: int) -> DatasetAttribute:
-        name, code, is_array = self._name(name_at)
+        stored = self._text(name_at)
+        key = stored[:1], self._bytes(at, length)
+        content = self.contents.get(key)
+        if content is None:
+            content = self.contents[key] = self._content(stored[1:], *key)
+        return DatasetAttribute._make((stored[1:], *content))
+
+    def _content(self, name: str, mark: str, raw: bytes) -> tuple[int, Any, bool]:
+        code, is_array = self._type(mark)
         if code not in NUMBERS:
             raise bad(f"the attribute has the type {code}", file=self.file, variable=name)
-        unpack = _unpacker(code, length, self.order, is_array)
+        unpack = _unpacker(code, len(raw), self.order, is_array)
         if unpack is None:
-            raise bad(f"the attribute has {length} bytes", file=self.file, variable=name)
-        values = unpack(self._bytes(at, length))
-        return DatasetAttribute(name, code, list(values) if is_array else values[0], is_array)
+            raise bad(f"the attribute has {len(raw)} bytes", file=self.file, variable=name)
+        values = unpack(raw)
+        return code, list(values) if is_array else values[0], is_array
 
     def _string(self, name_at: int, count: int, at: int) -> DatasetAttribute:
-        name, code, is_array = self._name(name_at)
+        stored = self._text(name_at)
+        name, (code, is_array) = stored[1:], self._type(stored[:1])
         if code != STRING or not (is_array or count == 1):
             raise bad("the attribute is not a string", file=self.file, variable=name)
         size = self.form.pointer_size

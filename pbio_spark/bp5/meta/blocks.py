@@ -227,11 +227,10 @@ def _together(puts: list[_Puts], variable: Variable, located: Located, *, column
 
     step, writer, shape, blocks = joined("step"), joined("writer"), joined("shape"), joined("blocks")
     order = np.lexsort((writer, step))
-    first = np.cumsum(blocks) - blocks
-    index = np.repeat(first[order], blocks[order])
-    number = np.arange(len(index)) - np.repeat(np.cumsum(blocks[order]) - blocks[order], blocks[order])
-    index = index + number
-    step_of, writer_of = np.repeat(step[order], blocks[order]), np.repeat(writer[order], blocks[order])
+    ordered = blocks[order]
+    put = order.repeat(ordered)
+    number = np.arange(len(put)) - (ordered.cumsum() - ordered).repeat(ordered)
+    index, step_of, writer_of = (blocks.cumsum() - blocks)[put] + number, step[put], writer[put]
     start, count = joined("start")[index], joined("count")[index]
     if column_major:
         start, count, shape = start[:, ::-1], count[:, ::-1], shape[:, ::-1]
@@ -242,7 +241,7 @@ def _together(puts: list[_Puts], variable: Variable, located: Located, *, column
     deciding, ranked = np.full(located.rows, -1, np.int64), np.lexsort((-writer, step))
     deciding[row[ranked]] = ranked
     shapes = np.where(present[:, None], shape[deciding], 0)
-    has_operator = np.concatenate([np.full(int(one.blocks.sum()), one.has_operator) for one in puts])[index]
+    has_operator = np.array([one.has_operator for one in puts]).repeat([len(one.blocks) for one in puts])[put]
     least = most = None
     if all(one.least is not None for one in puts):
         least, most = joined("least")[index], joined("most")[index]
@@ -254,7 +253,7 @@ def _together(puts: list[_Puts], variable: Variable, located: Located, *, column
         _join(found, located)
     elif variable.shape is Shape.ARRAY:
         if located.flatten:
-            found = _without_outgrown(found, np.repeat(shape[order], blocks[order], axis=0), located)
+            found = _without_outgrown(found, shape[put], located)
         _check_inside(found, located)
     return found
 

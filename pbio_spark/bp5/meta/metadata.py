@@ -76,20 +76,16 @@ class FormatBlocks:
         Raises PBIO_BAD_BP5 for a list outside its block.
         """
         kind = np.dtype(listed.type)
-        targets = self.integers(listed.pointer, rows)
-        room = self.room[rows]
+        targets, room = self.integers(listed.pointer, rows), self.room[rows]
         # As unsigned numbers, negative ones are too large; a null pointer has no room.
         most = (room - targets) // kind.itemsize * (targets > 0)
         wrong = (targets.view(np.uint64) > room.view(np.uint64)) | (counts.view(np.uint64) > most.view(np.uint64))
-        if wrong.any():
+        if np.count_nonzero(wrong):
             row = int(np.flatnonzero(wrong)[0])
             reason = f"a pointer leads to {counts[row]} numbers at {targets[row]} of {room[row]} bytes"
             raise self.fail(int(rows[row]), reason, variable)
-        starts = self.start[rows] + targets
-        ends = counts.cumsum()
-        total = int(ends[-1]) if len(ends) else 0
-        index = (starts - (ends - counts) * kind.itemsize).repeat(counts)
-        index += np.arange(0, total * kind.itemsize, kind.itemsize)
+        index = (self.start[rows] + targets - (counts.cumsum() - counts) * kind.itemsize).repeat(counts)
+        index += np.arange(0, len(index) * kind.itemsize, kind.itemsize)
         found: Array = np.ndarray(len(self.buffer) - kind.itemsize + 1, kind, self.buffer, strides=(1,))[index]
         return found
 
@@ -109,7 +105,7 @@ class FormatBlocks:
         most = -(-len(self.form.form.structs[0].fields) // (8 * flat.itemsize))
         words = np.zeros((len(self), most), f"<u{flat.itemsize}")
         has = np.arange(most) < counts[:, None]
-        words[has] = flat[((np.cumsum(counts) - counts)[:, None] + np.arange(most))[has]]
+        words[has] = flat[((counts.cumsum() - counts)[:, None] + np.arange(most))[has]]
         self.bits = np.unpackbits(words.view(np.uint8), axis=1, bitorder="little").view(np.bool_)
 
 

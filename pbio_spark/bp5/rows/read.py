@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
+from functools import cache
 
 import pyarrow as pa
 
@@ -72,11 +73,11 @@ def _joined(batches: Sequence[pa.RecordBatch], wanted: Wanted) -> pa.RecordBatch
         for name, array in zip(batch.schema.names, batch.columns, strict=True):
             pieces[name].append((count, array))
         count += len(batch)
-    columns = []
+    columns, nulls = [], cache(pa.nulls)  # the columns of a dataset have the same gaps
     for own, type_ in zip(pieces.values(), wanted.schema.types, strict=True):
         arrays, end = [], 0
         for begin, array in own:
-            arrays += [pa.nulls(begin - end, type_), array] if begin > end else [array]
+            arrays += [nulls(begin - end, type_), array] if begin > end else [array]
             end = begin + len(array)
-        columns.append(pa.concat_arrays([*arrays, pa.nulls(count - end, type_)]))
+        columns.append(pa.concat_arrays([*arrays, nulls(count - end, type_)]))
     return pa.RecordBatch.from_arrays(columns, schema=wanted.schema)

@@ -24,11 +24,11 @@ def hashlittle2(data: bytes) -> tuple[int, int]:
         return c, b
     # Words are little-endian on every machine. The last 1 to 12 bytes are padded with zeros to 12.
     words = struct.unpack(f"<{(len(data) + 11) // 12 * 3}I", data + bytes(-len(data) % 12))
-    for i in range(0, len(words) - 3, 3):
+    for x, y, z in zip(words[:-3:3], words[1:-3:3], words[2:-3:3], strict=True):
         # Only the rotations need their operand within 32 bits, so each line reduces once.
-        a += words[i]
-        b += words[i + 1]
-        c = (c + words[i + 2]) & m
+        a += x
+        b += y
+        c = (c + z) & m
         a = (a - c ^ (c << 4 | c >> 28)) & m
         c += b
         b = (b - a ^ (a << 6 | a >> 26)) & m

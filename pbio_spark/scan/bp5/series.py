@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from itertools import groupby
 from typing import Any
 
 import numpy as np
@@ -32,7 +33,7 @@ def scan_series(
 
     Raises PBIO_UNFILLED for a species or mesh that none has; under FAILFAST also what is wrong with an iteration.
     """
-    found, walked = [], []
+    found, known, walked, is_series = [], set[str](), list[str](), False
     for dataset, steps in datasets:
         series = Series(dataset, options.species, options.mesh)
         with DatasetFolder(dataset.path) as folder:
@@ -43,9 +44,11 @@ def scan_series(
             if options.mode == "FAILFAST" and not (options.ignore_corrupt_files and error.code in DAMAGE):
                 raise error
         found.append(tuple(own))
-        walked += [series] if steps else []
+        walked += [dataset.path] if steps else []
+        known |= series.known
+        is_series = is_series or series.is_openpmd or bool(series.damage)
     if walked:
-        _check_names(walked, options, is_stream=is_stream)
+        _check_names(sorted(known), walked[0], options, is_series=is_series, is_stream=is_stream)
     return tuple(found)
 
 
@@ -62,19 +65,18 @@ def _iteration(snapshot: Snapshot, dataset: Dataset, options: Bp5Options, delive
         return Iteration(snapshot.steps, damage=error.at(file=dataset.path))
 
 
-def _check_names(walked: Sequence[Series], options: Bp5Options, *, is_stream: bool) -> None:
-    known = sorted({name for series in walked for name in series.known})
+def _check_names(known: list[str], path: str, options: Bp5Options, *, is_series: bool, is_stream: bool) -> None:
     what, listed = ("mesh", [name for name in known if "/" not in name]) if options.mesh else ("species", known)
     for name in options.mesh or (options.species or "",):
         if name in known:
             continue
         reason = f"no iteration has the {what} {name!r}"
         hint = f"{did_you_mean(name, known)} the series has: {', '.join(listed) or 'none'}".strip()
-        if not any(series.is_openpmd or series.damage for series in walked):
+        if not is_series:
             reason, hint = "not an openPMD series: the attribute /openPMD is missing", f"leave the option {what} out"
         said = options.on_unfilled or ("warn" if is_stream else "fail")
         if said == "fail":
-            raise PbioError("PBIO_UNFILLED", reason, file=walked[0].dataset.path, hint=hint)
+            raise PbioError("PBIO_UNFILLED", reason, file=path, hint=hint)
         if said == "warn":
             warn_once(f"{reason}; {hint}")
 
@@ -93,22 +95,22 @@ def series_kinds(iterations: Iterations) -> dict[str, list[np.dtype[Any]]]:
     kinds: dict[str, list[np.dtype[Any]]] = {}
     for some in (filled, [one for one in _each(iterations) if not all(one.shape)]):
         known = set(kinds)
-        for name, origin in (column for one in some for column in one.columns.items()):
-            if name not in known and (kind := origin.kind) not in kinds.setdefault(name, []):
-                kinds[name].append(kind)
+        for name, kind in dict.fromkeys([(n, origin.kind) for one in some for n, origin in one.columns.items()]):
+            if name not in known:
+                kinds.setdefault(name, []).append(kind)
     records = {name for one in _each(iterations) for name in one.records}
     return {name: kinds[name] for name in [*(name for name in kinds if name not in records), *sorted(records)]}
 
 
 def series_fields(iterations: Iterations, options: Bp5Options, path: str) -> list[pa.Field]:
     """All columns of a series. Raises PBIO_CANNOT_MERGE."""
-    fields = []
+    fields, filled = [], [one for one in _each(iterations) if all(one.shape)]
     for name, kinds in series_kinds(iterations).items():
         type_ = None
         for kind in kinds:
             type_ = merged_type(type_, kind_to_type(kind, options.unsigned_long_as), name, path)
-        notes = (note for one in _each(iterations) if all(one.shape) for note in one.notes.get(name, ()))
-        fields.append(pa.field(name, type_, metadata=agreed(notes)))
+        notes = groupby(one.notes[name] for one in filled if name in one.notes)  # most iterations repeat them
+        fields.append(pa.field(name, type_, metadata=agreed(note for own, _ in notes for note in own.items())))
     return fields or [pa.field("iteration", pa.int64()), pa.field("time", pa.float64())]
 
 

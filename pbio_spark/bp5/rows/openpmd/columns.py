@@ -92,7 +92,7 @@ class Iteration:
     added: Mapping[str, Origin] = field(default_factory=dict)
     records: Mapping[str, Origin] = field(default_factory=dict)
     shape: tuple[int, ...] = (0,)
-    notes: Mapping[str, Sequence[tuple[str, Any]]] = field(default_factory=dict)
+    notes: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
     damage: PbioError | None = None
     extents: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
 
@@ -132,7 +132,7 @@ def snapshot_to_iteration(
             extents[name] = extent
         offset = components.get(("positionOffset", *path[1:])) if offsets and path[0] == "position" else None
         records[name] = _record(one, offset, dataset, unit_si=unit_si)
-        notes[name] = [(key, _note(note)) for key, note in one.attributes.items() if key not in ("value", "shape")]
+        notes[name] = {key: _note(note) for key, note in one.attributes.items() if key not in ("value", "shape")}
     time = _numbers(snapshot.attributes, "time", None)
     added: dict[str, Origin] = {"iteration": Repeated(np.array([snapshot.number], np.uint64).astype(np.int64))}
     if time:

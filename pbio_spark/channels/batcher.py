@@ -107,6 +107,11 @@ class Batcher(Generic[Item]):
             self._hurry()
             return self._last
 
+    @property
+    def is_caller(self) -> bool:
+        """Whether `commit` has made this call, which therefore must not wait for a batch."""
+        return threading.current_thread() is self._thread
+
     def check(self) -> None:
         """Raise the error of a commit, if one has failed."""
         if self._failure is not None:

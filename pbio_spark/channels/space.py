@@ -315,7 +315,7 @@ class ChannelSpace:
     def _announced(self, version: int) -> int:
         """The version of a commit that changes channels, once the sources of live ones know of it."""
         if self.folder.names(LIVE):
-            from pbio_spark.channels.live.node import announce
+            from pbio_spark.channels.live.inlet import announce
 
             announce(self.folder, self.id, self.tcp)
         return version

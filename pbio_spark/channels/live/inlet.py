@@ -6,9 +6,13 @@ import threading
 from typing import BinaryIO, Protocol
 
 from pbio_spark.channels.live.counts import open_counts, read_counts
+from pbio_spark.channels.live.directory import processes
 from pbio_spark.channels.live.messages import Events, Hello, Message, Refusal, Starts, Want
-from pbio_spark.channels.live.node import LiveNode
+from pbio_spark.channels.live.node import LiveNode, node_of, note_change
+from pbio_spark.channels.live.outlet import Outlet
 from pbio_spark.channels.live.sockets import Link
+from pbio_spark.channels.live.tcp import LiveTcp
+from pbio_spark.channels.log.files import Folder
 
 
 class Receipt:
@@ -64,6 +68,9 @@ class Inlet:
         with self._lock:
             sink.serial = self._serial = self._serial + 1
             links = self._change(channel, (*self.sinks.get(channel, ()), sink))
+        # As for other sources: every event from the count that is read after the change comes to the sink.
+        outlet = self._node.parts.get("source")
+        sink.starts.setdefault(self._node.id, outlet.count(channel) if isinstance(outlet, Outlet) else 0)
         self._node.ping(links)
 
     def remove(self, channel: int, sink: Recipient) -> None:
@@ -141,6 +148,17 @@ class Inlet:
         for _, file in self._sources.values():
             if file is not None:
                 file.close()
+
+
+def announce(folder: Folder, space: str, tcp: LiveTcp | None) -> None:
+    """Wait until the sources know that the log has changed. Those that cannot be reached see it within SURVEY."""
+    if processes(folder, "source"):
+        node = node_of(folder, space, tcp, user := threading.Event())
+        note_change()
+        if not node.parts:
+            node.part("sink", Inlet)  # only a process in the directory can be answered
+        node.ping(node.listed("source"))
+        del user
 
 
 def _wait_of(sinks: tuple[Recipient, ...]) -> float | None:

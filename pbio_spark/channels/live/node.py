@@ -78,6 +78,7 @@ class LiveNode:
         epoch: grows whenever the log or the wishes of subscribers may have changed.
         parts: by role.
         users: those who need it.
+        stopping: is set when it begins to leave.
     """
 
     def __init__(self, folder: Folder, space: str, tcp: LiveTcp | None) -> None:
@@ -101,7 +102,7 @@ class LiveNode:
         self._ending: dict[str, int] = {}
         """By peer that is gone, the number of the read that has last brought something of it."""
         self._tickets, self._answers = count(1), dict[Awaited, bool | None]()
-        self._stopping = threading.Event()
+        self.stopping = threading.Event()
         self._thread = threading.Thread(target=self._serve, name="pbio live", daemon=True)
         self._thread.start()
         self._at_exit = Finalize(None, self.close, exitpriority=10)  # children of multiprocessing skip atexit
@@ -330,11 +331,11 @@ class LiveNode:
 
     def _serve(self) -> None:
         ticked = surveyed = time.monotonic()
-        while not self._stopping.is_set():
+        while not self.stopping.is_set():
             try:
                 is_attended, self._is_attended = self._is_attended, False
                 if is_attended or not self._reading.acquire(False):
-                    self._stopping.wait(_STAND_BY)
+                    self.stopping.wait(_STAND_BY)
                 else:
                     self._read(_TICK)
                 if (now := time.monotonic()) - ticked >= _TICK:
@@ -384,13 +385,16 @@ class LiveNode:
         """Leave the directory, and wait a bounded time until the peers have what was sent."""
         with _lock:
             _forget(self)
-            if self._stopping.is_set():
-                return
-            self._stopping.set()
-        self._at_exit.cancel()
+            was_stopping = self.stopping.is_set()
+            self.stopping.set()
         self._listener.ring()
         if threading.current_thread() is not self._thread:
-            self._thread.join()
+            self._thread.join()  # also if it is the one that closes: the process must not end before it
+        if not was_stopping:
+            self._leave()
+            self._at_exit.cancel()
+
+    def _leave(self) -> None:
         self.directory.remove(self.id, with_files=False)
         ticket, links = self.ticket(), list(self._links.values())
         awaited = [self.expect(ticket, link.id) for link in links if link.has_events and not link.is_down]
@@ -426,14 +430,10 @@ def node_of(folder: Folder, space: str, tcp: LiveTcp | None, user: object) -> Li
         return _nodes[key]
 
 
-def announce(folder: Folder, space: str, tcp: LiveTcp | None) -> None:
-    """Wait until the sources know that the log has changed. Those that cannot be reached see it within SURVEY."""
-    if processes(folder, "source"):
-        node = node_of(folder, space, tcp, user := threading.Event())
-        for own in list(_nodes.values()):
-            own.epoch += 1
-        node.ping(node.listed("source"))
-        del user
+def note_change() -> None:
+    """Make the sources of this process read the log before their next event."""
+    for node in list(_nodes.values()):
+        node.epoch += 1
 
 
 def _forget(node: LiveNode) -> bool:

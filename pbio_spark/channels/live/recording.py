@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Iterator
 from itertools import groupby
+from multiprocessing.util import Finalize
 from typing import TYPE_CHECKING, Self
 
 import numpy as np
@@ -36,6 +36,7 @@ class Recording:
     """Stores the events of a live channel, from its creation until `close`. `ChannelSpace.record` creates it.
 
     Events keep their format, producer and event time. A `submit` with `delivery="sync"` returns when they are stored.
+    If it is still open when the program ends, it is closed then.
 
     Attributes:
         events: how many it has stored.
@@ -51,6 +52,7 @@ class Recording:
         self._unsigned: set[Receipt] = set()
         self._failure: Exception | None = None
         self._thread = threading.Thread(target=self._run, name="pbio recording", daemon=True)
+        self._at_exit = Finalize(None, self.close, exitpriority=15)  # after senders, and before the node
         self._thread.start()
 
     def wait(self, timeout: Duration | None = None) -> None:
@@ -75,9 +77,13 @@ class Recording:
         try:
             try:
                 while not self._is_ending:
-                    self._collect(self.subscription.arrivals(_IDLE))
+                    for arrival in self.subscription.arrivals(_IDLE):
+                        self._add(arrival)
+                        if self._is_ending:
+                            break
                     self._batcher.check()
-                self._collect(self.subscription.last_arrivals())
+                for arrival in self.subscription.last_arrivals():
+                    self._add(arrival)
             finally:
                 self._batcher.close()
             self._batcher.check()
@@ -85,19 +91,16 @@ class Recording:
             self._failure = error
         for receipt in self._unsigned:
             receipt.sign(False)
-        self.subscription.close()
+        self.subscription.abandon()
+        self._at_exit.cancel()
 
-    def _collect(self, arrivals: Iterator[Arrival]) -> None:
-        was_ending = self._is_ending
-        for arrival in arrivals:
-            assert arrival.events is not None
-            if arrival.receipt is not None:
-                self._unsigned.add(arrival.receipt)
-            self._batcher.put(arrival, len(arrival.events.items) + OVERHEAD)
-            if arrival.receipt is not None:
-                self._batcher.flush()
-            if self._is_ending != was_ending:
-                return
+    def _add(self, arrival: Arrival) -> None:
+        assert arrival.events is not None
+        if arrival.receipt is not None:
+            self._unsigned.add(arrival.receipt)
+        self._batcher.put(arrival, len(arrival.events.items) + OVERHEAD)
+        if arrival.receipt is not None:
+            self._batcher.flush()
 
     def _commit(self, arrivals: list[Arrival]) -> None:
         sound: list[Arrival] = []

@@ -81,11 +81,15 @@ class Receiver:
             socket.rcvtimeo = self._patience = patience
         try:
             sender = socket.recv()
+            last = frame = socket.recv(0, False)
+            while last.more:
+                last = socket.recv(0, False)
         except zmq.Again:
             return None
-        last = frame = socket.recv(0, False)
-        while last.more:
-            last = socket.recv(0, False)
+        except BaseException:  # after Ctrl-C, the rest of a message must not be taken for the start of one
+            while socket.get(zmq.RCVMORE):
+                socket.recv()
+            raise
         return sender[:-1].decode("latin-1"), frame.buffer if last is frame else None
 
     def ring(self) -> None:

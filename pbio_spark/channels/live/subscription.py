@@ -18,7 +18,6 @@ from pbio_spark.channels.derive.modulator import Modulator, ModulatorOptions
 from pbio_spark.channels.live.inlet import Inlet, Receipt
 from pbio_spark.channels.live.messages import LONGEST_WAIT, Events, Refusal
 from pbio_spark.channels.live.node import node_of
-from pbio_spark.channels.live.outlet import Outlet
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import NOWHERE
 from pbio_spark.channels.presence.subscribers import new_anonymous
@@ -56,6 +55,8 @@ _AT_ONCE = 200
 """How many events are made of a batch at a time: more would keep the garbage collector busy."""
 _LOOK = 1.0
 """Seconds between two looks of an idle subscriber at whether its channel has been dropped."""
+_SLICE = 0.1
+"""Seconds between two looks of a thread that waits for room at whether the process is leaving."""
 _MICROSECOND = timedelta(microseconds=1)
 _GAPS_KEPT = 1000
 _DROPPED = "a queue was full, or the link was broken"
@@ -126,7 +127,7 @@ class LiveSubscription(EagerSubscription):
         self._queue, self._marks = deque[Arrival](), dict[str, Arrival]()
         """`_marks` has the last arrival of each source, if that is without events."""
         self._size = self._local = self._taken = self._handled = 0
-        self._is_stalled = self._is_handling = self._is_waiting = self._is_full = False
+        self._is_stalled = self._is_handling = self._is_waiting = self._is_full = self._has_failed = False
         self._batches, self._pending = deque[Delivery](), deque[Event]()
         self._arrival: Arrival | None = None
         """The one that these belong to."""
@@ -139,9 +140,10 @@ class LiveSubscription(EagerSubscription):
         self.position, self._known, self._is_dropped = NOWHERE, None, self._look_up()[0]
         self._check_dropped()
         self._node = node = node_of(self._folder, self._space.id, self._space.tcp, self)
-        self._inlet, outlet = node.part("sink", Inlet), node.parts.get("source")
-        self.starts[node.id] = outlet.count(self.channel.id) if isinstance(outlet, Outlet) else 0
-        self._inlet.add(self.channel.id, self)
+        self._inlet = node.part("sink", Inlet)
+        with self._running:  # until the sources say where it starts, events for an earlier one would look like its own
+            self._inlet.add(self.channel.id, self)
+        self.call_handlers()
 
     def events(self, timeout: Duration | None = 0) -> Iterator[Event]:
         """The events, one by one. Raises as `Subscription.deliveries` does, also for a gap."""
@@ -152,6 +154,7 @@ class LiveSubscription(EagerSubscription):
                 finally:
                     if not (self._pending or self._batches):
                         self._sign()
+            self._sign()  # of a message whose events were all left out
 
     def deliveries(self, timeout: Duration | None = 0) -> Iterator[Delivery]:
         """The events in batches, as they were sent; their `version` is 0, and `ordinals` are their source's numbers."""
@@ -248,9 +251,14 @@ class LiveSubscription(EagerSubscription):
                 self._queue.clear()
                 self._room.notify_all()
             for receipt in filter(None, (one.receipt for one in left)):
-                receipt.sign()  # nobody waits for a subscriber that has left
+                receipt.sign(not self._has_failed)  # nobody waits for a subscriber that has left
             self._node.wake()
         self._node.users.discard(self)
+
+    def abandon(self) -> None:
+        """`close`, and tell the sources that wait for events in the queue that these are lost."""
+        self._has_failed = True
+        self.close()
 
     def _leave(self, channel: ChannelInfo) -> None:
         if channel.derivation is not None and channel.derivation.is_temporary:
@@ -269,8 +277,7 @@ class LiveSubscription(EagerSubscription):
         """Implements `Recipient`. One that has not made room in time is not waited for until it has caught up."""
         with self._lock:
             if events.count and self._size >= self._capacity and not self._is_stalled:
-                self._is_full = True
-                self._is_stalled = not self._room.wait_for(self._has_room, self.max_wait)
+                self._is_stalled = not self._wait_for_room()
             is_taken = events.count and self._size < self._capacity and not self._is_closed
             if is_taken:
                 self._queue.append(Arrival(source, events, receipt))
@@ -284,12 +291,18 @@ class LiveSubscription(EagerSubscription):
                 mark.reason = reason
                 self._queue.append(mark)
         if receipt is not None and not is_taken:
-            receipt.sign(self._is_closed)
+            receipt.sign(self._is_closed and not self._has_failed)
         if self._is_waiting and (reason or source == self._node.id):
             self._node.wake()
 
-    def _has_room(self) -> bool:
-        return self._size < self._capacity or self._is_closed
+    def _wait_for_room(self) -> bool:
+        deadline = time.monotonic() + self.max_wait
+        while self._size >= self._capacity and not self._is_closed:
+            if (left := deadline - time.monotonic()) <= 0 or self._node.stopping.is_set():
+                return False
+            self._is_full = True
+            self._room.wait(min(left, _SLICE))
+        return True
 
     def lose(self, source: str, reason: str) -> None:
         """Implements `Recipient`."""
@@ -359,7 +372,7 @@ class LiveSubscription(EagerSubscription):
             self._local -= arrival.source == self._node.id
             self._is_stalled = self._is_stalled and self._size > self._capacity // 2
             if self._is_full:
-                self._is_full = not self._has_room()
+                self._is_full = False
                 self._room.notify_all()
         elif self._marks.get(arrival.source) is arrival:
             del self._marks[arrival.source]

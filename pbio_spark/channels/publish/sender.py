@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import weakref
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime
@@ -30,6 +32,8 @@ _Item: TypeAlias = "bytes | bytearray | tuple[bytes | bytearray, int]"
 
 _TRIES = 3
 _HEAD = 8
+_FORKED = Exception()
+"""The failure of a sender that a child process has inherited, without its thread."""
 
 
 class NotStoredError(PbioError):
@@ -99,6 +103,7 @@ class Sender:
             self._commit, linger=options.linger, size=options.batch_size, capacity=options.capacity
         )
         self._at_exit = Finalize(None, self.close, exitpriority=20)  # children of multiprocessing skip atexit
+        _senders.add(self)
 
     def send(self, event: Any, *, event_time: datetime | None = None) -> None:
         """Queue one event; blocks only while the queue is full.
@@ -119,11 +124,12 @@ class Sender:
         if self._admission is not None:
             self._admission.admit(self._info, [self._options.format], self._prepared([item], None).encoded)
         room = self._batcher.add(item if event_time is None else (item, to_microseconds(event_time)), len(item))
-        if room is not None:
+        if room is not None and not self._batcher.is_caller:
             room.result()
 
     def flush(self) -> None:
         """Wait until all events so far are committed, or for a live channel sent. Raises NotStoredError."""
+        self._check_caller()
         self._batcher.flush().result()
         if self._failure is not None:
             self._is_told = True
@@ -131,6 +137,9 @@ class Sender:
 
     def close(self) -> None:
         """`flush`, and take no more events. It raises no failure that an earlier call has raised."""
+        if self._failure is _FORKED:
+            return
+        self._check_caller()
         self._at_exit.cancel()
         self._batcher.close()
         if not self._is_told:
@@ -142,6 +151,14 @@ class Sender:
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         self._is_told = self._is_told and kind is not None  # a block that ends well has stored everything
         self.close()
+
+    def _check_caller(self) -> None:
+        if self._failure is _FORKED:
+            hint = "open a sender in each process"
+            raise PbioError("PBIO_DISCONNECTED", "the sender belongs to the parent of this process", hint=hint)
+        if self._batcher.is_caller:
+            reason = "a handler or service cannot wait for the sender that has called it"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint="flush or close the sender in another thread")
 
     @property
     def _sequence(self) -> int | None:
@@ -198,6 +215,17 @@ class Sender:
         error.first, error.count, error.sequence = first, count, sequence
         error._lost = self._options.format, list(self._lost)
         return error
+
+
+_senders: weakref.WeakSet[Sender] = weakref.WeakSet()
+
+
+def _after_fork() -> None:
+    for sender in _senders:
+        sender._failure = _FORKED
+
+
+os.register_at_fork(after_in_child=_after_fork)
 
 
 def sole_sender(first: Prepared) -> Unless:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, date, datetime
 from pathlib import Path
 
@@ -12,6 +14,10 @@ import pytest
 
 import ecode
 from pbio_spark import ChannelSpace, Columns, Modulator, NotDeliveredError, PbioError, Source, Submission
+from pbio_spark.channels.live.inlet import Inlet
+from pbio_spark.channels.live.messages import Events, Starts
+from pbio_spark.channels.live.node import LiveNode
+from pbio_spark.channels.live.subscription import LiveSubscription
 from tests.channels.live.conftest import SAMPLE, numbers, sample
 from tests.channels.spaces import NEW, OLD, again, everything
 
@@ -270,3 +276,66 @@ def test_a_folder_of_sockets_that_others_can_enter_is_refused(live, runtime):
     Path(runtime).mkdir(0o755)
     with pytest.raises(PbioError, match=r"PBIO_LIVE.*not private"):
         live.subscribe()
+
+
+def test_sync_returns_for_an_event_that_the_filter_of_a_reader_leaves_out(live):
+    with live.subscribe(filter="{ return input.n > 1; }") as mine, ThreadPoolExecutor() as pool:
+        first = pool.submit(next, mine.events(None))
+        try:
+            live.submit(sample(1), delivery="sync")
+        finally:
+            live.submit(sample(2))
+        assert numbers([first.result()]) == [2]
+
+
+def test_an_event_of_another_thread_during_subscribe_is_no_gap(live, monkeypatch):
+    add = Inlet.add
+    monkeypatch.setattr(Inlet, "add", lambda *arguments: (live.submit(sample(0)), add(*arguments)))
+    with live.subscribe() as mine:
+        live.submit(sample(1))
+        assert (numbers(mine.events()), mine.lost) == ([1], 0)
+
+
+def test_a_recording_that_fails_confirms_no_event_of_its_queue(space, live, monkeypatch):
+    def arrivals(subscription, timeout):
+        while not subscription._queue:
+            time.sleep(0.01)
+        raise PbioError("PBIO_NO_ROOM", "an earlier commit has failed")
+
+    monkeypatch.setattr(LiveSubscription, "arrivals", arrivals)
+    recording = space.record(live, "all")
+    with pytest.raises(NotDeliveredError):
+        live.submit(sample(1), delivery="sync")
+    with pytest.raises(PbioError, match="PBIO_NO_ROOM"):
+        recording.close()
+
+
+def test_a_handler_may_send_through_the_sender_that_calls_it_but_not_wait_for_it(live):
+    def again_(event):
+        if event.values["n"] < 3:
+            sender.send(sample(event.values["n"] + 1))
+        else:
+            sender.flush()
+
+    sender = live.sender(capacity=1)
+    with live.subscribe(again_) as mine, sender:
+        sender.send(sample(0))
+        with pytest.raises(PbioError, match="cannot wait for the sender"):
+            mine.run(None)
+    assert sender.stored == 4
+
+
+def test_events_still_on_their_way_to_an_earlier_subscription_are_no_start(live, monkeypatch):
+    def meanwhile(node, links):
+        inlet, other = node.parts["sink"], "1-000000000000"
+        inlet.receive(other, Events(live.id, 3))
+        pool.submit(live.submit, sample(0)).result()
+        inlet.receive(other, Starts(2, {live.id: 9}))
+        inlet.receive(other, Events(live.id, 9))
+
+    seen = []
+    with live.subscribe(), ThreadPoolExecutor() as pool:
+        live.submit(sample(-1))
+        monkeypatch.setattr(LiveNode, "ping", meanwhile)
+        with live.subscribe(seen.append) as mine:
+            assert (numbers(seen), mine.run(), mine.lost) == ([0], 1, 0)

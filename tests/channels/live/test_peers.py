@@ -17,7 +17,9 @@ import zmq
 
 from pbio_spark import ChannelSpace, LiveTcp, Modulator, NotDeliveredError, PbioError
 from pbio_spark.channels.live import messages, node
+from pbio_spark.channels.live.sockets import Receiver
 from tests.channels.live.conftest import SAMPLE, numbers, sample
+from tests.channels.spaces import everything
 
 pytestmark = pytest.mark.slow
 
@@ -139,16 +141,82 @@ def test_a_killed_subscriber_costs_the_others_nothing(space, live, peer, runtime
     assert not list(Path(runtime).glob(f"{dead.process.pid}-*"))
 
 
-def send_and_end(channel, n):
+def test_a_process_that_only_sets_parameters_is_answered(space, live, peer):
+    high = space.derive_channel("high", live, filter="{ return input.n > param.least; }", parameters={"least": 0})
+    operator = peer()
+    operator("late = []; collect = node.LiveNode.collect")
+    operator("node.LiveNode.collect = lambda *a: late.extend(found := collect(*a)) or found")
+    with high.subscribe() as mine:
+        live.submit(sample(1))
+        assert operator("space.set_parameters('high', {'least': 2}) and late") == []
+        live.submit([sample(2), sample(3)])
+        assert numbers(mine.events()) == [1, 3]
+
+
+def test_an_open_recording_stores_what_it_has_when_its_process_ends(space, live, peer):
+    sink = peer()
+    sink("from pbio_spark.channels.live import recording; recording.LINGER = 3600; mine = space.record(live, 'all')")
+    live.submit(sample(1))
+    sink("while not mine.subscription._taken: pass")
+    assert (sink.end(), numbers(everything(space.channel("all")))) == (0, [1])
+
+
+def test_a_full_queue_does_not_keep_its_process_from_ending(live, peer):
+    sink = peer()
+    live.submit(sample(0))
+    sink("mine = live.subscribe(capacity=1); mine.max_wait = 1e6")
+    for n in range(3):
+        live.submit(sample(n))
+    sink("while not mine._is_full: pass")
+    assert sink.end() == 0
+
+
+def test_a_process_that_has_dropped_its_space_still_waits_for_its_events_to_arrive(live, peer):
+    source = peer()
+    with live.subscribe(capacity=1, max_wait=60) as mine:
+        source("[live.submit(sample(n, 20_000)).events for n in range(200)]")
+        source("own = space.live._node; own.users.clear(); own.stopping.wait()")
+        source("import atexit; atexit.register(print, 1, flush=True)")
+        source.process.stdin.close()
+        source.result()
+        assert take(mine, 200) == list(range(200))
+
+
+def test_ctrl_c_within_a_message_costs_no_other(runtime):
+    os.mkdir(runtime)
+    receiver = Receiver(f"{runtime}/own", None, None)
+    socket = receiver._socket
+
+    def interrupted(*arguments):
+        del socket.__dict__["recv"]
+        socket.recv()
+        raise KeyboardInterrupt
+
+    with receiver.context.socket(zmq.DEALER) as other:
+        other.routing_id = b"peere"
+        other.connect(f"ipc://{runtime}/own")
+        for data in (b"first", b"second"):
+            other.send(data)
+        socket.poll()
+        socket.__dict__["recv"] = interrupted
+        with pytest.raises(KeyboardInterrupt):
+            receiver.receive(60)
+        assert receiver.receive(60) == ("peer", b"second")
+    receiver.close()
+
+
+def send_and_end(channel, n, inherited):
+    with pytest.raises(PbioError, match="belongs to the parent"), inherited:
+        inherited.send(sample(-1))
     channel.submit(sample(n))
     channel.sender(linger=60).send(sample(n + 1))
 
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 def test_a_forked_child_is_a_source_of_its_own_and_sends_all_before_it_ends(live):
-    with live.subscribe() as mine:
+    with live.subscribe() as mine, live.sender() as sender:
         live.submit(sample(0))
-        child = multiprocessing.get_context("fork").Process(target=send_and_end, args=(live, 1))
+        child = multiprocessing.get_context("fork").Process(target=send_and_end, args=(live, 1, sender))
         child.start()
         child.join()
         assert (child.exitcode, take(mine, 3), mine.lost) == (0, [0, 1, 2], 0)

@@ -6,6 +6,7 @@ It gives what the kernel and `batch_to_rows` give, and leaves them whatever they
 from __future__ import annotations
 
 import struct
+from decimal import Decimal
 from typing import Any
 
 import pyarrow as pa
@@ -36,7 +37,7 @@ class RowDecoder:
 
     def __init__(self, form: Format) -> None:
         """Raises what `record_to_columns` raises."""
-        self._format, self._shown, top = form, Shown(form), images_of(form).top
+        self._format, self._shown, top = form, Shown(form, uint64=Decimal), images_of(form).top
         columns = record_to_columns(form.record)
         self._origin = ITEM_HEAD + form.header_size
         self._base = align(top.length) if form.is_variant else top.length

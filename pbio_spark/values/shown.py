@@ -38,8 +38,9 @@ class Shown:
     Raises what `record_to_columns` raises: a recursive format, or a long double, is not shown in tables.
     """
 
-    def __init__(self, form: Format) -> None:
-        self._shown = _structure(record_to_columns(form.record))
+    def __init__(self, form: Format, *, uint64: Change | None = None) -> None:
+        """`uint64` converts unsigned integers of 8 bytes, which are decimals in a table, and otherwise stay `int`."""
+        self._shown = _structure(record_to_columns(form.record), uint64)
 
     def shown(self, values: Mapping[str, Any]) -> dict[str, Any]:
         """The values of `decode` with `empty=True`, as tables show them.
@@ -50,9 +51,9 @@ class Shown:
         return made
 
 
-def _structure(columns: Sequence[SchemaColumn]) -> Change:
+def _structure(columns: Sequence[SchemaColumn], uint64: Change | None) -> Change:
     """The dict of a structure, without hidden fields."""
-    changes = [(column, _to_shown(column)) for column in columns]
+    changes = [(column, _to_shown(column, uint64)) for column in columns]
 
     def change(values: Mapping[str, Any]) -> dict[str, Any]:
         made = {}
@@ -72,9 +73,9 @@ def _structure(columns: Sequence[SchemaColumn]) -> Change:
     return change
 
 
-def _listed(column: SchemaColumn) -> Change | None:
+def _listed(column: SchemaColumn, uint64: Change | None) -> Change | None:
     (item,) = column.children
-    change = _to_shown(item)
+    change = _to_shown(item, uint64)
     if change is None:
         return None
     levels, type_ = 0, column.arrow
@@ -89,18 +90,18 @@ def _listed(column: SchemaColumn) -> Change | None:
     return lambda value: at(levels, value)
 
 
-def _to_shown(column: SchemaColumn) -> Change | None:
+def _to_shown(column: SchemaColumn, uint64: Change | None) -> Change | None:
     """The conversion of a column's values; None if they stay as they are."""
     match column.how:
         case How.LIST:
-            return _listed(column)
+            return _listed(column, uint64)
         case How.STRUCT:
-            return _structure(column.children)
+            return _structure(column.children, uint64)
         case How.ITEM:
-            item = _structure(column.children)
+            item = _structure(column.children, uint64)
             return lambda value: item(value)[column.children[0].name]
         case How.MAP:
-            entry = _structure(column.children)
+            entry = _structure(column.children, uint64)
             return lambda value: [tuple(entry(one).values()) for one in value]
         case How.SYMBOL:
             return {number: name for name, number in column.field.notes.symbols}.__getitem__
@@ -108,7 +109,9 @@ def _to_shown(column: SchemaColumn) -> Change | None:
             return bytes
         case How.TEXT if _is_run(column.type):
             return lambda value: bytes(value).partition(b"\0")[0].decode()
-        case How.DECIMAL if _target(column.type) != UINT64:
+        case How.DECIMAL if _target(column.type) == UINT64:
+            return uint64
+        case How.DECIMAL:
             scale = column.arrow.scale
             return lambda value: Decimal(_number(value)).scaleb(-scale, _EXACT)
         case How.NUMBER if pa.types.is_date(column.arrow):

@@ -7,6 +7,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, date, datetime
+from decimal import Decimal
 from pathlib import Path
 
 import pyarrow as pa
@@ -339,3 +340,13 @@ def test_events_still_on_their_way_to_an_earlier_subscription_are_no_start(live,
         monkeypatch.setattr(LiveNode, "ping", meanwhile)
         with live.subscribe(seen.append) as mine:
             assert (numbers(seen), mine.run(), mine.lost) == ([0], 1, 0)
+
+
+def test_values_have_the_same_types_alone_and_in_a_batch(space):
+    ids = space.create_channel("ids", {"ids": {"one": "uint64", "many": "uint64[]"}}, live=True)
+    with ids.subscribe() as mine:
+        for count in (1, 100):
+            ids.submit([{"one": 2**64 - 1, "many": [1]}] * count)
+        assert {repr(event.values) for event in mine.events()} == {
+            repr({"one": Decimal(2**64 - 1), "many": [Decimal(1)]})
+        }

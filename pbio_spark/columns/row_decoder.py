@@ -57,6 +57,7 @@ class RowDecoder:
         for offset, code in map(places.__getitem__, self._names):
             codes, end = f"{codes}{offset - end}x{code}", offset + struct.calcsize(order + code)
         self._unpack = struct.Struct(f"{order}{self._origin}x{codes}").unpack_from if is_flat else None
+        self._has_text = any(count is None for _, count in self._runs)
         shown = [column.name for column in columns]
         self._order = None if shown == self._names else shown
 
@@ -86,7 +87,7 @@ class RowDecoder:
 
     def row(self, item: bytes | bytearray | memoryview) -> dict[str, Any] | None:
         """The row of a data item; None if the kernel must read it, or say what is wrong."""
-        data = bytes(item)
+        data: Any = bytes(item) if self._has_text else item  # only bytes can be searched
         try:
             if _read_head(data)[0] != DATA_ITEM + len(data) - ITEM_HEAD:
                 return None
@@ -98,11 +99,13 @@ class RowDecoder:
         except (PbioError, ValueError, OverflowError, struct.error):
             return None
 
-    def _flat(self, data: bytes, numbers: tuple[Any, ...]) -> dict[str, Any] | None:
+    def _flat(self, data: Any, numbers: tuple[Any, ...]) -> dict[str, Any] | None:
         origin, base = self._origin, self._base
         size = len(data) - origin
         is_whole = size == base if self._length is None else size >= base and self._length(data)[0] == size
-        if not (is_whole and data.startswith(self._head, ITEM_HEAD)) or (self._marks and self._has_nulls(data)):
+        if not (is_whole and data[ITEM_HEAD : ITEM_HEAD + len(self._head)] == self._head) or (
+            self._marks and self._has_nulls(data)
+        ):
             return None
         row = dict(zip(self._names, numbers))  # noqa: B905 - a keyword takes a tenth of the time of a row
         for name, count in self._runs:
@@ -110,7 +113,7 @@ class RowDecoder:
             end = data.index(0, at) if count is None else at + row[count]
             if not origin + base <= at <= end <= len(data) or at == len(data):
                 return None
-            row[name] = str(memoryview(data)[at:end], "utf-8") if count is None else data[at:end]
+            row[name] = str(memoryview(data)[at:end], "utf-8") if count is None else bytes(data[at:end])
         return row if self._order is None else {name: row[name] for name in self._order}
 
     def _has_nulls(self, data: bytes) -> bool:

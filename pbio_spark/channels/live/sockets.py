@@ -25,8 +25,6 @@ _QUEUED = 128
 _QUEUED_CONTROL = 100_000
 _SLICE = 50
 """Milliseconds between two looks at whether a peer that is waited for is still there."""
-_LARGE = 1 << 16
-"""From this size on, ZeroMQ sends a message without a copy."""
 _NOW, _IN, _OUT = int(zmq.NOBLOCK), int(zmq.POLLIN), int(zmq.POLLOUT)
 _send: Any = zmq.backend.Socket.send
 """Without the checks of `zmq.Socket.send`, which double its time."""
@@ -157,7 +155,7 @@ class Link:
         try:
             socket = self._events or self._connect()
             try:
-                _send(socket, data, _NOW, len(data) < _LARGE)
+                _send(socket, data, _NOW)
             except zmq.Again:
                 deadline = time.monotonic() + (0 if self._is_full else seconds)
                 while not (self.is_down or time.monotonic() >= deadline or socket.poll(_SLICE, _OUT)):

@@ -11,6 +11,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from datetime import timedelta
+from functools import partial
 from itertools import pairwise
 from typing import TYPE_CHECKING, Unpack
 
@@ -26,7 +27,7 @@ from pbio_spark.channels.subscribe.delivered import Delivery, Event, new_event, 
 from pbio_spark.channels.subscribe.eager import Demodulator, EagerSubscription
 from pbio_spark.channels.subscribe.options import Start, SubscriptionOptions, seconds_of
 from pbio_spark.channels.subscribe.plan import PLACE, split_place
-from pbio_spark.channels.subscribe.subscription import Handlers
+from pbio_spark.channels.subscribe.subscription import Handler, Handlers
 from pbio_spark.channels.times import EPOCH
 from pbio_spark.channels.types import stored_format
 from pbio_spark.columns import FilePart, RowDecoder, format_to_row_decoder, read_batches
@@ -208,8 +209,14 @@ class LiveSubscription(EagerSubscription):
                 try:
                     if (event := self._next()) is None:
                         return
-                    self._handled += 1
-                    self._hand(self._handler_of(event.type), event)
+                    # Those that wait with it are of one message, and so of one type and one version of code.
+                    handler, pending = self._handler_for(event), self._pending
+                    while True:
+                        self._handled += 1
+                        handler(event)
+                        if not pending or self._is_closed:
+                            break
+                        event = pending.popleft()
                 except Exception as error:
                     if not is_direct:
                         raise
@@ -220,6 +227,10 @@ class LiveSubscription(EagerSubscription):
             self._is_handling = False
             if not (self._pending or self._batches):
                 self._sign()
+
+    def _handler_for(self, event: Event) -> Handler:
+        handler = self._handler_of(event.type)
+        return handler if self._turns[0].demodulators == [(0, None)] else partial(self._hand, handler)
 
     def replace(
         self,

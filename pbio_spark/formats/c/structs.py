@@ -12,6 +12,7 @@ from itertools import pairwise
 from math import prod
 from typing import TYPE_CHECKING, NoReturn
 
+from ecode.semantics.layout import align
 from ecode.suggest import did_you_mean
 from ecode.types import CHAR, Array, Basic, Field, Kind, Notes, Ref, Type
 from pbio_spark.errors import PbioError
@@ -264,9 +265,9 @@ def _lay_out(members: Sequence[_Member], size: int) -> _Laid:
         offsets, length = [], 0
         for member in members:
             alignment = min(member.size & -member.size, 8)
-            offsets.append(-(-length // alignment) * alignment)
+            offsets.append(align(length, alignment))
             length = offsets[-1] + member.size * member.count
-        length = -(-length // 8) * 8
+        length = align(length, 8)
         unpacking = Unpacking(size, length, _steps(members, offsets))
     fields = tuple(
         FieldLayout(member.field.name, type_to_type_string(member.field.type), member.size, offset)

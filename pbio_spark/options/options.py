@@ -592,6 +592,11 @@ def declared_formats(options: Options) -> tuple[Format, ...]:
     return () if options.c_header is None else options.c_header.formats
 
 
+def fails_on_truncation(options: Options) -> bool:
+    """Whether a truncated file fails a batch: neither `truncatedTail` nor `mode` tolerates it."""
+    return options.truncated_tail in (None, "error") and options.mode == "FAILFAST"
+
+
 def name_of(options: Options) -> str:
     """The name of the format to write. Raises PBIO_BAD_OPTION if there are several."""
     if len(options.format_name) > 1:

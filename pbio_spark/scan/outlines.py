@@ -29,7 +29,7 @@ from pbio_spark.columns import BatchLimits, Chunker, RangeFinder, RawChunker, Re
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.options.options import Options
+from pbio_spark.options.options import Options, fails_on_truncation
 from pbio_spark.scan.listing import ListedFile, list_files
 from pbio_spark.scan.query.naming import store_of
 from pbio_spark.scan.raw import raw_outline
@@ -117,8 +117,8 @@ def outline_files(
 
 def _refuse_truncated(files: Sequence[ListedFile], outlines: Sequence[Outline], options: Options) -> None:
     """Raise PBIO_TRUNCATED if that is why no format was found: a codec yields nothing of a truncated block."""
-    is_strict = options.truncated_tail in (None, "error") and options.mode == "FAILFAST"
-    if is_strict and not options.ignore_corrupt_files and not any(outline.formats for outline in outlines):
+    is_strict = fails_on_truncation(options) and not options.ignore_corrupt_files
+    if is_strict and not any(outline.formats for outline in outlines):
         for file, outline in zip(files, outlines, strict=True):
             if outline.frames is not None and outline.frames.is_truncated:
                 reason = "the compressed file is truncated: it ends inside a frame, before its first format"

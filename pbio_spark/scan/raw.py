@@ -9,7 +9,7 @@ from dataclasses import replace
 from pbio_spark.columns import SIZE_HINT, TAIL_HINT, RawLayout, check_raw
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.options.options import Options
+from pbio_spark.options.options import Options, fails_on_truncation
 from pbio_spark.scan.listing import ListedFile, list_files
 from pbio_spark.storage.compressed import Decompressed, FrameIndex
 from pbio_spark.storage.files import opened
@@ -97,7 +97,7 @@ def check_finished(files: Sequence[ListedFile], options: Options) -> None:
 
 
 def _misfit(file: ListedFile, size: int, frames: FrameIndex | None, options: Options) -> PbioError | None:
-    is_tolerated = options.truncated_tail not in (None, "error") or options.mode != "FAILFAST"
+    is_tolerated = not fails_on_truncation(options)
     is_cut = frames is not None and frames.is_truncated
     return None if file.raw is None or is_tolerated or is_cut else file.raw.misfit(size, file.path)
 

@@ -48,7 +48,7 @@ def opened_as_stored(path: str) -> Iterator[BinaryIO]:
 
 @contextmanager
 def opened_in(fs: AbstractFileSystem, plain: str) -> Iterator[BinaryIO]:
-    """`opened` for a path that has been located."""
+    """`opened_as_stored` for a path that has been located."""
     with translated(plain, fs), _open_file(plain) if is_local(fs) else fs.open(plain, "rb") as source:
         yield cast(BinaryIO, source)
 

@@ -22,7 +22,6 @@ from morph.explain import describe
 from morph.transforms import record_to_meaning
 from pbio_spark.cli.console import Files, each_file, printable, printable_lines, said_type, table
 from pbio_spark.cli.formats import FoundFormats, logical
-from pbio_spark.explore.readings import as_read
 from pbio_spark.formats import Format
 from pbio_spark.formats.chosen import only_choice, split_choice, unknown_choice
 from pbio_spark.formats.formats_to_graph import formats_to_graph, versions
@@ -78,6 +77,8 @@ def match(
     Example:
       pbio match old.ffs readings.ffs
     """
+    from pbio_spark.explore.readings import as_read
+
     paths = [split_spec(spec)[0] for spec in (incoming, *wanted)]
     graph = formats_to_graph({f.id: f for path in paths for f in _formats(path)}.values())
     types = {f.id.hex(): f.record for spec in wanted for f in _chosen(spec)}

@@ -14,7 +14,7 @@ load@2 (b)
 from __future__ import annotations
 
 import html
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
 from ecode.types import Record
@@ -108,6 +108,11 @@ class Lineage:
 
 def _quoted(*lines: str) -> str:
     return '"' + "\\n".join(line.replace("\\", "\\\\").replace('"', '\\"') for line in lines) + '"'
+
+
+def labels_of(types: Iterable[Relative]) -> dict[Key, str]:
+    """For each format of some record types, the label of its type."""
+    return {key: one.label for one in types for key in (one.key, *one.others)}
 
 
 def lineage(graph: TransformGraph) -> Lineage:

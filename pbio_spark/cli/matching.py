@@ -17,6 +17,7 @@ from ecode.types import NO_NOTES, Record, references
 from morph import FFS, Policy, Resolution, Resolver, compare, edit_script
 from morph import lineage as graph_to_lineage
 from morph.evolution.edits import Edit, Move, Remove
+from morph.evolution.lineages import labels_of
 from morph.evolution.renames import suspected_renames
 from morph.explain import describe
 from morph.transforms import record_to_meaning
@@ -84,7 +85,7 @@ def match(
     types = {f.id.hex(): f.record for spec in wanted for f in _chosen(spec)}
     resolver = Resolver(types, graph, Policy(diff_threshold, mismatch_threshold, same_name=not any_name))
     ffs = Resolver(types, graph, FFS)
-    labels = {key: one.label for one in graph_to_lineage(graph).types for key in (one.key, *one.others)}
+    labels = labels_of(graph_to_lineage(graph).types)
     answers = [as_read(resolver.resolve(f.id.hex()), graph, types) for f in _chosen(incoming)]
     if explain:
         for answer in answers:

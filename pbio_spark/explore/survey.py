@@ -8,7 +8,7 @@ from functools import cached_property
 
 from ecode.types import Basic, Kind, Ref
 from morph import MorphError, Transform, lineage
-from morph.evolution.lineages import Relative
+from morph.evolution.lineages import Relative, labels_of
 from pbio_spark.explore.inventory import Advance, Inventory
 from pbio_spark.explore.readings import Reading, readings_by
 from pbio_spark.explore.steps import VersionStep, families_of, steps_of
@@ -43,7 +43,7 @@ class FormatSurvey:
         self.title, self.inventory, self._advance = title, inventory, advance
         self.graph = formats_to_graph(inventory.formats.values())
         self.lineage = lineage(self.graph)
-        self.labels = {key: one.label for one in self.lineage.types for key in (one.key, *one.others)}
+        self.labels = labels_of(self.lineage.types)
         self.families = [[one for one in family if one.name] for family in families_of(self.lineage)]
 
     def formats(self) -> Iterator[tuple[Relative, Format]]:

@@ -16,6 +16,7 @@ from ecode.errors import valid_text
 from ecode.suggest import did_you_mean
 from ecode.types import Record
 from morph import Rejection, edit_script
+from morph.evolution.lineages import labels_of
 from morph.evolution.renames import suspected_renames
 from morph.transforms import record_to_meaning
 from pbio_spark.columns import (
@@ -159,7 +160,7 @@ class Unfilled:
         if not groups:
             return
         all_ = [form for _, form in readers]
-        labels = {key: one.label for one in versions(tuple(all_)) for key in (one.key, *one.others)}
+        labels = labels_of(versions(tuple(all_)))
         parts = []
         for (forms, is_lost), paths in groups.items():
             verb, them = ("is", "it") if len(paths) == 1 else ("are", "them")

@@ -80,17 +80,18 @@ _Side = tuple[Sequence[Format], Sequence[Format]]
 
 
 def _formats(said: str, machine: str, of_c: dict[str, Any]) -> _Side:
+    from pbio_spark.formats.store import FORMATS
     from pbio_spark.kafka.address import is_kafka
     from pbio_spark.kafka.stores import open_store
 
     if (declared := declared_format(said, machine, **of_c)) is not None:
         return [declared], [declared]
-    path = split_spec(said)[0].rstrip("/").removesuffix("/_formats")
+    path = split_spec(said)[0].rstrip("/").removesuffix(f"/{FORMATS}")
     is_store = is_kafka(path)
     if not is_store and path != "-":
         fs, plain = locate(path)
         found = find_entry(fs, plain)
-        is_store = found is not None and found.kind == "folder" and find_entry(fs, f"{plain}/_formats") is not None
+        is_store = found is not None and found.kind == "folder" and find_entry(fs, f"{plain}/{FORMATS}") is not None
     formats = tuple(open_store(path)) if is_store else formats_beside(said)
     return chosen_among(formats, said), formats
 

@@ -30,7 +30,6 @@ OPTIONS = (
     *("storage", "kafka"),
 )
 """The reading options that apply."""
-_ITEM_HEAD = 8
 
 
 @dataclass(slots=True)
@@ -147,6 +146,7 @@ def _add_priors(found: Inventory, store: FormatStore) -> None:
 def _add_space(found: Inventory, space: ChannelSpace, advance: Advance | None) -> None:
     """The log knows the events that channels still keep; no data file is read."""
     from pbio_spark.channels import Data
+    from pbio_spark.columns import ITEM_HEAD
 
     channels = {info.id: info for info in space.channels()}
     met = {info.format: None for _, info in sorted(channels.items())}
@@ -158,7 +158,7 @@ def _add_space(found: Inventory, space: ChannelSpace, advance: Advance | None) -
         for group in space.history.groups(entry.change, channels) if isinstance(entry.change, Data) else ():
             if version >= channels[group.channel].first:
                 met[group.format] = None
-                size = group.end - group.start - _ITEM_HEAD * group.count
+                size = group.end - group.start - ITEM_HEAD * group.count
                 found.count(bytes.fromhex(group.format), group.count, size, channels[group.channel].name)
     found.add(space.formats.find(map(bytes.fromhex, met)))
     found.add(space.formats)

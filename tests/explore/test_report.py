@@ -12,6 +12,7 @@ from playwright.sync_api import Browser, Page, sync_playwright
 from pbio_spark import describe
 from tests.command import Ran
 from tests.explore.samples import ODD, many, odd, three
+from tests.selection import missing
 
 OFFLINE = "--disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-component-update"
 
@@ -20,7 +21,7 @@ OFFLINE = "--disable-gpu --disable-quic --no-first-run --disable-background-netw
 def browser() -> Iterator[Browser]:
     chromium = shutil.which("chromium") or shutil.which("chromium-browser")
     if chromium is None:
-        pytest.skip("Chromium is not on PATH; `make test` installs it where it can")
+        missing("Chromium is not on PATH; `make test` installs it where it can")
     with sync_playwright() as playwright:
         started = playwright.chromium.launch(executable_path=chromium, args=[*OFFLINE.split(), "--disable-sync"])
         yield started

@@ -25,6 +25,7 @@ from pbio_spark.scan.follow.stream import FileStream
 from pbio_spark.scan.follower import TriggerLimits
 from pbio_spark.storage import compressed
 from pbio_spark.storage.files import opened
+from tests.selection import missing
 from tests.source.by_hand import save
 from tests.source.local import batches, load, plan
 from tests.test_layers import ROOT
@@ -109,7 +110,7 @@ def test_archives_are_read_through_every_door(tmp_path, pbio, suffix) -> None:
 def test_the_tools_of_the_codecs_agree(tmp_path, command) -> None:
     tool = command.split()[0]
     if shutil.which(tool) is None:
-        pytest.skip(f"{tool} could not be installed")
+        missing(f"{tool} could not be installed")
     data = plain(tmp_path, 9000)
     theirs = subprocess.run([*command.split(), "-c", tmp_path / ".plain"], capture_output=True, check=True).stdout
     (tmp_path / "theirs").write_bytes(theirs)

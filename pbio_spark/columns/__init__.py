@@ -66,6 +66,7 @@ if TYPE_CHECKING:
     from pbio_spark.columns.files.raw import RawLayout as RawLayout
     from pbio_spark.columns.files.raw import check_raw as check_raw
     from pbio_spark.columns.files.read import read_batches as read_batches
+    from pbio_spark.columns.files.walk import DATA_ITEM as DATA_ITEM
     from pbio_spark.columns.files.walk import ITEM_HEAD as ITEM_HEAD
     from pbio_spark.columns.files.walk import Stop as Stop
     from pbio_spark.columns.files.walk import Walker as Walker

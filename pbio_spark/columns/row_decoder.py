@@ -13,8 +13,8 @@ import pyarrow as pa
 
 from ecode.types import CHAR, STRING, Array, Basic
 from pbio_spark.columns.decode.plan import number_at, slot_at
-from pbio_spark.columns.files.walk import ITEM_HEAD
-from pbio_spark.columns.row_encoder import CODES, DATA_ITEM
+from pbio_spark.columns.files.walk import DATA_ITEM, ITEM_HEAD
+from pbio_spark.columns.row_encoder import CODES
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import How, SchemaColumn, record_to_columns

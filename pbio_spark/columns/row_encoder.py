@@ -32,7 +32,7 @@ from pbio_spark.columns.encode.plan import (
     Text,
 )
 from pbio_spark.columns.encode.planner import format_to_encode_plan
-from pbio_spark.columns.files.walk import ITEM_HEAD
+from pbio_spark.columns.files.walk import DATA_ITEM, ITEM_HEAD
 from pbio_spark.formats import Format
 from pbio_spark.wire.header import header_to_bytes, length_word
 from pbio_spark.wire.images import align
@@ -40,8 +40,6 @@ from pbio_spark.wire.images import align
 FEW_ROWS = 100
 """The most rows that cost less without Arrow."""
 
-DATA_ITEM = 3 << 56
-"""The kind of a data item, before the six bytes of its length (ffs-wire-format 2.2)."""
 CODES = {"float32": "f", "float64": "d", "int8": "b", "int16": "h", "int32": "i", "int64": "q"}
 CODES |= {f"u{name}": code.upper() for name, code in CODES.items() if name.startswith("int")}
 """The codes of the module `struct`, by the names of memory types."""

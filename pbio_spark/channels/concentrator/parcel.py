@@ -16,17 +16,12 @@ from pbio_spark.channels.commits.groups import ABSENT, NO_NUMBER, NO_TIME, ROW, 
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.layout import FORMAT_NAME
 from pbio_spark.channels.publish.submission import SEQUENCES
-from pbio_spark.columns import Encoded
+from pbio_spark.columns import DATA_ITEM, ITEM_HEAD, Encoded
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 
 Lookup: TypeAlias = "Callable[[str], Format]"
 """The format of an ID in hexadecimal. Raises PBIO_UNKNOWN_FORMAT."""
-
-_HEADER = 8
-"""Bytes of an item before the record, which starts with its format ID (ffs-wire-format 2.2)."""
-_DATA_ITEM = 3 << 56
-"""The kind of a data item, before the six bytes of its length."""
 
 _LIMITS = np.iinfo(np.int64)
 _BOUNDS = {
@@ -219,14 +214,14 @@ def _check_items(items: npt.NDArray[np.uint8], offsets: Int64s, form: Format) ->
     """Raise unless each event is one data item of the format with all fields in place; the first and the last offset
     are right."""
     starts, sizes = offsets[:-1, None], offsets[1:] - offsets[:-1]
-    start = _HEADER + len(form.id)
-    least = _HEADER + form.header_size + form.structs[0].record_length
+    start = ITEM_HEAD + len(form.id)
+    least = ITEM_HEAD + form.header_size + form.structs[0].record_length
     if sizes.min(initial=least) < least or sizes.max(initial=0) > len(items):
         _bad("an event is too short, or too long")
     # So they are contiguous, and none is outside.
-    heads = items[starts + np.arange(_HEADER)].view(">u8")[:, 0]
-    ids = items[starts + np.arange(_HEADER, start)]
-    if (heads != (sizes - _HEADER) | _DATA_ITEM).any() or (ids != np.frombuffer(form.id, np.uint8)).any():
+    heads = items[starts + np.arange(ITEM_HEAD)].view(">u8")[:, 0]
+    ids = items[starts + np.arange(ITEM_HEAD, start)]
+    if (heads != (sizes - ITEM_HEAD) | DATA_ITEM).any() or (ids != np.frombuffer(form.id, np.uint8)).any():
         _bad("an event is not an item of its format")
 
 

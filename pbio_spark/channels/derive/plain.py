@@ -13,7 +13,7 @@ import pyarrow as pa
 import ecode
 from ecode.types import STRING, Array, Basic, Pointer, Record, Ref, Struct, Type, item_type
 from pbio_spark.channels.commits.derivation import block_to_inputs
-from pbio_spark.columns import PARAMETERS, Encoded, RecordRoute
+from pbio_spark.columns import ITEM_HEAD, PARAMETERS, Encoded, RecordRoute
 from pbio_spark.formats import Format
 from pbio_spark.wire.decode import decode
 from pbio_spark.wire.encode import encode
@@ -46,7 +46,7 @@ class PlainProgram:
         return self.row.statics
 
     def run(self, events: Lying, values: Mapping[str, Any], statics: Statics | None, tally: Tally) -> Iterator[Came]:
-        from pbio_spark.channels.derive.step import HEAD, Came
+        from pbio_spark.channels.derive.step import Came
 
         given = {PARAMETERS: block_to_inputs(values)} if values else {}
         kept, made = [], []
@@ -54,7 +54,7 @@ class PlainProgram:
         for ordinal in events.ordinals.tolist():
             start, end = offsets[ordinal : ordinal + 2].tolist()
             try:
-                output = self.event(bytes(data[start + HEAD : end]), given, statics)
+                output = self.event(bytes(data[start + ITEM_HEAD : end]), given, statics)
             except Exception as error:  # a service may return anything
                 tally.add(1, str(error))
                 continue

@@ -22,6 +22,7 @@ from pbio_spark.channels.derive.plain import PlainProgram
 from pbio_spark.channels.types import WHOLE
 from pbio_spark.columns import (
     BLANK,
+    ITEM_HEAD,
     AnyConverter,
     Converter,
     Decoded,
@@ -54,8 +55,6 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
 
 PARAMETERS_TYPE, STATE_TYPE = "parameter_block", "state_block"
-HEAD = 8
-"""The bytes of an item before its record (ffs-wire-format 2.2)."""
 
 MOST_RECORDS = 1 << 16
 """How many events transforms process at once."""
@@ -294,7 +293,7 @@ class NativeStep:
     @property
     def head(self) -> int:
         """The bytes of an event before its record."""
-        return HEAD + self.format.header_size
+        return ITEM_HEAD + self.format.header_size
 
     def one_by_one(self, values: Mapping[str, Any]) -> Callable[[bytes | bytearray], bool | None]:
         """For a step that `selects`, without state or services: `one_by_one` for data items, with these parameters."""

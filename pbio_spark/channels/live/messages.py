@@ -13,6 +13,7 @@ from msgspec import Meta, Struct
 from pbio_spark.channels.commits.checked import EARLIEST, LATEST, FormatId, Size, Time
 from pbio_spark.channels.commits.groups import Group
 from pbio_spark.channels.datafiles.prepared import Prepared
+from pbio_spark.columns import DATA_ITEM, ITEM_HEAD
 from pbio_spark.errors import PbioError
 
 LARGEST_EVENT = 64 << 20
@@ -26,7 +27,6 @@ LONGEST_WAIT = 60.0
 _Moment: TypeAlias = Annotated[int, Meta(ge=EARLIEST, le=LATEST)]
 _Text: TypeAlias = Annotated[str, Meta(max_length=10_000)]
 _read_head = struct.Struct(">Q").unpack_from
-_HEAD, _DATA_ITEM = 8, 3 << 56
 
 
 class _Message(Struct, array_like=True, gc=False):
@@ -46,7 +46,7 @@ class Events(_Message, tag=1):
 
     channel: Size
     number: Size
-    count: Annotated[int, Meta(ge=0, le=LARGEST_MESSAGE // _HEAD)] = 0
+    count: Annotated[int, Meta(ge=0, le=LARGEST_MESSAGE // ITEM_HEAD)] = 0
     format: str = ""
     items: memoryview = memoryview(b"")
     time: Time = 0
@@ -61,8 +61,8 @@ class Events(_Message, tag=1):
     def offsets(self) -> list[int]:
         """Where each item starts, then where the last one ends. Raises PBIO_BAD_ITEM unless they are as announced."""
         items, found, at = self.items, [0], 0
-        while at + _HEAD <= len(items) and 0 < (size := _read_head(items, at)[0] - _DATA_ITEM) <= LARGEST_EVENT:
-            found.append(at := at + _HEAD + size)
+        while at + ITEM_HEAD <= len(items) and 0 < (size := _read_head(items, at)[0] - DATA_ITEM) <= LARGEST_EVENT:
+            found.append(at := at + ITEM_HEAD + size)
         if at != len(items) or len(found) != self.count + 1:
             raise PbioError("PBIO_BAD_ITEM", f"the message does not hold the {self.count} records that it announces")
         return found

@@ -19,7 +19,7 @@ from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.publisher import Published, Unless
 from pbio_spark.channels.times import to_microseconds
-from pbio_spark.columns import RowWriter, with_row
+from pbio_spark.columns import ITEM_HEAD, RowWriter, with_row
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.storage.backoff import Backoff
@@ -31,7 +31,6 @@ _Item: TypeAlias = "bytes | bytearray | tuple[bytes | bytearray, int]"
 """A data item, with its event time if it has one."""
 
 _TRIES = 3
-_HEAD = 8
 _FORKED = Exception()
 """The failure of a sender that a child process has inherited, without its thread."""
 
@@ -54,7 +53,7 @@ class NotStoredError(PbioError):
         """The values of the events that are not stored, for another sender."""
         form, items = self._lost
         shown = Shown(form)
-        return (shown.shown(decode(form, _data(item)[_HEAD:], empty=True)) for item in items)
+        return (shown.shown(decode(form, _data(item)[ITEM_HEAD:], empty=True)) for item in items)
 
 
 @dataclass(frozen=True, slots=True)

@@ -154,6 +154,8 @@ class Stop(IntEnum):
 _FORM = 72
 ITEM_HEAD = 8
 """The bytes before a record in a file; also counted for values, which have none."""
+DATA_ITEM = 3 << 56
+"""The kind of a data item, before the six bytes of its length (ffs-wire-format 2.2)."""
 
 
 @cache

@@ -9,6 +9,7 @@ from pbio_spark.channels.commits.checked import EARLIEST, LATEST
 from pbio_spark.errors import PbioError
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+_MICROSECOND = timedelta(microseconds=1)
 
 
 def to_microseconds(when: datetime) -> int:
@@ -17,7 +18,7 @@ def to_microseconds(when: datetime) -> int:
         raise PbioError("PBIO_BAD_OPTION", f"not a datetime: {str(when)[:80]!r}", hint="example: datetime.now(UTC)")
     if when.tzinfo is None:
         raise PbioError("PBIO_BAD_OPTION", f"{when} has no time zone", hint="example: datetime.now(UTC)")
-    made = (when - EPOCH) // timedelta(microseconds=1)
+    made = (when - EPOCH) // _MICROSECOND
     if not EARLIEST <= made <= LATEST:
         raise PbioError(
             "PBIO_BAD_OPTION",
@@ -29,7 +30,7 @@ def to_microseconds(when: datetime) -> int:
 
 def to_datetime(microseconds: int) -> datetime:
     """The time, in UTC."""
-    return EPOCH + timedelta(microseconds=microseconds)
+    return EPOCH + _MICROSECOND * microseconds  # quicker than a new timedelta
 
 
 def now() -> int:

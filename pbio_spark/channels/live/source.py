@@ -5,7 +5,6 @@ Only code that somebody subscribes to runs. Its state is in the memory of this s
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, TypeAlias
@@ -81,7 +80,7 @@ class LiveSource:
 
     def __init__(self, publisher: Publisher, space: str, tcp: LiveTcp | None) -> None:
         self._folder, self._history, self._deriver = publisher.folder, publisher.history, publisher.deriver
-        self._formats, self._space, self._tcp = publisher.formats, space, tcp
+        self._space, self._tcp = space, tcp
         self._flows: dict[int, _Flow] = {}
         self._writers: dict[Format, RowWriter] = {}
         self._derived, self._control = Derived(), 0
@@ -103,7 +102,7 @@ class LiveSource:
         check_size(len(item))
         sending, route = _Sending(seconds is not None), flow.route
         with route.lock:
-            now, passed = time.time_ns() // 1000, [] if flow.state is None else _passed(flow, item)
+            now, passed = times.now(), [] if flow.state is None else _passed(flow, item)
             self._send(route, Events(flow.channel, 0, 1, flow.format_id, item, now, producer), sending)  # type: ignore[arg-type]
             if passed is None:
                 made = items_to_prepared(flow.format, item, np.array([0, len(item)]), flow.channel, producer)

@@ -10,7 +10,6 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from datetime import timedelta
 from functools import partial
 from itertools import pairwise
 from typing import TYPE_CHECKING, Unpack
@@ -28,7 +27,7 @@ from pbio_spark.channels.subscribe.eager import Demodulator, EagerSubscription
 from pbio_spark.channels.subscribe.options import Start, SubscriptionOptions, seconds_of
 from pbio_spark.channels.subscribe.plan import PLACE, split_place
 from pbio_spark.channels.subscribe.subscription import Handler, Handlers
-from pbio_spark.channels.times import EPOCH
+from pbio_spark.channels.times import to_datetime
 from pbio_spark.channels.types import stored_format
 from pbio_spark.columns import FilePart, RowDecoder, format_to_row_decoder, read_batches
 from pbio_spark.errors import PbioError
@@ -58,7 +57,6 @@ _LOOK = 1.0
 """Seconds between two looks of an idle subscriber at whether its channel has been dropped."""
 _SLICE = 0.1
 """Seconds between two looks of a thread that waits for room at whether the process is leaving."""
-_MICROSECOND = timedelta(microseconds=1)
 _GAPS_KEPT = 1000
 _DROPPED = "a queue was full, or the link was broken"
 
@@ -453,8 +451,8 @@ class LiveSubscription(EagerSubscription):
         (decoder, name), items, number, sequence = known, events.items, events.number, events.sequence
         if events.count > decoder.few:
             return False
-        when = None if events.event_time is None else EPOCH + _MICROSECOND * events.event_time
-        producer, sent, how = events.producer, EPOCH + _MICROSECOND * events.time, events.derivation
+        when = None if events.event_time is None else to_datetime(events.event_time)
+        producer, sent, how = events.producer, to_datetime(events.time), events.derivation
         for item in (items,) if events.count == 1 else [items[start:end] for start, end in pairwise(events.offsets())]:
             if (row := decoder.row(item)) is None:
                 self._pending.clear()
@@ -467,7 +465,7 @@ class LiveSubscription(EagerSubscription):
         answer, group = self._plan_of(events.format_id()), events.group()
         if answer is not None:
             # A part never begins at offset 0, where a file has its magic.
-            data, published = b"".join((b"\0", events.items)), EPOCH + _MICROSECOND * events.time
+            data, published = b"".join((b"\0", events.items)), to_datetime(events.time)
             part = FilePart("", 1, len(data), events.number, records=events.count)
             for batch in read_batches(answer[0], part, io.BytesIO(data)):
                 if batch.num_rows:

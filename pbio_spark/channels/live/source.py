@@ -265,8 +265,8 @@ class LiveSource:
         how, (code, kept) = child.derivation, self._code.get(child.id, (None, None))
         if how is not None and (how.is_ordered or code is not None) and making(how) != code:
             try:
-                forms = (self._deriver.format_of(one) for one in (known.channels[how.parent], child))
-                now: object = check_derivation(next(forms), next(forms), how).kept
+                parent = self._deriver.format_of(known.channels[how.parent])
+                now: object = check_derivation(parent, self._deriver.format_of(child), how).kept
             except PbioError:
                 now = None  # deriving reports it
             if now != kept:

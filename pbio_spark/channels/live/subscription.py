@@ -359,20 +359,27 @@ class LiveSubscription(EagerSubscription):
                 if not self._queue:
                     break
                 arrival = self._queue[0]
-                source, events = arrival.source, arrival.events
-                missed = None if events is None else events.number - self.starts.setdefault(source, events.number)
-                if events is None or not (missed and missed > 0 and events.count):
-                    self._pop()
-                if events is not None and missed is not None and missed >= 0:
-                    self.starts[source] = events.number + (0 if missed else events.count)
+                missed = self._advance(arrival)
             if missed is None or missed > 0:
-                self.report(Gap(source, missed, arrival.reason or _DROPPED))
-            elif not missed and events is not None and events.count:
+                self.report(Gap(arrival.source, missed, arrival.reason or _DROPPED))
+            elif missed == 0 and arrival.events is not None and arrival.events.count:
                 self._taken += 1
                 return arrival
             elif arrival.receipt is not None:
                 arrival.receipt.sign()  # it was sent before this subscription began
         return None
+
+    def _advance(self, first: Arrival) -> int | None:
+        """Move past the first arrival, or only past the gap before its events. Returns the size of that gap."""
+        if (events := first.events) is None:
+            self._pop()
+            return None
+        missed = events.number - self.starts.setdefault(first.source, events.number)
+        if missed >= 0:
+            self.starts[first.source] = events.number if missed else events.number + events.count
+        if missed <= 0 or not events.count:
+            self._pop()
+        return missed
 
     def _pop(self) -> None:
         arrival = self._queue.popleft()

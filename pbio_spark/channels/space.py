@@ -204,7 +204,7 @@ class ChannelSpace:
         modulator = to_modulator(modulator, options)
         form, checked = self._control.derivation(source.info, modulator)
         type_ = form if modulator.type is None else modulator.type
-        return self._create(name, type_, checked.derivation, keep, exist_ok, source.info.is_live)
+        return self._create(name, type_, checked.derivation, keep, exist_ok, source.is_live)
 
     def replace_channel(
         self, name: AnyChannel, modulator: Modulator | None = None, **options: Unpack[ModulatorOptions]

@@ -74,8 +74,10 @@ class Granted:
 
     def __call__(self, *arguments: Any) -> Any:
         calls = _current.get() if has_effect(self.function) else None
-        call = self.function.name, repr(arguments)
-        result = self._made(arguments) if calls is None else calls.result(call, lambda: self._made(arguments))
+        if calls is None:
+            result = self._made(arguments)
+        else:
+            result = calls.result((self.function.name, repr(arguments)), lambda: self._made(arguments))
         if isinstance(result, PbioError):
             raise result
         return result

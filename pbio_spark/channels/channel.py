@@ -100,10 +100,7 @@ class Channel:
     def _find(self, name: AnyChannel) -> ChannelInfo:
         """The channel's state. Raises PBIO_UNKNOWN_CHANNEL if it was dropped, even if its name is in use again."""
         with self.space.history.lock:
-            try:
-                info = self.space.history.state.named(name)
-            except PbioError as error:
-                raise error.at(file=self.space.root) from None
+            info = self.space.history.state.named(name, self.space.root)
         if info.id != self.id:
             raise dropped_to_error(self.name, recreated=True).at(file=self.space.root)
         return info

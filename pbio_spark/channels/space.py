@@ -285,10 +285,7 @@ class ChannelSpace:
             return Channel(self, self._info(name, self.history.catch_up()))
 
     def _info(self, name: AnyChannel, state: State) -> ChannelInfo:
-        try:
-            return state.named(name)
-        except PbioError as error:
-            raise error.at(file=self.root) from None
+        return state.named(name, self.root)
 
     def channels(self) -> list[ChannelInfo]:
         """All channels, by name. Raises PBIO_NO_SPACE if the space is gone."""

@@ -222,10 +222,7 @@ class LiveSource:
             if self._epoch != (epoch := self._node.epoch):
                 self._forget_dropped(look(self._history, self._folder, self._space))
                 self._flows, self._refusals, self._epoch = {}, set(), epoch
-            try:
-                now = self._history.state.named(info)
-            except PbioError as error:
-                raise error.at(file=self._folder.root) from None
+            now = self._history.state.named(info, self._folder.root)
             flow = self._flows[info.id] = self._make_flow(now, self._history.state)
         return flow
 

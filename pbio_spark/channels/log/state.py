@@ -131,14 +131,14 @@ class State:
         self.turn: Turn | None = None
         self.derived = Derived()
 
-    def named(self, channel: AnyChannel) -> ChannelInfo:
-        """The channel of a name, or the current state of one opened before. Raises PBIO_UNKNOWN_CHANNEL."""
+    def named(self, channel: AnyChannel, root: str | None = None) -> ChannelInfo:
+        """The channel of a name, or the current state of one opened before. Raises PBIO_UNKNOWN_CHANNEL, at `root`."""
         name, number = name_and_id(channel)
         if number is not None and self.names.get(name) != number:
-            raise dropped_to_error(name, recreated=name in self.names)
+            raise dropped_to_error(name, recreated=name in self.names).at(file=root)
         if name not in self.names:
             hint = did_you_mean(name, self.names) or "`pbio space ls` lists them"
-            raise PbioError("PBIO_UNKNOWN_CHANNEL", f"unknown channel {name!r}", hint=hint)
+            raise PbioError("PBIO_UNKNOWN_CHANNEL", f"unknown channel {name!r}", file=root, hint=hint)
         return self.channels[self.names[name]]
 
     def children(self, channel: int) -> list[ChannelInfo]:

@@ -43,10 +43,11 @@ class Recording:
         subscription: of the live channel; its `gaps` and `lost` say what is missing.
     """
 
-    def __init__(self, subscription: LiveSubscription, publisher: Publisher, durable: ChannelInfo) -> None:
+    def __init__(
+        self, subscription: LiveSubscription, publisher: Publisher, durable: ChannelInfo, admission: Admission
+    ) -> None:
         self.events, self.subscription = 0, subscription
-        self._publisher, self._durable = publisher, durable
-        self._admission = Admission(publisher.formats, is_foreign=True)
+        self._publisher, self._durable, self._admission = publisher, durable, admission
         self._batcher: Batcher[Arrival] = Batcher(self._commit, linger=LINGER, capacity=_CAPACITY)
         self._is_ending = False
         self._unsigned: set[Receipt] = set()
@@ -146,10 +147,11 @@ def record(live: Channel, durable: AnyChannel, capacity: Size) -> Recording:
     if isinstance(durable, str) and durable not in {info.name for info in space.channels()}:
         space.create_channel(durable, live.format, exist_ok=True)
     info = space.channel(durable).info.check_durable()
-    Admission(space.formats, is_foreign=True).plans(info, [live.format])  # compiled before events wait
+    admission = Admission(space.formats, is_foreign=True)
+    admission.plans(info, [live.format])  # compiled before events wait
     subscription = live.subscribe(capacity=capacity, fail_on_loss=False)
     assert isinstance(subscription, LiveSubscription)
-    return Recording(subscription, space.publisher, info)
+    return Recording(subscription, space.publisher, info, admission)
 
 
 def _kind(arrival: Arrival) -> tuple[object, ...]:

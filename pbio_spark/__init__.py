@@ -41,6 +41,8 @@ from typing import TYPE_CHECKING
 
 from ecode.exports import lazy_exports
 
+__version__ = "1.0.0.dev0"
+
 if TYPE_CHECKING:
     from ecode.types import BOOLEAN as BOOLEAN
     from ecode.types import CHAR as CHAR

@@ -29,6 +29,7 @@ import typer
 
 from ecode.pipe import ends_with_its_reader, is_reader_gone
 from morph import MorphError
+from pbio_spark import __version__
 from pbio_spark.cli import (
     bp5,
     cat,
@@ -84,12 +85,7 @@ app.add_typer(generate.app, name="generate")
 
 def _version(wanted: bool) -> None:
     if wanted:
-        from importlib.metadata import PackageNotFoundError, version
-
-        try:
-            print(f"pbio-spark {version('pbio-spark')}")
-        except PackageNotFoundError:
-            print("pbio-spark, not installed")
+        print(f"pbio-spark {__version__}")
         raise typer.Exit
 
 

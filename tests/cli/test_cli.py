@@ -14,6 +14,7 @@ import pytest
 from fsspec.implementations.local import LocalFileSystem
 
 from ecode.types import ENUMERATION, FLOAT64, INT32, INT64, Field, Notes, record
+from pbio_spark import __version__
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.storage.version import FileVersion
@@ -352,7 +353,7 @@ def test_wrong_usage_is_one_line(pbio: Pbio, typed: list[str], said: str) -> Non
 
 
 def test_the_version(pbio: Pbio) -> None:
-    assert pbio("--version").out.startswith("pbio-spark ")
+    assert pbio("--version").out == f"pbio-spark {__version__}\n"
 
 
 def test_a_file_that_holds_no_records_is_named(pbio: Pbio, tmp_path: Path, readings: Path) -> None:

@@ -1,11 +1,11 @@
 """Adds the fixtures of a release: `python -m tests.releases.add [SOURCE_TREE]`, by default those of this checkout."""
 
 import os
+import re
 import subprocess
 import sys
 import tarfile
 import tempfile
-import tomllib
 from pathlib import Path
 
 from tests.kafka.broker import running
@@ -17,12 +17,16 @@ def anonymous(member):
     return None if member.name.endswith(".crc") else member.replace(uid=0, gid=0, uname="", gname="", deep=False)
 
 
+def version_of(tree):
+    """Releases up to 0.10.0 have it in pyproject.toml."""
+    texts = "".join((tree / name).read_text() for name in ("pbio_spark/__init__.py", "pyproject.toml"))
+    return re.search(r'^(?:__version__|version) = "(.+)"$', texts, re.MULTILINE)[1]
+
+
 def add(tree):
-    release = tomllib.loads((tree / "pyproject.toml").read_text())["project"]["version"]
-    if (HERE / release).exists():
-        sys.exit(
-            f"release {release} has its fixtures, and they never change; raise the version in pyproject.toml first"
-        )
+    release = version_of(tree)
+    if (HERE / release).exists() or "dev" in release:
+        sys.exit(f"{release} is no new release, and fixtures never change; set __version__ in pbio_spark/__init__.py")
 
     def run(script, *arguments):
         """The scripts import the packages of the release, and nothing of this checkout."""

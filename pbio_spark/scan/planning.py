@@ -49,7 +49,7 @@ class Split:
         skips: the parts without rows, by the outline, if it still belongs to the file.
         samples: places in the file, and the outline's checksums of the bytes there; at least `start` and the file's
             end, if the outline has samples.
-        counted: the number of rows, if it is a whole file of which a query needs nothing else.
+        counted: the number of rows, if it is a whole file of which a query needs nothing else; 0 if it is excluded.
     """
 
     file: ListedFile
@@ -85,7 +85,7 @@ def plan_partitions(
     """Splits of about `maxPartitionBytes`, several together where files are small, in the order of the files.
 
     Only bytes that remain to be read count: splits with much to skip are joined, and a file with nothing left to read
-    is omitted, unless its outline has checksums, which a task must compare.
+    is not opened, unless it has changed, or its outline has checksums, which a task must compare.
 
     Args:
         plan: the plan of reading them, whose filter and predicate exclude files and blocks.

@@ -119,18 +119,18 @@ def _skip(start: Point, end: Point, blocks: int) -> Skip:
 def joined(splits: Iterable[Split], most: int) -> Iterator[Split]:
     """Joins neighbouring splits of a file that skip, as long as at most `most` bytes are read.
 
-    A split with nothing to read is dropped, if its file had the outline's bytes when planned.
+    Of a file with nothing to read, a task only checks that it is still as listed.
     """
     waiting: Split | None = None
     for split in splits:
         if waiting is not None and _is_next(waiting, split, most):
             waiting = _with_next(waiting, split)
             continue
-        if waiting is not None and not _is_spared(waiting):
-            yield waiting
+        if waiting is not None:
+            yield _count_if_excluded(waiting)
         waiting = split
-    if waiting is not None and not _is_spared(waiting):
-        yield waiting
+    if waiting is not None:
+        yield _count_if_excluded(waiting)
 
 
 def _is_next(split: Split, after: Split, most: int) -> bool:
@@ -138,10 +138,11 @@ def _is_next(split: Split, after: Split, most: int) -> bool:
     return is_small and split.file == after.file and split.end == after.start and bool(split.skips or after.skips)
 
 
-def _is_spared(split: Split) -> bool:
+def _count_if_excluded(split: Split) -> Split:
     # If a task reads a part of a file, it compares skipped parts with the outline, and may read all of it.
     is_whole = split.start == 0 and split.end == split.file.size
-    return is_whole and bool(split.skips) and split.bytes == 0 and not split.blocks
+    is_excluded = is_whole and bool(split.skips) and split.bytes == 0 and not split.blocks
+    return replace(split, counted=0, formats=(), anchors=(), samples=()) if is_excluded else split
 
 
 def _with_next(split: Split, after: Split) -> Split:

@@ -1,4 +1,4 @@
-"""Which tasks a filter leaves: none for a file without rows, one for the rest of several parts."""
+"""Which tasks a filter leaves: a look at a file without rows, one for the rest of several parts."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def reader_of(folder: Path, least: int = 90, **options: object) -> BatchReader:
     return plan(folder, schema=StructType().add("a", IntegerType()), **given)
 
 
-def test_a_file_without_rows_takes_no_task_and_small_remains_take_one(ordered: Path) -> None:
+def test_files_without_rows_share_a_task_and_small_remains_take_one(ordered: Path) -> None:
     for number in range(5):
         with (ordered.parent / f"b{number}.ffs").open("wb") as file, FileWriter(file) as writer:
             for value in range(300):
@@ -46,13 +46,16 @@ def test_a_file_without_rows_takes_no_task_and_small_remains_take_one(ordered: P
     whole = reader_of(ordered.parent, skipBlocks=False)
     assert len(whole.partitions()) > 20
     few = reader_of(ordered.parent)
-    (partition,) = few.partitions()
-    splits, noted = partition.value
+    partition, looks = few.partitions()
+    splits, _ = partition.value
     assert [(split.file.path, split.start, split.end) for split in splits] == [
         (str(ordered), 0, ordered.stat().st_size)
     ]
     assert splits[0].bytes < ordered.stat().st_size / 5
-    assert [Path(path).name for path in noted] == ["a.ffs", *(f"b{number}.ffs" for number in range(5))]
+    assert [(Path(split.file.path).name, split.bytes) for split in looks.value[0]] == [
+        (f"b{n}.ffs", 0) for n in range(5)
+    ]
+    assert list(few.read(looks)) == []
     assert [value for batch in few.read(partition) for value in batch["a"].to_pylist()] == LARGE
 
 
@@ -63,6 +66,22 @@ def test_where_all_files_are_spared_one_task_notes_them(ordered: Path, monkeypat
     (partition,) = reader.partitions()
     assert list(reader.read(partition)) == []
     assert noted == [str(ordered)]
+
+
+@pytest.mark.parametrize("records", [400, 500], ids=["same size", "larger"])
+def test_a_spared_file_that_is_replaced_gives_what_it_gives_without_skipping(ordered: Path, records: int) -> None:
+    readers = [reader_of(ordered, 100, maxPartitionBytes=1 << 20, skipBlocks=skips) for skips in (True, False)]
+    with FileWriter(other := ordered.with_name("other")) as writer:
+        for _ in range(records):
+            writer.data(FORMATS[3], {"a": 101, "s": "x"})
+    other.replace(ordered)
+    for reader in readers:
+        (partition,) = reader.partitions()
+        if records == 400:
+            assert sum(batch.num_rows for batch in reader.read(partition)) == 400
+        else:
+            with pytest.raises(PbioError, match="PBIO_FILE_CHANGED"):
+                list(reader.read(partition))
 
 
 def test_a_spared_file_with_checksums_is_compared_all_the_same(ordered: Path) -> None:

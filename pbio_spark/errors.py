@@ -77,7 +77,7 @@ CODES: dict[str, str] = {
     "PBIO_OTHER_BATCH": "A batch has the number of a published batch, but other events.",
     "PBIO_NOT_DELIVERED": "Events are published, but some subscribers have not acknowledged them in time.",
     "PBIO_OVERWRITES_ITSELF": "A query overwrites files that it reads.",
-    "PBIO_NOT_EMPTY": "A folder that should become a channel space or be overwritten holds other files.",
+    "PBIO_NOT_EMPTY": "A folder for a new channel space, a new table or an overwrite holds other files.",
     "PBIO_NO_PERMISSION": "The file system does not let this program read or write there.",
     "PBIO_NO_ROOM": "A file does not fit: the disk is full, or a quota is used up.",
     "PBIO_OUTCOME_UNKNOWN": "A write fails and may or may not have happened; the hint says how to repeat it.",
@@ -107,12 +107,14 @@ CODES: dict[str, str] = {
     "PBIO_NEW_FORMAT": "A stream meets a new format, and `onNewFormat` is `fail`.",
     "PBIO_NO_PATH": "No path, table or option says what to read, or where to write.",
     "PBIO_NO_SCHEMA": "The columns are unknown: no schema is given and no format is found.",
+    "PBIO_PATH_EXISTS": "A write in the default save mode finds that its path already exists.",
     "PBIO_PATH_NOT_FOUND": "The file or folder does not exist.",
     "PBIO_ROWS_GONE": "Rows that were seen in a file are gone: it was removed, truncated or overwritten meanwhile.",
     "PBIO_SEVERAL_FORMATS": "Several formats or record types fit, and none of them was chosen.",
     "PBIO_UNEXPECTED_NULL": "A record has no value for a column that the user's schema declares NOT NULL.",
     "PBIO_UNFILLED": "No record fills a column, a name has no match, or no record needs a program.",
     "PBIO_UNKNOWN_OPTION": "The option does not exist.",
+    "PBIO_UNSUPPORTED_OPERATION": "A statement or a function of Spark does not work on this table; nothing changed.",
     "PBIO_USE_A_CHANNEL": "A stream cannot write to a plain folder, where a retried batch would appear twice.",
 }
 """The code of every error of this package, with one line of meaning. A test finds missing codes."""

@@ -8,6 +8,7 @@ from typing import Annotated
 import typer
 
 from pbio_spark.cli.console import printable
+from pbio_spark.errors import PbioError
 from pbio_spark.extras import require
 from pbio_spark.storage.files import open_to_write
 from pbio_spark.storage.locations import locate
@@ -15,21 +16,33 @@ from pbio_spark.storage.locations import locate
 
 def jar(
     output: Annotated[
-        str, typer.Option("--output", "-o", metavar="PATH", help="The file to write.")
-    ] = "pbio-adapter.jar",
+        str | None,
+        typer.Option("--output", "-o", metavar="PATH", help="The file to write; by default pbio-adapter.jar."),
+    ] = None,
+    install: Annotated[
+        bool, typer.Option("--install", help="Put it among Spark's own jars, where every new session finds it.")
+    ] = False,
+    uninstall: Annotated[bool, typer.Option("--uninstall", help="Remove it from Spark's own jars.")] = False,
 ) -> None:
-    """Write the JVM adapter for the installed Spark, for spark.jars and for Spark Connect servers.
+    """Write or install the JVM adapter for the installed Spark.
 
-    Through it, Spark pushes columns, filters, limits and counts down to the data sources. It needs Java, but no JDK.
+    Through it, Spark pushes columns, filters, limits and counts down to the data sources. Install it again after an
+    upgrade of Spark or of this package. A file serves spark.jars. It needs Java, but no JDK.
 
     \b
     Example:
       pbio jar -o pbio-adapter.jar
     """
+    if (output is not None) + install + uninstall > 1:
+        reason = "--output, --install and --uninstall exclude each other"
+        raise PbioError("PBIO_BAD_OPTION", reason, hint="give one of them")
     require("pyspark", "spark")
-    from pbio_spark.source.adapter.jar import adapter_jar
+    from pbio_spark.source.adapter.jar import adapter_jar, install_jar, uninstall_jar
 
-    content = adapter_jar().read_bytes()
+    if install or uninstall:
+        print(printable(f"installed {install_jar()}" if install else f"removed {uninstall_jar()}"))
+        return
+    content, output = adapter_jar().read_bytes(), "pbio-adapter.jar" if output is None else output
     with closing(open_to_write(*locate(output))) as file:
         file.write(content)
     print(printable(output))

@@ -34,8 +34,11 @@ from pbio_spark.storage.settings import STORAGE, StorageSettings, is_storage
 HADOOP = "hadoopsecrets"
 """The option in which a source has Hadoop's settings, as JSON. Spark hides options of such a name."""
 
+OVERWRITE_FILTERS = "adapter.overwrite"
+"""The option in which the adapter says, as JSON, which partitions an overwrite of a table replaces."""
+
 TOLERATED = frozenset(
-    {HADOOP, "path", "paths", "checkpointlocation", "queryname", "outputmode"}
+    {HADOOP, OVERWRITE_FILTERS, "adapter.settled", "path", "paths", "checkpointlocation", "queryname", "outputmode"}
     | {"serialization.format", "location", "provider", "owner", "comment", "external", "collation"}
 )
 """Options that Spark itself or the adapter adds, in the second line when it creates a table."""

@@ -23,7 +23,13 @@ from pbio_spark.formats import Format
 from pbio_spark.options.options import Options
 from pbio_spark.output.file import OutputFile, WrittenFile
 from pbio_spark.output.folders import FolderColumns
-from pbio_spark.output.overwrite import refuse_other_columns, refuse_read_files, replaced_files
+from pbio_spark.output.overwrite import (
+    matching_folders,
+    refuse_other_columns,
+    refuse_read_files,
+    refuse_row_condition,
+    replaced_files,
+)
 from pbio_spark.output.write_format import (
     files_there,
     formats_of,
@@ -32,6 +38,7 @@ from pbio_spark.output.write_format import (
     refuse_other_types,
     several_there,
 )
+from pbio_spark.pushdown.predicates import TRUE, Predicate
 from pbio_spark.storage.errors import into_what_is_there, translated
 from pbio_spark.storage.files import make_folder, move_file, opened, remove_folder
 from pbio_spark.storage.listing import find_entry, space_above
@@ -90,8 +97,14 @@ def _refuse_spaces(fs: AbstractFileSystem, *folders: str) -> None:
 class WriteJob:
     """Writes record batches of one schema to a folder. Created on the driver; a copy writes in each task."""
 
-    def __init__(self, path: str, options: Options, schema: pa.Schema, overwrite: bool) -> None:
+    def __init__(
+        self, path: str, options: Options, schema: pa.Schema, overwrite: bool, replaced: Predicate | None = None
+    ) -> None:
         """
+        Args:
+            replaced: on partition columns, selects the folders that an overwrite replaces, unless the option
+                `partitionOverwriteMode` is dynamic. With None, the session's setting counts too.
+
         Raises:
             PbioError: PBIO_CHANNEL_SPACE; what `formats_to_write`, `name_there` and both of `refuse_other_types` raise;
                 PBIO_BAD_OPTION and what `format_to_encoder` raises for a schema that cannot be written.
@@ -105,6 +118,8 @@ class WriteJob:
         self.options = options
         self.overwrite = overwrite
         self.folders = FolderColumns.of(schema, options.partition_columns)
+        self.replaced = replaced
+        refuse_row_condition(replaced or TRUE, self.folders)
         refuse_space(path)
         fs, root = locate(path)
         place = find_entry(fs, root)
@@ -120,7 +135,7 @@ class WriteJob:
         if place is not None and place.kind != "folder":
             reason = "the path is a file, but must be a folder"
             raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=path, hint="choose another path, or remove the file")
-        if overwrite and options.partition_overwrite_mode != "dynamic":
+        if overwrite and options.partition_overwrite_mode != "dynamic" and replaced in (None, TRUE):
             replaced_files(fs, root)
         else:
             refuse_other_columns(fs, root, self.folders.names)
@@ -185,8 +200,6 @@ class WriteJob:
         written = [file for output in outputs for file in output.files]
         _refuse_spaces(fs, root, *dict.fromkeys(f"{root}/{file.path}".rpartition("/")[0] for file in written))
         replaced = self._replaced(fs, root, outputs) if self.overwrite else []
-        read = [path for output in outputs for path in output.read]
-        refuse_read_files(self.path, (full_path(fs, path) for path in replaced), read)
         make_folder(fs, root)
         if not written:
             written = [self._empty(fs, root)]
@@ -231,14 +244,18 @@ class WriteJob:
                 os.rmdir(root)
 
     def _replaced(self, fs: AbstractFileSystem, root: str, outputs: Sequence[TaskOutput]) -> list[str]:
-        """The files that an overwrite removes: all data files, or those in the written folders."""
-        said: set[str | None] = {self.options.partition_overwrite_mode}
-        if said == {None}:
-            said = {output.overwrites and output.overwrites.lower() for output in outputs}
-        if "dynamic" not in said or not self.folders.names:
-            return replaced_files(fs, root)
+        """The files that an overwrite removes: all data files, or those in some folders.
+
+        As in Spark, a query may read the partitions that it replaces, but not all that it replaces.
+        """
+        folders = self._replaced_folders(outputs)
+        if folders is None:
+            replaced = replaced_files(fs, root)
+            read = [path for output in outputs for path in output.read]
+            refuse_read_files(self.path, (full_path(fs, path) for path in replaced), read)
+            return replaced
         refuse_other_columns(fs, root, self.folders.names)
-        replaced = replaced_files(fs, root, {file.path.rpartition("/")[0] for one in outputs for file in one.files})
+        replaced = replaced_files(fs, root, folders)
         # Planning did not know which files remain.
         files = files_there(self.path, {full_path(fs, path) for path in replaced})
         self.folders.refuse_other_types(files, self.path)
@@ -250,6 +267,17 @@ class WriteJob:
             if not self.priors:
                 refuse_other_types(self.path, self.format, there)
         return replaced
+
+    def _replaced_folders(self, outputs: Sequence[TaskOutput]) -> set[str] | None:
+        """The `k=v` folders that an overwrite replaces; None for everything."""
+        modes: set[str | None] = {self.options.partition_overwrite_mode}
+        if modes == {None} and self.replaced is None:
+            modes = {output.overwrites and output.overwrites.lower() for output in outputs}
+        if "dynamic" in modes and self.folders.names:
+            return {file.path.rpartition("/")[0] for output in outputs for file in output.files}
+        if self.replaced is None or self.replaced == TRUE:
+            return None
+        return matching_folders(self.path, self.replaced, self.folders)
 
     def _empty(self, fs: AbstractFileSystem, root: str) -> WrittenFile:
         """A file without records, so that a folder without rows has a schema.

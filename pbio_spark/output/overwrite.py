@@ -10,10 +10,17 @@ import logging
 import os
 from collections.abc import Collection, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from itertools import compress
 from typing import TYPE_CHECKING
 
+import pyarrow as pa
+
 from pbio_spark.errors import PbioError
-from pbio_spark.scan.listing import refuse_folder_of_spaces, unescape_name
+from pbio_spark.options.options import Options
+from pbio_spark.output.folders import FolderColumns
+from pbio_spark.pushdown.predicates import Predicate, conditions
+from pbio_spark.scan.listing import list_files, refuse_folder_of_spaces, unescape_name
+from pbio_spark.scan.partitions import may_have_rows
 from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import opened
@@ -80,6 +87,22 @@ def replaced_files(fs: AbstractFileSystem, root: str, folders: Collection[str] |
     return [path for one in data for path in (one, sidecar_path(one)) if path in here]
 
 
+def refuse_row_condition(predicate: Predicate, folders: FolderColumns) -> None:
+    """Raise PBIO_UNSUPPORTED_OPERATION unless the condition of an overwrite tests only partition columns."""
+    names = {column.name for column in folders.columns}
+    for condition in conditions(predicate):
+        if condition.path[0] not in names:
+            reason = f"an overwrite replaces whole partitions, and {condition.path[0]!r} is no partition column"
+            raise PbioError("PBIO_UNSUPPORTED_OPERATION", reason, hint="overwrite all rows, or select by partitions")
+
+
+def matching_folders(path: str, predicate: Predicate, folders: FolderColumns) -> set[str]:
+    """The folders below a path, as `a=1/b=2`, whose values meet a predicate. Raises what `list_files` raises."""
+    files = list_files((path,), Options(), may_be_gone=lambda _: True)
+    matching = compress(files, may_have_rows(files, predicate, pa.schema(folders.columns)))
+    return {"/".join(file.path.split("/")[-1 - len(folders.names) : -1]) for file in matching}
+
+
 def refuse_read_files(root: str, replaced: Iterable[str], read: Iterable[str]) -> None:
     """Raise PBIO_OVERWRITES_ITSELF if an overwrite would remove what its own query reads.
 
@@ -100,7 +123,7 @@ def refuse_read_files(root: str, replaced: Iterable[str], read: Iterable[str]) -
 
 def refuse_other_columns(fs: AbstractFileSystem, root: str, names: Sequence[str]) -> None:
     """Raise PBIO_BAD_PARTITIONS if a folder is partitioned by other columns than the new files."""
-    there = _columns(fs, root)
+    there = folder_columns(fs, root)
     if there is None or there == tuple(names):
         return
     refuse_folder_of_spaces([full_path(fs, root)])
@@ -113,7 +136,7 @@ def refuse_other_columns(fs: AbstractFileSystem, root: str, names: Sequence[str]
     )
 
 
-def _columns(fs: AbstractFileSystem, folder: str) -> tuple[str, ...] | None:
+def folder_columns(fs: AbstractFileSystem, folder: str) -> tuple[str, ...] | None:
     """The columns of the `k=v` folders that lead to the first file below a folder; None without a file."""
     try:
         entries = sorted(folder_entries(fs, folder).items())
@@ -124,7 +147,7 @@ def _columns(fs: AbstractFileSystem, folder: str) -> tuple[str, ...] | None:
         return ()
     for name, entry in shown:
         if entry.kind == "folder" and "=" in name:
-            below = _columns(fs, entry.path)
+            below = folder_columns(fs, entry.path)
             if below is not None:
                 return (unescape_name(name.partition("=")[0]), *below)
     return None

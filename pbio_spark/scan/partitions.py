@@ -26,6 +26,11 @@ _NUMBER = re.compile(r"[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?", re.ASCII)
 _DATE = re.compile(r"\d{4}-\d{2}-\d{2}")
 
 
+def folder_names(files: Sequence[ListedFile]) -> list[str]:
+    """The names of the `k=v` folders that contain the files, the outermost first."""
+    return [name for name, _ in files[0].partition] if files else []
+
+
 def partition_schema(files: Sequence[ListedFile]) -> pa.Schema:
     """The columns of the folders that contain the files, in the order of the folders."""
     if not files:

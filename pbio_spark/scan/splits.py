@@ -17,7 +17,7 @@ from pbio_spark.options.options import Options
 from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.scan.changed import check_planned, check_size, check_sums, check_unchanged
 from pbio_spark.scan.earlier import EarlierFormats
-from pbio_spark.scan.partitions import partition_values, with_tested_folders
+from pbio_spark.scan.partitions import folder_names, partition_values, with_tested_folders
 from pbio_spark.scan.planning import FileScan, Split
 from pbio_spark.scan.query.plan import Coming, QueryPlanner
 from pbio_spark.scan.skipping import is_as_listed, is_as_planned, kept_parts
@@ -67,10 +67,9 @@ def scan_to_plan(
 
 
 def _plan(scan: FileScan, planner: QueryPlanner) -> ReadPlan:
-    folders = [name for name, _ in scan.files[0].partition] if scan.files else []
     size = sum(file.size for file in scan.files)
     counts = scan.counts if scan.is_whole else None
-    return planner.plan(Coming(scan.formats, scan.described, size, counts), folders)
+    return planner.plan(Coming(scan.formats, scan.described, size, counts), folder_names(scan.files))
 
 
 def open_split(split: Split) -> AbstractContextManager[BinaryIO]:

@@ -5,13 +5,14 @@ Light to import, since Spark imports it in processes that may never use it; the 
 
 from __future__ import annotations
 
+import json
 from collections.abc import Sequence
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Scope
-from pbio_spark.options.parse import check_known, parse_options, paths_of, space_of
+from pbio_spark.options.parse import OVERWRITE_FILTERS, check_known, parse_options, paths_of, space_of
 from pbio_spark.source.reader import BatchReader
 from pbio_spark.source.reason_first import says_reason_first
 from pbio_spark.source.table import TableSource
@@ -37,14 +38,18 @@ class PbioDataSource(TableSource):
         return "pbio"
 
     @cached_property
-    def _reading(self) -> Options:
+    def reading(self) -> Options:
         return parse_options(self.options, Scope.READ, Scope.STREAM)
+
+    @property
+    def has_record_files(self) -> bool:
+        return not {"channel", "channels", "channelpattern", "channelcolumn"} & {name.lower() for name in self.options}
 
     def infer(self) -> pa.Schema:
         """Raises what `scan_files` and `scan_to_schema` raise."""
         from pbio_spark.scan.planning import files_to_read, scan_files, scan_to_schema
 
-        options = self._reading
+        options = self.reading
         if options.reads_channels:
             from pbio_spark.scan.channels.plan import channels_to_schema
 
@@ -53,14 +58,15 @@ class PbioDataSource(TableSource):
         return scan_to_schema(self._scan)
 
     def chosen_columns(self) -> Sequence[str]:
-        return self._reading.columns
+        return self.reading.columns
 
     def plan(self, table: pa.Schema, pushdown: Pushdown, snapshot: Any) -> BatchReader:
+        from pbio_spark.scan.partitions import folder_names
         from pbio_spark.scan.planning import files_to_read, plan_partitions, scan_files
         from pbio_spark.scan.splits import read_splits, scan_to_plan
 
         check_known(self.options, Scope.READ)
-        options, is_projection = self._reading, self._inferred is None
+        options, is_projection = self.reading, self._inferred is None
         parallelism = 0 if self.relayed is None else self.relayed.parallelism
         if options.reads_channels:
             from pbio_spark.scan.channels.plan import plan_batch
@@ -83,7 +89,8 @@ class PbioDataSource(TableSource):
             tasks = tasks or [((), [])]
             tasks[0][1].extend(spared)
         size = sum(split.bytes for splits in found for split in splits)
-        return BatchReader(partial(read_splits, plan, options=scan.options), tasks, size, scan.files)
+        read = partial(read_splits, plan, options=scan.options)
+        return BatchReader(read, tasks, size, scan.files, folder_names(scan.files))
 
     def streamReader(self, schema: StructType) -> DataSourceStreamReader:  # noqa: N802 - Spark's name
         from pbio_spark.source.stream import stream_reader
@@ -108,6 +115,7 @@ class PbioDataSource(TableSource):
         return FileStream(paths_of(self.options), options, spark_to_arrow(schema))
 
     def writer(self, schema: StructType, overwrite: bool) -> PbioWriter | ChannelWriter:
+        from pbio_spark.source.adapter.filters import filters_to_predicate
         from pbio_spark.source.arrow import spark_to_arrow
         from pbio_spark.source.writer import PbioWriter
 
@@ -117,7 +125,9 @@ class PbioDataSource(TableSource):
             from pbio_spark.source.channels.writer import ChannelWriter
 
             return ChannelWriter(path, options, spark_to_arrow(schema), overwrite)
-        return PbioWriter(path, options, spark_to_arrow(schema), overwrite)
+        columns, filters = spark_to_arrow(schema), self.options.get(OVERWRITE_FILTERS)
+        replaced = None if filters is None else filters_to_predicate(json.loads(filters), columns)
+        return PbioWriter(path, options, columns, overwrite, replaced)
 
     def streamWriter(self, schema: StructType, overwrite: bool) -> ChannelStreamWriter:  # noqa: N802 - Spark's name
         from pbio_spark.source.arrow import spark_to_arrow

@@ -52,11 +52,15 @@ def check_workers() -> str:
 
 def check_adapter() -> str:
     require("pyspark", "spark")
-    from pbio_spark.source.adapter.jar import adapter_jar
+    from pbio_spark.source.adapter.jar import adapter_jar, installed_jar
 
     with zipfile.ZipFile(jar := adapter_jar()) as archive:
         is_columnar = any(name.endswith("/Columnar.class") for name in archive.namelist())
-    return str(jar) if is_columnar else f"{jar}, which reads rows instead of columns on this Spark"
+    installed = installed_jar()
+    if installed.exists() and installed.read_bytes() != jar.read_bytes():
+        raise _lacks(f"{installed} is for another release of Spark or of this package", "run `pbio jar --install`")
+    place = f"installed as {installed}" if installed.exists() else str(jar)
+    return place if is_columnar else f"{place}, which reads rows instead of columns on this Spark"
 
 
 def _run(command: list[str], hint: str) -> subprocess.CompletedProcess[str]:

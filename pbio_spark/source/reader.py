@@ -23,6 +23,7 @@ class BatchReader(DataSourceReader):
         tasks: for each, what `read_task` takes, and the files that the query is noted to read.
         size: in bytes, by which Spark weighs joins.
         snapshot: with which a later reader reads the same data.
+        partitioning: the columns of `k=v` folders, by which the keys of a join can exclude files.
     """
 
     def __init__(
@@ -31,8 +32,10 @@ class BatchReader(DataSourceReader):
         tasks: Sequence[tuple[Any, Sequence[str]]],
         size: int,
         snapshot: Any,
+        partitioning: Sequence[str] = (),
     ) -> None:
         self.read_task, self.tasks, self.size, self.snapshot = read_task, tasks, size, snapshot
+        self.partitioning = partitioning
 
     def __getstate__(self) -> dict[str, object]:
         return {**self.__dict__, "tasks": [], "snapshot": None}  # each task gets its own

@@ -50,6 +50,11 @@ class TableSource(DataSource):
         """Whether all its readers read the same data."""
         return self._scan is not None
 
+    @property
+    def has_record_files(self) -> bool:
+        """Whether its paths lead to files of records, and its tasks read splits of them."""
+        return False
+
     def infer(self) -> pa.Schema:
         """All columns of the table; sets `_scan`."""
         raise NotImplementedError
@@ -75,6 +80,7 @@ class TableSource(DataSource):
 
     def reader(self, schema: StructType) -> BatchReader:
         from pbio_spark.pushdown.pruning import Pushdown
+        from pbio_spark.source.adapter.notices import suggest_adapter
         from pbio_spark.source.arrow import spark_to_arrow
 
         relayed = self.relayed
@@ -88,8 +94,10 @@ class TableSource(DataSource):
         columns = spark_to_arrow(table)
         if relayed is None:
             reader = self.plan(columns, Pushdown(columns if table is schema else spark_to_arrow(schema)), None)
+            if not {"columns", "predicate"} & {name.lower() for name in self.options}:
+                suggest_adapter(reader.size)
         else:
-            reader = relayed.reader(self.plan(columns, relayed.pushdown(columns, schema), relayed.snapshot))
+            reader = relayed.plan(self, columns, schema)
         self._is_planned = True
         return reader
 

@@ -12,6 +12,7 @@ from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 from pbio_spark.formats.arrow.written import with_schema
 from pbio_spark.options.options import Options
 from pbio_spark.output.job import TaskOutput, WriteJob
+from pbio_spark.pushdown.predicates import Predicate
 from pbio_spark.source.being_read import files_read
 from pbio_spark.source.reason_first import says_reason_first
 
@@ -27,8 +28,10 @@ class TaskMessage(TaskOutput, WriterCommitMessage):
 class PbioWriter(DataSourceArrowWriter):
     """Created on the driver; a copy writes in each task. Raises what `WriteJob` raises."""
 
-    def __init__(self, path: str, options: Options, schema: pa.Schema, overwrite: bool) -> None:
-        self.job = WriteJob(path, options, schema, overwrite)
+    def __init__(
+        self, path: str, options: Options, schema: pa.Schema, overwrite: bool, replaced: Predicate | None = None
+    ) -> None:
+        self.job = WriteJob(path, options, schema, overwrite, replaced)
         self._schema = schema
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> TaskMessage:

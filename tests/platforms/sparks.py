@@ -20,7 +20,8 @@ MAIN = (
     "tests/source/values/test_nulls.py",
     "tests/source/test_functions.py",
     "tests/source/channels/test_kills.py",
-    "tests/pushdown/test_adapter.py",
+    "tests/pushdown",
+    "tests/parity",
     "tests/platforms/test_cluster.py",
     "tests/platforms/test_readme.py",
 )

@@ -9,8 +9,8 @@ from pyspark.sql.functions import col, struct
 
 import pbio_spark as pb
 from pbio_spark.source.compat import VERSION
+from tests.adapter import plan_of
 from tests.bp5.made import make
-from tests.pushdown.test_adapter import on, plan_of  # noqa: F401 - a fixture
 from tests.pushdown.test_scan import save
 
 EVERYDAY = """select * from values
@@ -33,7 +33,7 @@ def check(found, rows):
     assert sorted(found.selectExpr(texts).collect()) == rows.selectExpr(texts).collect()
 
 
-def test_files_with_pushdown(on, rows, tmp_path):  # noqa: F811
+def test_files_with_pushdown(on, rows, tmp_path):
     rows.write.format("pbio").mode("append").save(str(tmp_path))
     found = on.read.format("pbio").load(str(tmp_path))
     check(found, rows)

@@ -7,7 +7,6 @@ import subprocess
 import sys
 import threading
 import zipfile
-from contextlib import contextmanager
 from functools import reduce
 
 import numpy as np
@@ -19,28 +18,12 @@ from pyspark.sql import DataFrame
 import pbio_spark as pb
 from pbio_spark.source import session
 from pbio_spark.source.adapter import jar
+from tests.adapter import plan_of, setting
 from tests.bp5.made import make
 from tests.conftest import ROOT
 from tests.pushdown.table import ROWS, predicate
 from tests.pushdown.test_scan import save
 from tests.selection import LONG
-
-
-@contextmanager
-def setting(spark, name, value):
-    before = spark.conf.get(name, None)
-    spark.conf.set(name, value)
-    try:
-        yield
-    finally:
-        spark.conf.unset(name) if before is None else spark.conf.set(name, before)
-
-
-@pytest.fixture
-def on(spark):
-    with setting(spark, session.ADAPTER, "true"):
-        assert pb.register(spark)
-        yield spark
 
 
 def load(spark, path, source="pbio", **options):
@@ -50,10 +33,6 @@ def load(spark, path, source="pbio", **options):
 def plain(spark, path, source="pbio", **options):
     with setting(spark, session.ADAPTER, "false"):
         return load(spark, path, source, **options)
-
-
-def plan_of(frame):
-    return frame._jdf.queryExecution().executedPlan().toString()
 
 
 def firsts(frame):
@@ -219,13 +198,17 @@ def test_other_threads_have_the_adapter_and_rows_give_the_same(on, table):
 def test_it_steps_back_where_it_does_not_compile(on, monkeypatch, tmp_path, caplog):
     monkeypatch.setenv("ECODE_CACHE_DIR", str(tmp_path / "cache"))
     monkeypatch.setattr(session, "_registered", {})
-    compiled = jar._compiled
-    monkeypatch.setattr(jar, "_compiled", lambda jvm, text: compiled(jvm, text.replace("ArrowPythonRunner", "Gone")))
+    sources = jar.read_sources()
+
+    def without(name):
+        return lambda: {own: text.replace(name, "Gone") for own, text in sources.items()}
+
+    monkeypatch.setattr(jar, "read_sources", without("ArrowPythonRunner"))
     with zipfile.ZipFile(made := jar.adapter_jar()) as archive:
         names = [name.rpartition("/")[2] for name in archive.namelist()]
     assert ("Relay.class" in names, "Columnar.class" in names) == (True, False)
     made.unlink()
-    monkeypatch.setattr(jar, "_compiled", lambda jvm, text: compiled(jvm, text.replace("PythonTable", "Gone")))
+    monkeypatch.setattr(jar, "read_sources", without("PythonTable"))
     assert (pb.register(on), pb.register(on), caplog.text.count("PBIO_NO_ADAPTER")) == (False, False, 1)
 
 

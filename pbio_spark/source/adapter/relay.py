@@ -1,45 +1,75 @@
-"""The Python end of the JVM adapter: what it tells of a query, and the reader that answers it."""
+"""The Python end of the JVM adapter: the queries and questions that it sends, and the readers that answer them.
+
+The adapter calls `relayed` and `asked` by a pickle, the only message that Spark passes on for each scan. Both return a
+source. The last partition of its reader is a note with the answer, which the adapter reads and takes away.
+"""
 
 from __future__ import annotations
 
+import base64
 import json
 import pickle
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
-from decimal import Decimal
 from functools import partial
 from typing import Any
 
 import pyarrow as pa
+from pyspark.sql.datasource import DataSource
 from pyspark.sql.types import StructType
 
-from pbio_spark.pushdown.binding import find_column
-from pbio_spark.pushdown.predicates import Condition, Predicate, all_of, any_of, compared, negated
 from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.source.adapter import guards
+from pbio_spark.source.adapter.file_columns import read_with_file_columns
+from pbio_spark.source.adapter.filters import filters_to_predicate
+from pbio_spark.source.adapter.notices import check_build
 from pbio_spark.source.arrow import spark_to_arrow
 from pbio_spark.source.reader import BatchReader
+from pbio_spark.source.reason_first import OURS
 from pbio_spark.source.table import TableSource
 
-_OPS = {"IN": "in", "IS_NULL": "is null", "IS_NOT_NULL": "is not null", "STARTS_WITH": "starts with"}
 
-
-def relayed(source: bytes, query: bytes, note: bytes) -> TableSource:
-    """A source with a query. The adapter calls it by a pickle, the only message that Spark passes on for each scan.
+def relayed(pickled_source: bytes, query_json: bytes, note: bytes) -> TableSource:
+    """A source with a query.
 
     Args:
-        source: pickled, as Spark created it for the table.
-        query: JSON.
-        note: the pickled last partition of the table's first scan; empty for that scan.
+        pickled_source: as Spark created it for the table.
+        note: the pickled last partition of an earlier scan, whose data this one reads; may be empty.
     """
-    made: TableSource = pickle.loads(source)  # noqa: S301 - Spark's own pickles of our objects
-    said = json.loads(query)
-    snapshot = pickle.loads(note).value[1] if note else None  # noqa: S301
-    keeps = not note and not made.has_snapshot
-    table = StructType.fromJson(json.loads(said["table"]))
-    made.relayed = Relayed(
-        table, said["filters"], said["limit"], said["count"], said["empty"], said["parallelism"], snapshot, keeps
+    source: TableSource = pickle.loads(pickled_source)  # noqa: S301 - Spark's own pickles of our objects
+    query = json.loads(query_json)
+    check_build(query.get("build"))
+    source.relayed = Relayed(
+        table=StructType.fromJson(json.loads(query["table"])),
+        filters=query["filters"],
+        limit=query["limit"],
+        is_count=query["count"],
+        is_empty=query["empty"],
+        parallelism=query["parallelism"],
+        snapshot=pickle.loads(note).value[1] if note else None,  # noqa: S301
+        keeps_snapshot=not note and not source.has_snapshot,
     )
-    return made
+    return source
+
+
+def asked(question_json: bytes) -> DataSource:
+    """A source without rows, whose note has the answer to a question of `guards`, or the refusal."""
+    question = json.loads(question_json)
+    check_build(question["build"])
+    try:
+        return _Answer({"value": guards.answer(question)})
+    except OURS as error:
+        return _Answer({"error": str(error)})
+
+
+class _Answer(DataSource):
+    def reader(self, schema: StructType) -> BatchReader:
+        return BatchReader(iter, [(_encode(self.options), ())], 0, None)
+
+
+def _encode(answer: dict[str, Any]) -> str:
+    """Text that the adapter finds in a pickle. The jar of 0.10.0 looks for `size=`."""
+    return f"size={answer.get('size')};answer={base64.b64encode(json.dumps(answer).encode()).decode()};"
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,12 +77,12 @@ class Relayed:
     """A query on a table.
 
     Attributes:
-        filters: each is `[name, operand, ...]`; a column is its path, a constant the text of what Arrow stores.
+        filters: see `filters_to_predicate`.
         limit: the rows that suffice; negative for all.
         is_count: whether each task gives only the number of its rows.
         is_empty: whether the query needs rows but no column; they are sent as one column of nulls.
         parallelism: how many tasks can run at once.
-        snapshot: what the first scan of the table has found.
+        snapshot: what an earlier scan of the table has found.
         keeps_snapshot: whether later scans need that of this one.
     """
 
@@ -65,39 +95,23 @@ class Relayed:
     snapshot: Any
     keeps_snapshot: bool
 
-    def pushdown(self, table: pa.Schema, result: StructType) -> Pushdown:
-        predicate = all_of(_predicate(said, table) for said in self.filters)
-        return Pushdown(pa.schema([]) if self.is_count or self.is_empty else spark_to_arrow(result), predicate)
-
-    def reader(self, inner: BatchReader) -> BatchReader:
-        """Applies the limit or the count. Its last partition is a note, which the adapter reads and takes away."""
-        note: Any = (f"size={inner.size};", inner.snapshot if self.keeps_snapshot else None)
+    def plan(self, source: TableSource, table: pa.Schema, result: StructType) -> BatchReader:
+        """The reader of the query's result. Raises what the source raises, and PBIO_UNSUPPORTED_OPERATION."""
+        sent = pa.schema([]) if self.is_count or self.is_empty else spark_to_arrow(result)
+        own = pa.schema([field for field in sent if field.name in self.table.names])
+        if own != sent and not source.has_record_files:
+            raise guards.refusal("FileMetadata")
+        scan = source.plan(table, Pushdown(own, filters_to_predicate(self.filters, table)), self.snapshot)
+        read = scan.read_task if own == sent else partial(read_with_file_columns, scan.read_task, sent)
+        answer = _encode({"size": scan.size, "partitioning": scan.partitioning})
+        note: Any = (answer, scan.snapshot if self.keeps_snapshot else None)
         # Spark adds up the counts, and the sum of none would be null.
-        tasks = [*(inner.tasks or [(None, ())] * self.is_count), note]
-        read = partial(_answer, inner.read_task, self.limit, self.is_count, self.is_empty)
-        return BatchReader(read, tasks, inner.size, inner.snapshot)
+        tasks = [*(scan.tasks or [(None, ())] * self.is_count), note]
+        read = partial(_read_result, read, self.limit, self.is_count, self.is_empty)
+        return BatchReader(read, tasks, scan.size, scan.snapshot)
 
 
-def _predicate(said: list[Any], table: pa.Schema) -> Predicate:
-    name, *operands = said
-    if name in ("AND", "OR"):
-        return (all_of if name == "AND" else any_of)(_predicate(part, table) for part in operands)
-    if name == "NOT":
-        return negated(_predicate(operands[0], table))
-    path, type_ = find_column(table, tuple(operands[0]))
-    values = tuple(_constant(text, type_) for text in operands[1:])
-    return Condition(path, _OPS[name], values) if name in _OPS else compared(path, name, values[0])
-
-
-def _constant(text: str, type_: pa.DataType) -> object:
-    if pa.types.is_decimal(type_):
-        return int(Decimal(f"{text}e{type_.scale}"))
-    if pa.types.is_boolean(type_):
-        return text == "true"
-    return text if pa.types.is_string(type_) else float(text) if pa.types.is_floating(type_) else int(text)
-
-
-def _answer(
+def _read_result(
     read: Callable[[Any], Iterator[pa.RecordBatch]], limit: int, is_count: bool, is_empty: bool, work: Any
 ) -> Iterator[pa.RecordBatch]:
     batches = iter(()) if work is None else read(work)

@@ -32,7 +32,7 @@ class Bp5DataSource(TableSource):
         return "bp5"
 
     @cached_property
-    def _reading(self) -> Bp5Options:
+    def reading(self) -> Bp5Options:
         from pbio_spark.scan.bp5.options import parse_bp5_options
 
         return parse_bp5_options(self.options, Scope.READ, Scope.STREAM)
@@ -42,23 +42,25 @@ class Bp5DataSource(TableSource):
         from pbio_spark.scan.bp5.plan import scan_to_schema
         from pbio_spark.scan.bp5.scan import scan_datasets
 
-        self._scan = scan_datasets(paths_of(self.options), self._reading).surveyed()
+        self._scan = scan_datasets(paths_of(self.options), self.reading).surveyed()
         return scan_to_schema(self._scan)
 
     def chosen_columns(self) -> Sequence[str]:
-        return () if self._reading.rows == "elements" else self._reading.columns
+        return () if self.reading.rows == "elements" else self.reading.columns
 
     def plan(self, table: pa.Schema, pushdown: Pushdown, snapshot: Any) -> BatchReader:
         from pbio_spark.scan.bp5.options import parse_bp5_options
         from pbio_spark.scan.bp5.plan import looked_at, plan_parts, read_parts, scan_to_wanted
         from pbio_spark.scan.bp5.scan import scan_datasets
+        from pbio_spark.scan.partitions import folder_names
 
         options = parse_bp5_options(self.options, Scope.READ)
         scan = looked_at(self._scan or snapshot or scan_datasets(paths_of(self.options), options), table)
         wanted = scan_to_wanted(scan, table, pushdown=pushdown)
         tasks = [(parts, [part.dataset.path for part in parts]) for parts in plan_parts(scan, wanted)]
         size = sum(file.size for file in scan.files)
-        return BatchReader(partial(read_parts, wanted, options=scan.options), tasks, size, scan)
+        read = partial(read_parts, wanted, options=scan.options)
+        return BatchReader(read, tasks, size, scan, folder_names(scan.files))
 
     def writer(self, schema: StructType, overwrite: bool) -> NoReturn:
         raise _only_read()

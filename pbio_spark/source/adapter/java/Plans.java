@@ -1,0 +1,51 @@
+package pbio_spark;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import org.apache.spark.sql.catalyst.analysis.ResolvedTable;
+import org.apache.spark.sql.catalyst.plans.QueryPlan;
+import org.apache.spark.sql.catalyst.trees.TreeNode;
+import org.apache.spark.sql.execution.datasources.v2.DataSourceV2RelationBase;
+import org.apache.spark.sql.execution.datasources.v2.DataSourceV2ScanRelation;
+import org.apache.spark.sql.execution.datasources.v2.StreamingDataSourceV2ScanRelation;
+import scala.Product;
+import scala.collection.Seq;
+import scala.jdk.javaapi.CollectionConverters;
+
+/** Walks Spark's trees. */
+final class Plans {
+    static List toList(Seq values) { return CollectionConverters.asJava(values); }
+
+    static Map toMap(Object map) { return CollectionConverters.asJava((scala.collection.Map) map); }
+
+    /** An argument of a node by its name, for classes and interfaces that only some versions of Spark have. */
+    static Object argument(Product node, String name) {
+        int place = 0;
+        while (!node.productElementName(place).equals(name)) place++;
+        return node.productElement(place);
+    }
+
+    /** All nodes of a tree, from its root down. Those of a plan include its subqueries, and the query of a command. */
+    static List nodes(TreeNode root) {
+        List nodes = new ArrayList();
+        nodes.add(root);
+        for (int i = 0; i < nodes.size(); i++) {
+            TreeNode node = (TreeNode) nodes.get(i);
+            nodes.addAll(toList(node.children()));
+            if (node instanceof QueryPlan) nodes.addAll(toList(node.innerChildren()));
+        }
+        return nodes;
+    }
+
+    /** The table of a node, if it is one of the adapter; else null. */
+    static RelayTable tableOf(Object node) {
+        if (node instanceof DataSourceV2ScanRelation) node = ((DataSourceV2ScanRelation) node).relation();
+        if (isStream(node)) node = ((StreamingDataSourceV2ScanRelation) node).relation();
+        Object table = node instanceof ResolvedTable ? ((ResolvedTable) node).table() : null;
+        if (node instanceof DataSourceV2RelationBase) table = argument((Product) node, "table");
+        return table instanceof RelayTable ? (RelayTable) table : null;
+    }
+
+    static boolean isStream(Object node) { return node instanceof StreamingDataSourceV2ScanRelation; }
+}

@@ -1,0 +1,89 @@
+package pbio_spark;
+
+import java.lang.ref.WeakReference;
+import java.util.Collections;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.WeakHashMap;
+import org.apache.spark.sql.SparkSession;
+import org.apache.spark.sql.SparkSessionExtensions;
+import org.apache.spark.sql.catalyst.plans.QueryPlan;
+import org.apache.spark.sql.catalyst.plans.logical.Command;
+import org.apache.spark.sql.catalyst.plans.logical.Join;
+import org.apache.spark.sql.catalyst.plans.logical.LogicalPlan;
+import org.apache.spark.sql.catalyst.plans.logical.Subquery;
+import org.apache.spark.sql.catalyst.rules.Rule;
+import org.apache.spark.sql.catalyst.trees.TreeNode;
+import scala.Option;
+import scala.runtime.AbstractFunction1;
+
+/**
+ * A rule of the optimiser that sees each plan whole, just before pushdown. It has statements checked before they run,
+ * and tells scans what Spark does not tell a source.
+ */
+public final class QueryRule extends Rule {
+    private static final Set INSTALLED = Collections.newSetFromMap(new WeakHashMap());
+    private static final ThreadLocal CURRENT = new ThreadLocal();
+
+    /** What scans need to know of the plan that this thread optimises. */
+    static class Query {
+        final WeakReference plan;
+
+        /** A subquery counts as a join, since it may become one. */
+        boolean hasJoin;
+
+        /** The tables below a call of `input_file_name` or its like. */
+        final Set namingFiles = new HashSet();
+
+        Query(LogicalPlan plan) { this.plan = new WeakReference(plan); }
+    }
+
+    static Query current() { return CURRENT.get() == null ? new Query(null) : (Query) CURRENT.get(); }
+
+    /** The optimiser asks the extensions for their rules at each run, so a running session can get one more. */
+    static synchronized void install() {
+        Option active = SparkSession.getActiveSession();
+        if (active.isEmpty()) active = SparkSession.getDefaultSession();
+        if (active.isEmpty() || !(active.get() instanceof org.apache.spark.sql.classic.SparkSession)) return;
+        SparkSessionExtensions extensions = ((org.apache.spark.sql.classic.SparkSession) active.get()).extensions();
+        if (INSTALLED.add(extensions)) extensions.injectPreCBORule(new Builder());
+    }
+
+    static class Builder extends AbstractFunction1 {
+        public Object apply(Object session) { return new QueryRule(); }
+    }
+
+    public TreeNode apply(TreeNode root) {
+        LogicalPlan plan = (LogicalPlan) root;
+        LogicalPlan checked = plan instanceof Command ? Statements.check(plan) : plan;
+        Query query = new Query(plan);
+        List nodes = Plans.nodes(plan);
+        boolean readsAdapter = false;
+        for (Object node : nodes) {
+            query.hasJoin |= node instanceof Join || node instanceof Subquery;
+            RelayTable table = Plans.tableOf(node);
+            readsAdapter |= table != null;
+            boolean isStream = table != null && Plans.isStream(node);
+            if (isStream && ((QueryPlan) node).output().size() > table.schema.size()) refuseInStream(table);
+        }
+        if (readsAdapter) {
+            for (Object node : nodes) {
+                if (FileNames.areUsedBy((QueryPlan) node)) noteTablesBelow((TreeNode) node, query);
+            }
+        }
+        CURRENT.set(query);
+        return checked;
+    }
+
+    private static void noteTablesBelow(TreeNode operator, Query query) {
+        for (Object node : Plans.nodes(operator)) {
+            RelayTable table = Plans.tableOf(node);
+            if (table != null && Plans.isStream(node)) refuseInStream(table);
+            if (table != null) query.namingFiles.add(table);
+        }
+    }
+
+    /** A stream has planned its columns before any rule runs. */
+    private static void refuseInStream(RelayTable table) { Statements.refuse(table.name, "FileMetadata"); }
+}

@@ -1,0 +1,68 @@
+package pbio_spark;
+
+import com.fasterxml.jackson.databind.node.ArrayNode;
+import java.util.HashMap;
+import java.util.Map;
+import org.apache.spark.sql.connector.expressions.Transform;
+import org.apache.spark.sql.connector.expressions.filter.Predicate;
+import org.apache.spark.sql.connector.write.*;
+import org.apache.spark.sql.types.StructType;
+import org.apache.spark.sql.util.CaseInsensitiveStringMap;
+
+/** A write to a table. Its partitions and what it overwrites become options of Spark's own write of a Python source. */
+final class RelayWrite implements SupportsOverwriteV2, SupportsDynamicOverwrite, LogicalWriteInfo {
+    private final RelayTable table;
+    private final LogicalWriteInfo info;
+    private final Map ofTable, ofQuery;
+    private boolean isOverwrite;
+
+    RelayWrite(RelayTable table, LogicalWriteInfo info) {
+        this.table = table;
+        this.info = info;
+        ofTable = table.markedOptions();
+        ofQuery = new HashMap(info.options());
+        Transform[] partitioning = table.partitioning();
+        if (partitioning.length > 0) {
+            ofTable.put("partitionColumns", Statements.partitionColumns(table.name, partitioning));
+        }
+        // `saveAsTable` repeats a relative path, which the catalog has taken to start in the warehouse.
+        if (String.valueOf(ofTable.get("path")).endsWith("/" + ofQuery.get("path"))) ofQuery.remove("path");
+    }
+
+    /** For a table in the catalog, Spark has already considered the session's `partitionOverwriteMode`. */
+    public WriteBuilder truncate() {
+        if (table instanceof StoredTable) ofTable.putIfAbsent("adapter.overwrite", "[]");
+        isOverwrite = true;
+        return this;
+    }
+
+    public WriteBuilder overwrite(Predicate[] predicates) {
+        ArrayNode filters = PythonSource.JSON.createArrayNode();
+        for (Predicate predicate : predicates) {
+            Filter filter = new Filter(predicate, table.schema);
+            if (filter.json == null) Statements.refuse(table.name, "OverwriteByExpression");
+            filters.add(filter.json);
+        }
+        ofTable.put("adapter.overwrite", filters.toString());
+        return truncate();
+    }
+
+    public WriteBuilder overwriteDynamicPartitions() {
+        ofTable.putIfAbsent("partitionOverwriteMode", "dynamic");
+        isOverwrite = true;
+        return this;
+    }
+
+    public Write build() {
+        WriteBuilder plain = new PythonSource(table.name).table(table.schema).newWriteBuilder(this);
+        return (isOverwrite ? ((SupportsTruncate) plain).truncate() : plain).build();
+    }
+
+    public CaseInsensitiveStringMap options() {
+        return Settings.forPython(ofTable, new CaseInsensitiveStringMap(ofQuery));
+    }
+
+    public String queryId() { return info.queryId(); }
+
+    public StructType schema() { return info.schema(); }
+}

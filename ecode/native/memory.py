@@ -11,6 +11,7 @@ inside the record: look for the check there.
     store_T(address, value), store_T_swapped(address, value)
     copy(to, from_, n)        n bytes that do not overlap
     zero(to, n)               n zero bytes
+    prefetch(address)         a hint to load that memory into the cache; any address is harmless
     find_zero(address, n)     distance to the first NUL byte, or n
     as_T(value)               the value as exactly that type (C's conversion: low bits, sign by the source)
     call_kernel(entry, n, t)  the kernel whose machine code is at that address, with a count and a table
@@ -141,6 +142,19 @@ def zero(typing: Any, to: Any, n: Any) -> Any:
 
 
 @intrinsic
+def prefetch(typing: Any, address: Any) -> Any:
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+        word = ir.IntType(32)
+        type_ = ir.FunctionType(ir.VoidType(), [_BYTES, word, word, word])
+        function = builder.module.declare_intrinsic("llvm.prefetch", [_BYTES], type_)
+        # To read, for all levels of the cache, data.
+        builder.call(function, [builder.inttoptr(arguments[0], _BYTES), word(0), word(3), word(1)])
+        return context.get_dummy_value()
+
+    return types.void(types.int64), generate
+
+
+@intrinsic
 def _first_zero_byte(typing: Any, word: Any) -> Any:
     """The index of the first zero byte of a word in memory order, or 8."""
 
@@ -197,4 +211,4 @@ def call_kernel(typing: Any, entry: Any, count: Any, table: Any) -> Any:
     return types.int64(types.int64, types.int64, types.int64), generate
 
 
-EXPORTS |= {"copy": copy, "zero": zero, "find_zero": find_zero, "call_kernel": call_kernel}
+EXPORTS |= {"copy": copy, "zero": zero, "prefetch": prefetch, "find_zero": find_zero, "call_kernel": call_kernel}

@@ -98,6 +98,9 @@ def text_to_number(text: str) -> tuple[int, int]:
 def beyond_precision(array: pa.Array) -> Mask | None:
     """Which decimals of 16 bytes have more digits than their type; None if none do."""
     halves = np.frombuffer(array.buffers()[1], np.int64)[2 * array.offset : 2 * (array.offset + len(array))]
+    bound = min(10**array.type.precision, 2**63)
+    if len(array) and -bound < halves.min() and halves.max() < bound and (halves[1::2] == halves[::2] >> 63).all():
+        return None  # the usual case, in a fifth of the time: all fit 64 bits, and the bound
     bad = _beyond(halves.reshape(-1, 2), array.type.precision)
     if array.null_count:
         bad &= array.is_valid().to_numpy(zero_copy_only=False)

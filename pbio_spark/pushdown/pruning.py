@@ -6,7 +6,8 @@ import math
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from decimal import Decimal
-from functools import reduce
+from functools import lru_cache, reduce
+from typing import Any
 
 import pyarrow as pa
 import pyarrow.compute as pc
@@ -154,11 +155,16 @@ def _tested(condition: Condition, column: pa.Array) -> pa.BooleanArray:
         if op not in _COMPARISONS:
             column = pc.if_else(pc.is_nan(column), math.nan, pc.add(column, 0.0))
             values = tuple(math.nan if math.isnan(value) else value + 0.0 for value in values)
-    if pa.types.is_decimal(column.type):
-        values = tuple(Decimal(f"{value}e-{column.type.scale}") for value in values)
-    constants = pa.array(values, column.type)
+    constants = _constants(values, column.type)
     if op in _COMPARISONS:
         return pc.call_function(_COMPARISONS[op], [column, constants[0]])
     is_one = len(values) == 1 and not pa.types.is_floating(column.type)
     mask = pc.equal(column, constants[0]) if is_one else pc.is_in(column, constants)
     return mask if op == "in" else pc.and_(pc.invert(mask), column.is_valid())
+
+
+@lru_cache(maxsize=256)
+def _constants(values: tuple[Any, ...], type_: pa.DataType) -> pa.Array:
+    """The constants of a condition. Making them takes as long as testing a batch of numbers."""
+    is_decimal = pa.types.is_decimal(type_)
+    return pa.array([Decimal(f"{value}e-{type_.scale}") for value in values] if is_decimal else values, type_)

@@ -5,6 +5,7 @@ A plan holds places and formats, never records, so it stays small however large 
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -100,7 +101,9 @@ def plan_partitions(
     check_lengths(files, outlines, options)
     if plan is None or not parallelism or options.max_partition_bytes:
         return pack(_kept_splits(files, outlines, options, plan), options)
-    each = min(max(sum(file.size for file in files) // parallelism + 1, LEAST_BYTES), PARTITION_BYTES)
+    size = sum(file.size for file in files)
+    of_task = size // count_tasks(size, PARTITION_BYTES, parallelism, plan) + 1
+    each = max(of_task // math.ceil(of_task / PARTITION_BYTES), LEAST_BYTES)  # so that tasks get equally many splits
     splits = list(_kept_splits(files, outlines, replace(options, max_partition_bytes=each), plan))
     costs = [split.cost for split in splits]
     return list(map(tuple, shared_out(splits, costs, count_tasks(sum(costs), PARTITION_BYTES, parallelism, plan))))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
 
@@ -12,13 +13,13 @@ T = TypeVar("T")
 LEAST_BYTES = 16 << 20
 """A task that reads fewer bytes costs more to start than it saves."""
 NARROW = 4
-"""A task that decodes at most one in so many columns reads so many times as many bytes."""
+"""A task that decodes a share of the columns reads more bytes in proportion, up to so many times as many."""
 
 
 def count_tasks(size: int, most: int, parallelism: int, plan: ReadPlan) -> int:
     """The number of tasks for so many bytes: whole rounds of those that can run at once, of `most` bytes or fewer."""
-    is_narrow = NARROW * len(plan.selection.data_schema) <= len(plan.selection.reader_schema)
-    rounds = -(-size // (most * (NARROW if is_narrow else 1) * parallelism))
+    share = (len(plan.selection.data_schema) + 1) / (len(plan.selection.reader_schema) + 1)
+    rounds = math.ceil(size * max(share, 1 / NARROW) / (most * parallelism))
     return max(1, min(rounds * parallelism, size // LEAST_BYTES))
 
 

@@ -14,13 +14,15 @@ import ecode
 from morph import Problem, Rejection, Transform
 from morph.units import Units, has_units, record_to_paths
 from pbio_spark.columns.decode.converter import Converter, SharedPlans, format_to_converter
+from pbio_spark.columns.decode.planner import format_to_plan
 from pbio_spark.columns.files.plan import BatchLimits, ErrorPolicy, ReadPlan, Selection
-from pbio_spark.columns.files.prefilter import Prefilter
+from pbio_spark.columns.files.prefilter import Prefilter, split_into_stages
 from pbio_spark.columns.files.walk import walk_kernel
 from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED, Excluding, stored_predicate
 from pbio_spark.columns.programs.routes import RecordRoute, find_route, rejection_to_error
 from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.metadata import nested_fields, schema_to_units
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.pushdown.predicates import FALSE, TRUE, Predicate, conditions, rewritten
@@ -104,18 +106,22 @@ def with_pushdown(plan: ReadPlan, pushdown: Pushdown, *, fused: bool) -> ReadPla
 def _with_predicate(plan: ReadPlan, formats: Iterable[Format], predicate: Predicate, *, fused: bool) -> ReadPlan:
     """A plan that skips blocks and records which cannot meet a predicate on fields of records."""
     spec, shared = plan.selection.columns, SharedPlans()
-    tested = replace(spec, schema=pruned(spec.schema, {one.path for one in conditions(predicate)}))
-    has_more = len(list(leaves(spec.schema))) > len(list(leaves(tested.schema))) + 1
+    tested, stages = _tested_columns(spec, predicate), split_into_stages(predicate, spec.schema)
     prefilters, stored = {}, {}
     for form in formats:
         route, converter = _route(plan, form, {}), plan.converters[form.id]
         if isinstance(route, Rejection) or isinstance(converter, Rejection) or route.text != converter.route:
             continue  # the best route could not be compiled
         stored[form.id] = stored_predicate(predicate, form, route, tested)
-        if has_more and isinstance(converter, Converter):
-            first = format_to_converter(form, route.fill(tested), shared, target=None, fused=fused)
-            prefilters[form.id] = Prefilter(predicate, first.compiled)
+        if isinstance(converter, Converter):
+            plans = (format_to_plan(form, route.fill(_tested_columns(spec, stage))) for stage in stages)
+            compiled = (shared.compiled(own, fused=fused) for own in plans)
+            prefilters[form.id] = tuple(map(Prefilter, stages, compiled))
     return replace(plan, prefilters=prefilters, stored=stored)
+
+
+def _tested_columns(spec: ColumnSpec, predicate: Predicate) -> ColumnSpec:
+    return replace(spec, schema=pruned(spec.schema, {condition.path for condition in conditions(predicate)}))
 
 
 def with_units(plan: ReadPlan, coming: Iterable[Format]) -> ReadPlan:

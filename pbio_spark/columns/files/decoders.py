@@ -44,12 +44,12 @@ class Decoders:
             converter = self._converters[number] = self._converter(form)
         if isinstance(converter, Rejection):
             return converter
-        prefilter = self._plan.prefilters.get(form.id) if converter is self._plan.converters.get(form.id) else None
-        key = (*_key(converter), id(prefilter and prefilter.compiled))
+        stages = self._plan.prefilters.get(form.id, ()) if converter is self._plan.converters.get(form.id) else ()
+        key = (*_key(converter), *(id(stage.compiled) for stage in stages))
         decoder = self._decoders.get(key)
         if decoder is None:
             if isinstance(converter, Converter):
-                decoder = converter.decoder() if prefilter is None else PrefilterDecoder(prefilter, converter.decoder())
+                decoder = PrefilterDecoder(stages, converter.decoder()) if stages else converter.decoder()
             else:
                 decoder = converter.decoder(self._plan.limits.most_bytes)
             self._decoders[key] = decoder

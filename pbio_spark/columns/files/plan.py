@@ -151,7 +151,7 @@ class ReadPlan:
         converters: compiled beforehand, by format ID; the others are compiled when their format appears.
         walk: the kernel that finds records; by default each process gets its own.
         pushdown: what becomes of the selection's batches; see `with_pushdown`.
-        prefilters: by format ID, what finds the records that are worth decoding.
+        prefilters: by format ID, the stages that find the records which are worth decoding.
         stored: by format ID, what the predicate requires of stored fields.
     """
 
@@ -163,7 +163,7 @@ class ReadPlan:
     converters: Mapping[bytes, AnyConverter | Rejection] = field(default_factory=dict)
     walk: Kernel | None = None
     pushdown: Pushdown | None = None
-    prefilters: Mapping[bytes, Prefilter] = field(default_factory=dict)
+    prefilters: Mapping[bytes, tuple[Prefilter, ...]] = field(default_factory=dict)
     stored: Mapping[bytes, Predicate] = field(default_factory=dict)
 
     @property

@@ -40,11 +40,11 @@ def is_right(form, record, size):
     if length < load_int64(form + 32) or length > load_int64(form + 40):
         return False
     word_size = load_int64(form + 56)
-    word = 0
-    for i in range(word_size):
-        byte = as_int64(load_uint8(record + load_int64(form + 48) + i))
-        word = word << 8 | byte if load_int64(form + 64) else word | byte << 8 * i
-    return word_size == 0 or word == length
+    at = record + load_int64(form + 48)
+    is_swapped = load_int64(form + 64) != 0
+    if word_size == 4:
+        return length == as_int64(load_uint32_swapped(at) if is_swapped else load_uint32(at))
+    return word_size == 0 or length == (load_int64_swapped(at) if is_swapped else load_int64(at))
 """
 
 _NOTE = """\
@@ -59,8 +59,10 @@ if extent >= 8:
         more = 2 * as_int64(load_uint8(record))
 if more > extent - 8:
     more = -1
-for j in range(more):
-    rest |= as_int64(load_uint8(record + 8 + j)) << 8 * j
+if more == 4:
+    rest = as_int64(load_uint32(record + 8))
+elif more == 2:
+    rest = as_int64(load_uint16(record + 8))
 rest |= more << 32
 if which < 0 or not has_id(formats + {form} * which, first, rest):
     place = first * factor_of_first + rest * factor_of_rest >> 32 & mask
@@ -115,6 +117,9 @@ def kernel(most, table):
             if count == most:
                 why = {{full}}
                 break
+            # Where the next item begins is known only once this one is loaded, so each would wait for memory.
+            for line in range(0, min(size, 512), 64):
+                prefetch(item + 4096 + line)
             record = item + 8
             extent = size - 8
             store_int64(positions + 8 * count, position)
@@ -295,8 +300,8 @@ def offsets_of(values: pa.Array) -> npt.NDArray[np.int64]:
 
 def _pack(form: Format) -> tuple[int, ...]:
     first = int.from_bytes(form.id[:8], sys.byteorder, signed=True)
-    rest = int.from_bytes(form.id[8:], "little") | len(form.id) - 8 << 32
+    rest = int.from_bytes(form.id[8:], sys.byteorder) | len(form.id) - 8 << 32
     base = form.base_length
     least, most = (-(-base // 8) * 8, 2**31 - 1) if form.is_variant else (base, base)
     at, size = length_word(form)
-    return first, rest, 0, form.header_size, least, most, at, size, form.byte_order == "big"
+    return first, rest, 0, form.header_size, least, most, at, size, form.byte_order != sys.byteorder

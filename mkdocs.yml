@@ -48,6 +48,7 @@ nav:
   - Spark:
       - Streams: spark/streams.md
       - spark/pushdown.md
+      - spark/tables.md
       - spark/compression.md
       - spark/storage.md
       - spark/clusters.md

@@ -35,6 +35,7 @@ RUN_BY = {
     "docs/spark/pushdown.md": {"python": "tests/pushdown/test_adapter.py", "sh": "tests/cli/test_examples.py"},
     "docs/spark/storage.md": {"python": "tests/buckets/test_stores.py"},
     "docs/spark/streams.md": {"python": HERE},
+    "docs/spark/tables.md": {"sql": HERE},
     "docs/spark/troubleshooting.md": {"python sql": HERE},
     "docs/spec/log.md": {"pycon": HERE},
     "docs/tutorial.md": {"c console python": "tests/pages/test_tutorial.py"},
@@ -83,3 +84,12 @@ def test_troubleshooting(spark, tmp_path) -> None:
     finally:
         spark.catalog.dropTempView("fresh")
         spark.sql("DROP TABLE IF EXISTS readings")
+
+
+def test_tables(on, tmp_path) -> None:
+    try:
+        *_, rows = [on.sql(line) for line in code("spark/tables.md", "sql").replace("/data", str(tmp_path)).splitlines()]
+        assert [(*row[:3], row[3].endswith(".ffs")) for row in rows.collect()] == [("bob", 1.5, 2, True)]
+    finally:
+        for name in ("loads", "same"):
+            on.sql(f"DROP TABLE IF EXISTS {name}")

@@ -88,7 +88,9 @@ def test_troubleshooting(spark, tmp_path) -> None:
 
 def test_tables(on, tmp_path) -> None:
     try:
-        *_, rows = [on.sql(line) for line in code("spark/tables.md", "sql").replace("/data", str(tmp_path)).splitlines()]
+        *_, rows = [
+            on.sql(line) for line in code("spark/tables.md", "sql").replace("/data", str(tmp_path)).splitlines()
+        ]
         assert [(*row[:3], row[3].endswith(".ffs")) for row in rows.collect()] == [("bob", 1.5, 2, True)]
     finally:
         for name in ("loads", "same"):

@@ -74,6 +74,7 @@ STARTS = {
     "partitioned folder": lambda place: folder(place, "day"),
     "table": "CREATE TABLE t USING {format} AS {old}",
     "partitioned table": "CREATE TABLE t USING {format} PARTITIONED BY (day) AS {old}",
+    "table with its partitions first": "CREATE TABLE t USING {format} PARTITIONED BY (id) AS {old}",
     "external table": "CREATE TABLE t USING {format} LOCATION '{path}' AS {old}",
     "Parquet table": "CREATE TABLE t USING parquet AS {old}",
 }
@@ -157,6 +158,14 @@ def created_again(place):
     place.spark.sql(text)
 
 
+def replace_partitions(place):
+    place.write("overwrite").partitionBy("day").option("path", place.path).saveAsTable("t")
+
+
+def append_at(path):
+    return lambda place: place.write("append").option("path", path.format(place.path)).saveAsTable("t")
+
+
 def relative_path(place):
     place.write().option("path", f"relative-{place.format}").saveAsTable("t")
 
@@ -181,7 +190,7 @@ OPERATIONS = {
     "append": Operation("folder", save("append")),
     "overwrite": Operation("folder", save("overwrite")),
     "save no rows": Operation("nothing", lambda place: place.write("overwrite", f"{NEW} LIMIT 0").save(place.path)),
-    "overwrite with its own rows": Operation(
+    "overwrite of a path with its own rows": Operation(
         "folder",
         lambda place: place.write("overwrite", place.load()).save(place.path),
         refused=ITSELF,
@@ -202,6 +211,13 @@ OPERATIONS = {
     "saveAsTable, overwrite at a path": Operation(
         "partitioned folder", lambda place: place.write("overwrite").option("path", place.path).saveAsTable("t")
     ),
+    "saveAsTable, dynamic overwrite at a path": Operation("partitioned folder", dynamic(replace_partitions)),
+    "saveAsTable, overwrite without the partitions": Operation(
+        "partitioned folder",
+        dynamic(lambda place: place.write("overwrite").option("path", place.path).saveAsTable("t")),
+    ),
+    "saveAsTable, append at its path": Operation("external table", append_at("{}/")),
+    "saveAsTable, append at another path": Operation("external table", append_at("{}2"), guarded=UNSUPPORTED),
     "saveAsTable at a full path": Operation(
         "folder", lambda place: place.write().option("path", place.path).saveAsTable("t"), guarded="PBIO_NOT_EMPTY"
     ),
@@ -213,7 +229,9 @@ OPERATIONS = {
         ],
     ),
     "saveAsTable over a Parquet table, with its rows": Operation(
-        "Parquet table", save_as_table("overwrite", own_rows), guarded="UNSUPPORTED_OVERWRITE"
+        "Parquet table",
+        save_as_table("overwrite", own_rows),
+        guarded=ITSELF if VERSION >= (4, 1) else "UNSUPPORTED_OVERWRITE",
     ),
     "saveAsTable as JSON, with its own rows": Operation(
         "table",
@@ -222,6 +240,11 @@ OPERATIONS = {
     ),
     "bucketBy": Operation(
         "nothing", lambda place: place.write().bucketBy(2, "id").saveAsTable("t"), refused=UNSUPPORTED
+    ),
+    "partitionBy of a name with a space": Operation(
+        "nothing",
+        lambda place: place.write(None, "SELECT 1 id, 2 `my day`").partitionBy("my day").save(place.path),
+        refused="PARSE_SYNTAX_ERROR",
     ),
     "insertInto": Operation("partitioned table", lambda place: place.write().insertInto("t")),
     "insertInto, dynamic overwrite": Operation(
@@ -290,7 +313,13 @@ OPERATIONS = {
     "DROP TABLE of an external one": Operation("external table", "DROP TABLE t"),
     # Rows
     "INSERT INTO": Operation(
-        "partitioned table", "INSERT INTO t (day, id) VALUES (5, 6); INSERT INTO t PARTITION (day = 2) VALUES (7, 'y')"
+        "partitioned table",
+        "INSERT INTO t (day, id, name) VALUES (5, 6, 'x'); INSERT INTO t PARTITION (day = 2) VALUES (7, 'y')",
+    ),
+    "INSERT INTO some columns": Operation(
+        "partitioned table",
+        "INSERT INTO t (day, id) VALUES (5, 6)",
+        refused=None if VERSION >= (4, 1) else "INCOMPATIBLE_DATA_FOR_TABLE",
     ),
     "INSERT INTO a view": Operation(
         "partitioned folder",
@@ -332,6 +361,12 @@ OPERATIONS = {
         "table",
         "ALTER TABLE t ADD COLUMNS (name2 STRING, more DOUBLE); SELECT more FROM t;"
         "INSERT INTO t VALUES (9, 'x', 1, 'y', 0.5)",
+    ),
+    "ADD COLUMNS to a partitioned table": Operation(
+        "partitioned table", "ALTER TABLE t ADD COLUMNS (a INT, b STRING); INSERT INTO t VALUES (9, 'x', 7, 'y', 1)"
+    ),
+    "ADD COLUMNS unless partition columns are last": Operation(
+        "table with its partitions first", "ALTER TABLE t ADD COLUMNS (a INT)", refused=UNSUPPORTED
     ),
     "ADD COLUMNS that are NOT NULL": Operation(
         "table", "ALTER TABLE t ADD COLUMNS (more INT NOT NULL)", guarded=UNSUPPORTED

@@ -11,7 +11,7 @@ from tests.conftest import ROOT
 from tests.parity.operations import OPERATIONS, STARTS, Place
 
 ON_FOLDERS = ["save", "save on a folder", "ignore", "ignore on a folder", "append", "overwrite", "save no rows"]
-ON_FOLDERS += ["overwrite with its own rows"]
+ON_FOLDERS += ["overwrite of a path with its own rows"]
 
 
 def perform(place, action):

@@ -10,8 +10,8 @@ import pyspark
 
 from tests.conftest import ROOT
 
-OLDER = ("4.0.5", "4.1.4", "4.2.0")
-"""One release of each minor version before the pinned one."""
+OLDER = ("4.0.5", "4.1.4", "4.2.1")
+"""One release of each minor version before the pinned one. In 4.2.0, an Arrow UDF can hang even on Parquet."""
 
 SHORT = ("tests/platforms/test_every_spark.py",)
 MAIN = (

@@ -51,11 +51,11 @@ def test_only_files_of_records_have_names(on, space, tmp_path, column):
     for frame in (channel, on.read.load(str(tmp_path / "a.bp"), "bp5")):
         with pytest.raises(AnalysisException, match=r"(?s)PBIO_UNSUPPORTED_OPERATION.*metadataColumn"):
             frame.selectExpr(column).collect()
-    on.range(2).write.save(str(tmp_path / "a b"), "pbio", compression="zstd")
-    named = on.read.load(str(tmp_path / "a b"), "pbio").selectExpr("id", f"{column} AS file")
+    on.range(2).write.save(str(tmp_path / "ä b"), "pbio", compression="zstd")
+    named = on.read.load(str(tmp_path / "ä b"), "pbio").selectExpr("id", f"{column} AS file")
     ((name,),) = named.join(channel, "id").select("file").collect()
     assert name.endswith(".ffs.zst")
-    assert name.startswith((f"file://{tmp_path}/a%20b/part-", "part-"))
+    assert name.startswith((f"file://{tmp_path}/ä%20b/part-", "part-"))
 
 
 def test_each_row_has_the_name_of_its_own_file(on, tmp_path):

@@ -8,6 +8,8 @@ from urllib.parse import quote
 
 import pyarrow as pa
 
+from ecode.errors import valid_text
+
 if TYPE_CHECKING:
     from pbio_spark.scan.planning import Split
 
@@ -29,9 +31,9 @@ def read_with_file_columns(
 
 
 def _describe(split: Split) -> dict[str, Any]:
-    """As Spark spells them: paths are encoded as URIs, and the two of a local file begin differently."""
+    """As Spark spells them: paths are Java's URIs, which keep letters beyond ASCII."""
     file = split.file
-    path = quote(file.path, safe="/:@&=+$,;!*'()", errors="surrogateescape")
+    path = "".join(char if char > "\xa0" else quote(char, safe="/:@&=+$,;!*'()") for char in valid_text(file.path))
     is_local = path.startswith("/")
     start, end = (split.start, split.end) if file.frames is None else (0, file.version.size)
     return {

@@ -34,6 +34,11 @@ REFUSALS = {
     "UpdateColumnType": ("cannot change the type of a column: files keep their types", _NEW_TABLE),
     "UpdateColumnPosition": ("cannot move a column", _NEW_TABLE),
     "AddRequiredColumn": ("cannot add a column that is NOT NULL: the files have no values for it", "allow nulls"),
+    "AddColumnAfterPartitions": (
+        "Spark's catalog cannot add a column unless the partition columns are the last ones",
+        "create an external table on the same folder, with all columns",
+    ),
+    "OtherPath": ("the option path is not the location of the table", "leave it out, or use save(path)"),
     "DeleteFromTable": ("cannot delete rows: files do not change", _OVERWRITE),
     "UpdateTable": ("cannot update rows: files do not change", _OVERWRITE),
     "MergeIntoTable": ("cannot merge rows: files do not change", _OVERWRITE),

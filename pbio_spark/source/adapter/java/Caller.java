@@ -6,6 +6,10 @@ final class Caller {
 
     static boolean isWriter() { return direct().endsWith(".DataFrameWriter"); }
 
+    static boolean replacesTable() { return isWithin("ReplaceTableAsSelectExec", "run"); }
+
+    static boolean savesAsTable() { return isWithin("DataFrameWriter", "saveAsTable"); }
+
     /** Spark 4.0 runs `saveAsTable` of its own formats without a plan: it looks the table up, and then drops it. */
     static boolean dropsTableUnseen() {
         StackTraceElement[] frames = new Throwable().getStackTrace();
@@ -13,6 +17,13 @@ final class Caller {
             if (is(frames[i - 1], "SparkSession", "table") && is(frames[i], "DataFrameWriter", "saveAsTable")) {
                 return true;
             }
+        }
+        return false;
+    }
+
+    private static boolean isWithin(String className, String method) {
+        for (StackTraceElement frame : new Throwable().getStackTrace()) {
+            if (is(frame, className, method)) return true;
         }
         return false;
     }

@@ -43,6 +43,14 @@ final class Catalog {
         return CatalogUtils.URIToString(qualified);
     }
 
+    /** Whether a path, which may be relative or lack its scheme, can mean a location. */
+    static boolean isSameLocation(String location, String path) {
+        URI stored = CatalogUtils.stringToURI(location), given = CatalogUtils.stringToURI(path);
+        if (given.getScheme() != null) return stored.equals(given);
+        String inStore = given.getPath();
+        return inStore.startsWith("/") ? stored.getPath().equals(inStore) : stored.getPath().endsWith("/" + inStore);
+    }
+
     static CatalogTable describe(TableIdentifier name) {
         try {
             return active().getTableMetadata(name);

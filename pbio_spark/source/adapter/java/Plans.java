@@ -4,7 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import org.apache.spark.sql.catalyst.analysis.ResolvedTable;
-import org.apache.spark.sql.catalyst.plans.QueryPlan;
+import org.apache.spark.sql.catalyst.plans.logical.LogicalPlan;
 import org.apache.spark.sql.catalyst.trees.TreeNode;
 import org.apache.spark.sql.execution.datasources.v2.DataSourceV2RelationBase;
 import org.apache.spark.sql.execution.datasources.v2.DataSourceV2ScanRelation;
@@ -26,6 +26,19 @@ final class Plans {
         return node.productElement(place);
     }
 
+    /** A node with another value of one argument. */
+    static Object withArgument(Product node, String name, Object value) {
+        Object[] arguments = new Object[node.productArity()];
+        for (int i = 0; i < arguments.length; i++) {
+            arguments[i] = node.productElementName(i).equals(name) ? value : node.productElement(i);
+        }
+        try {
+            return node.getClass().getConstructors()[0].newInstance(arguments);
+        } catch (ReflectiveOperationException error) {
+            throw new IllegalStateException(error);
+        }
+    }
+
     /** All nodes of a tree, from its root down. Those of a plan include its subqueries, and the query of a command. */
     static List nodes(TreeNode root) {
         List nodes = new ArrayList();
@@ -33,7 +46,9 @@ final class Plans {
         for (int i = 0; i < nodes.size(); i++) {
             TreeNode node = (TreeNode) nodes.get(i);
             nodes.addAll(toList(node.children()));
-            if (node instanceof QueryPlan) nodes.addAll(toList(node.innerChildren()));
+            for (Object inner : toList(node.innerChildren())) {
+                if (inner instanceof LogicalPlan) nodes.add(inner);  // and not the whole lineage of a cache
+            }
         }
         return nodes;
     }

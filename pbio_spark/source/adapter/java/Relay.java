@@ -58,6 +58,7 @@ public abstract class Relay implements TableProvider, DataSourceRegister, Creata
         if (Caller.isCatalog()) {
             RelayTable stored = new StoredTable(shortName(), schema, partitioning, properties);
             if (Caller.dropsTableUnseen()) Statements.refuse(shortName(), "SaveAsV1TableCommand");
+            if (Caller.replacesTable()) stored.prepareForSave(true);
             return stored;
         }
         RelayTable table = new RelayTable(shortName(), schema, partitioning, properties);

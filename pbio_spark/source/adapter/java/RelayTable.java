@@ -35,6 +35,9 @@ class RelayTable implements SupportsRead, SupportsWrite, SupportsMetadataColumns
     private Transform[] partitioning;
     private boolean isV1Write;
 
+    /** Whether it serves `save`, or a statement that replaces a table. */
+    boolean isSaved;
+
     RelayTable(String name, StructType schema, Transform[] declared, Map properties) {
         this.name = name;
         this.schema = schema;
@@ -60,9 +63,10 @@ class RelayTable implements SupportsRead, SupportsWrite, SupportsMetadataColumns
         return marked;
     }
 
-    /** `save` names its partitions itself. Spark tells the save mode only to a source without V2 batch writes. */
+    /** Such a write names its own partitions. Spark tells the save mode only to a source without V2 batch writes. */
     void prepareForSave(boolean isModeSettled) {
         if (partitioning == null) partitioning = new Transform[0];
+        isSaved = true;
         isV1Write = !isModeSettled;
     }
 

@@ -25,13 +25,16 @@ final class RelayWrite implements SupportsOverwriteV2, SupportsDynamicOverwrite,
         if (partitioning.length > 0) {
             ofTable.put("partitionColumns", Statements.partitionColumns(table.name, partitioning));
         }
-        // `saveAsTable` repeats a relative path, which the catalog has taken to start in the warehouse.
-        if (String.valueOf(ofTable.get("path")).endsWith("/" + ofQuery.get("path"))) ofQuery.remove("path");
+        String path = (String) ofQuery.get("path");
+        if (path != null && table instanceof StoredTable && Caller.savesAsTable()) {
+            if (!Catalog.isSameLocation((String) ofTable.get("path"), path)) Statements.refuse(table.name, "OtherPath");
+            ofQuery.remove("path");  // if it is relative, the catalog has taken it to start in the warehouse
+        }
     }
 
-    /** For a table in the catalog, Spark has already considered the session's `partitionOverwriteMode`. */
+    /** For an INSERT, Spark has already considered the session's `partitionOverwriteMode`. */
     public WriteBuilder truncate() {
-        if (table instanceof StoredTable) ofTable.putIfAbsent("adapter.overwrite", "[]");
+        if (!table.isSaved) ofTable.putIfAbsent("adapter.overwrite", "[]");
         isOverwrite = true;
         return this;
     }

@@ -43,7 +43,7 @@ final class Statements {
             if (statement instanceof AlterTableCommand) describeChanges((AlterTableCommand) statement, question);
             PythonSource.ask(table.name, table.pythonOptions(), question);
         }
-        return statement;
+        return statement instanceof AddColumns ? NewColumns.beforePartitions((AddColumns) statement) : statement;
     }
 
     /** Throws Python's error for something that the adapter cannot relay. */

@@ -250,6 +250,11 @@ OPERATIONS = {
     "insertInto, dynamic overwrite": Operation(
         "partitioned table", dynamic(lambda place: place.write().insertInto("t", True))
     ),
+    "a static overwrite in a dynamic session": Operation(
+        "partitioned table",
+        dynamic(lambda place: place.write().option("partitionOverwriteMode", "static").insertInto("t", True)),
+        refused=UNSUPPORTED,
+    ),
     "writeTo, overwrite partitions": Operation(
         "partitioned table",
         lambda place: place.spark.sql(NEW).writeTo("t").overwritePartitions(),

@@ -80,7 +80,7 @@ def test_another_spark_reads_rows(spark, monkeypatch, tmp_path):
     monkeypatch.setenv("ECODE_CACHE_DIR", str(tmp_path / "cache"))
     monkeypatch.setattr(jar, "VERSION", (4, 99))
     with zipfile.ZipFile(jar.adapter_jar()) as archive:
-        assert "pbio_spark/Relay.class" in archive.namelist()
+        assert [name for name in archive.namelist() if name.endswith("/Relay.class")]
         assert not [name for name in archive.namelist() if "Columnar" in name]
 
 

@@ -47,6 +47,10 @@ REFUSALS = {
         "an overwrite can select rows only by comparing partition columns with constants",
         "overwrite whole partitions",
     ),
+    "OverwritePartitionsDynamic": (
+        "the option partitionOverwriteMode is static, but Spark has planned a dynamic overwrite",
+        "leave the option out, and set spark.sql.sources.partitionOverwriteMode",
+    ),
     "AddPartitions": (f"cannot add a partition: {_FOLDERS}", "insert rows, or copy the folder; each query finds it"),
     "DropPartitions": (f"cannot drop a partition: {_FOLDERS}", "remove the folder, or overwrite it with no rows"),
     "TruncatePartition": (f"cannot truncate a partition: {_FOLDERS}", "overwrite it with no rows"),

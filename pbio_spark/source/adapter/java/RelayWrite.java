@@ -51,7 +51,11 @@ final class RelayWrite implements SupportsOverwriteV2, SupportsDynamicOverwrite,
     }
 
     public WriteBuilder overwriteDynamicPartitions() {
-        ofTable.putIfAbsent("partitionOverwriteMode", "dynamic");
+        // Spark has not said which partitions the statement names, so a static overwrite would remove all of them.
+        if ("static".equalsIgnoreCase((String) options().get("partitionOverwriteMode"))) {
+            Statements.refuse(table.name, "OverwritePartitionsDynamic");
+        }
+        ofTable.put("partitionOverwriteMode", "dynamic");
         isOverwrite = true;
         return this;
     }

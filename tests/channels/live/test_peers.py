@@ -138,7 +138,7 @@ def test_a_killed_subscriber_costs_the_others_nothing(space, live, peer, runtime
         live.submit(sample(n, 2000))
     assert alive("take(mine, 2000)") == list(range(2000))
     until(lambda: entries(space) == [".sink", ".source"])
-    assert not list(Path(runtime).glob(f"{dead.process.pid}-*"))
+    until(lambda: not list(Path(runtime).glob(f"{dead.process.pid}-*")))  # its files go after its entry
 
 
 def test_a_process_that_only_sets_parameters_is_answered(space, live, peer):

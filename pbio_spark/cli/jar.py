@@ -13,12 +13,11 @@ from pbio_spark.extras import require
 from pbio_spark.storage.files import open_to_write
 from pbio_spark.storage.locations import locate
 
+DEFAULT_FILE = "pbio-adapter.jar"
+
 
 def jar(
-    output: Annotated[
-        str | None,
-        typer.Option("--output", "-o", metavar="PATH", help="The file to write; by default pbio-adapter.jar."),
-    ] = None,
+    output: Annotated[str, typer.Option("--output", "-o", metavar="PATH", help="The file to write.")] = DEFAULT_FILE,
     install: Annotated[
         bool, typer.Option("--install", help="Put it among Spark's own jars, where every new session finds it.")
     ] = False,
@@ -33,7 +32,7 @@ def jar(
     Example:
       pbio jar -o pbio-adapter.jar
     """
-    if (output is not None) + install + uninstall > 1:
+    if (output != DEFAULT_FILE) + install + uninstall > 1:
         reason = "--output, --install and --uninstall exclude each other"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="give one of them")
     require("pyspark", "spark")
@@ -42,7 +41,7 @@ def jar(
     if install or uninstall:
         print(printable(f"installed {install_jar()}" if install else f"removed {uninstall_jar()}"))
         return
-    content, output = adapter_jar().read_bytes(), "pbio-adapter.jar" if output is None else output
+    content = adapter_jar().read_bytes()
     with closing(open_to_write(*locate(output))) as file:
         file.write(content)
     print(printable(output))

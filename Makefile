@@ -67,7 +67,7 @@ kills: $(READY)  ## Kill writers, Spark streams, subscribers and gateways KILLS 
 	@$(SPARK) PBIO_KILLS=$(or $(KILLS),100) $(BIN)/python -m pytest -s -m kills
 
 soak: $(READY)  ## Run the long forms of tests of channels and gateways only; ONLY=tests/gateways picks some
-	@$(SPARK) PBIO_LONG=1 $(BIN)/python -m pytest $(or $(ONLY),tests/channels tests/source/channels/test_kills.py tests/gateways)
+	@$(SPARK) PBIO_LONG=1 $(BIN)/python -m pytest $(or $(ONLY),tests/channels tests/spark/channels/test_kills.py tests/gateways)
 
 lint: $(READY)  ## ruff, mypy --strict, and the direction of imports
 	@status=0; $(BIN)/ruff check --quiet . || status=1; $(BIN)/ruff format --check . || status=1; \

@@ -68,6 +68,8 @@ if TYPE_CHECKING:
     from ecode.types import record as record
     from pbio_spark import explore as explore
     from pbio_spark import testing as testing
+    from pbio_spark.bp5.table.api import read_bp5 as read_bp5
+    from pbio_spark.bp5.table.api import read_bp5_batches as read_bp5_batches
     from pbio_spark.channels import Channel as Channel
     from pbio_spark.channels import ChannelSpace as ChannelSpace
     from pbio_spark.channels import Columns as Columns
@@ -113,17 +115,15 @@ if TYPE_CHECKING:
     from pbio_spark.kafka.serializers import PbioDeserializer as PbioDeserializer
     from pbio_spark.kafka.serializers import PbioSerializer as PbioSerializer
     from pbio_spark.kafka.store import KafkaStore as KafkaStore
-    from pbio_spark.scan.bp5.tables import read_bp5 as read_bp5
-    from pbio_spark.scan.bp5.tables import read_bp5_batches as read_bp5_batches
-    from pbio_spark.source.dispatch import dispatch as dispatch
-    from pbio_spark.source.session import register as register
-    from pbio_spark.source.session import spark_session as spark_session
-    from pbio_spark.tables import RecordWriter as RecordWriter
-    from pbio_spark.tables import open_writer as open_writer
-    from pbio_spark.tables import read as read
-    from pbio_spark.tables import read_arrow as read_arrow
-    from pbio_spark.tables import read_batches as read_batches
-    from pbio_spark.tables import read_formats as read_formats
+    from pbio_spark.spark.dispatch import dispatch as dispatch
+    from pbio_spark.spark.session import register as register
+    from pbio_spark.spark.session import spark_session as spark_session
+    from pbio_spark.tables.api import read as read
+    from pbio_spark.tables.api import read_arrow as read_arrow
+    from pbio_spark.tables.api import read_batches as read_batches
+    from pbio_spark.tables.api import read_formats as read_formats
+    from pbio_spark.tables.write.record_writer import RecordWriter as RecordWriter
+    from pbio_spark.tables.write.record_writer import open_writer as open_writer
     from pbio_spark.wire.decode import decode as decode
     from pbio_spark.wire.encode import encode as encode
     from pbio_spark.wire.writer import FileWriter as FileWriter

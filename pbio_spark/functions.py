@@ -19,20 +19,22 @@ import pyarrow as pa
 from pyspark.sql import functions as F  # noqa: N812 - as everyone calls it
 from pyspark.sql.types import BinaryType, DataType, StructType
 
-from pbio_spark.columns import RawLayout, ValueReader, format_to_encoder, structs_to_values
+from pbio_spark.columns import format_to_encoder
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
 from pbio_spark.options.from_python import options_to_strings
 from pbio_spark.options.options import Options, Scope, declared_formats
 from pbio_spark.options.parse import parse_options
-from pbio_spark.output.write_format import formats_to_write
-from pbio_spark.scan.query.naming import store_of
-from pbio_spark.scan.query.plan import Coming, QueryPlanner
-from pbio_spark.scan.query.schema import check_names, infer_schema, is_wanted, several_formats
-from pbio_spark.source.arrow import spark_to_arrow
-from pbio_spark.source.compat import arrow_function
-from pbio_spark.source.reason_first import reason_first
+from pbio_spark.reading.binary import ValueReader, structs_to_values
+from pbio_spark.reading.raw import RawLayout
+from pbio_spark.spark.arrow import spark_to_arrow
+from pbio_spark.spark.compat import arrow_function
+from pbio_spark.spark.errors import reason_first
+from pbio_spark.tables.query.naming import store_of
+from pbio_spark.tables.query.plan import InputSummary, QueryPlanner
+from pbio_spark.tables.query.schema import check_names, infer_schema, is_wanted, several_formats
+from pbio_spark.tables.write.write_format import formats_to_write
 
 if TYPE_CHECKING:
     from pyspark.sql import Column
@@ -84,7 +86,7 @@ def from_pbio(
     known = _known(formats, parsed)
     is_open = parsed.format_store is not None
     planner = QueryPlanner(parsed, spark_to_arrow(struct), is_projection=True, is_open=is_open)
-    reader = ValueReader(planner.plan(Coming(_selected(known, parsed), known)), _raw_layout(parsed))
+    reader = ValueReader(planner.plan(InputSummary(_selected(known, parsed), known)), _raw_layout(parsed))
 
     def decode(values: pa.Array) -> pa.Array:
         with reason_first():

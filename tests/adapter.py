@@ -5,7 +5,7 @@ from contextlib import contextmanager
 import pytest
 
 import pbio_spark as pbio
-from pbio_spark.source.session import ADAPTER
+from pbio_spark.spark.session import ADAPTER
 
 
 @contextmanager

@@ -7,9 +7,9 @@ from typing import Any
 
 import pyarrow as pa
 
-from pbio_spark.columns.files.compile import plan_read
-from pbio_spark.columns.files.plan import BatchLimits, ErrorPolicy, ReadPlan, Selection
 from pbio_spark.formats.arrow.schema import DEFAULT, Presentation
+from pbio_spark.reading.compile import plan_read
+from pbio_spark.reading.plan import BatchLimits, ErrorPolicy, ReadPlan, Selection
 
 _PARTS = {"selection": Selection, "errors": ErrorPolicy, "limits": BatchLimits}
 

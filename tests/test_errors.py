@@ -11,7 +11,7 @@ import pytest
 
 from ecode.errors import Category, CompileError, EcodeError, NotCompilable, ParameterError, diagnostic
 from morph.errors import MorphError, Problem
-from pbio_spark.channels.concentrator.place import FOLDER
+from pbio_spark.channels.concentrator.address import FOLDER
 from pbio_spark.errors import CODES, PbioError
 from pbio_spark.wire import TruncatedError
 

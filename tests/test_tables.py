@@ -184,7 +184,7 @@ def test_everything_is_imported_from_what_is_installed() -> None:
 
 
 def test_files_need_no_spark() -> None:
-    assert "pyspark" not in loaded_by("pbio_spark.tables")
+    assert "pyspark" not in loaded_by("pbio_spark.tables.api")
 
 
 def test_random_records_make_the_way(tmp_path: Path) -> None:

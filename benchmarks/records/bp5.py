@@ -15,7 +15,7 @@ import pyarrow as pa
 from benchmarks import Row, side_by_side
 from benchmarks.spark.spark_scan import Ready, scan, session
 from pbio_spark import read_bp5_batches
-from pbio_spark.source.bp5.datasource import Bp5DataSource
+from pbio_spark.spark.bp5 import Bp5DataSource
 from tests.bp5.made import make
 
 

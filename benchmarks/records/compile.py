@@ -17,13 +17,13 @@ from ecode.native import compile as compiler
 from ecode.types import FLOAT64, INT32, INT64, STRING, Array, Field, Record, record
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.columns.decode.converter import Converter
-from pbio_spark.columns.files.compile import compile_converter, plan_read
-from pbio_spark.columns.files.plan import Selection
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.options.options import Options
-from pbio_spark.scan.planning import files_to_read, plan_partitions, scan_files
-from pbio_spark.scan.splits import read_splits, scan_to_plan
+from pbio_spark.reading.compile import compile_converter, plan_read
+from pbio_spark.reading.plan import Selection
+from pbio_spark.tables.files.planning import files_to_read, plan_partitions, scan_files
+from pbio_spark.tables.files.splits import read_splits, scan_to_plan
 from pbio_spark.wire import FileWriter
 
 FRESH = """
@@ -123,7 +123,7 @@ def many_formats(count: int) -> float:
         schema = pa.schema([("n", pa.int64()), ("x", pa.float64()), ("s", pa.string())])
         scan = scan_files(files_to_read([path], options), options, schema)
         plan = scan_to_plan(scan, schema, is_projection=True)
-        splits = [split for some in plan_partitions(scan.files, scan.outlines, options, plan) for split in some]
+        splits = [split for some in plan_partitions(scan.files, scan.file_indexes, options, plan) for split in some]
         sent = pickle.dumps((plan, splits))
         start = clock()
         plan, splits = pickle.loads(sent)  # noqa: S301 - our own

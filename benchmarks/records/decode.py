@@ -11,10 +11,10 @@ import numpy as np
 from benchmarks import Row, clock, side_by_side
 from benchmarks.records.ffs_rates import SIZES, Sample, decode_seconds, read_seconds, sample
 from pbio_spark.columns.decode.converter import Converter
-from pbio_spark.columns.files.compile import compile_converter, plan_read, with_converters
-from pbio_spark.columns.files.plan import BatchLimits, FilePart, Selection
-from pbio_spark.columns.files.read import read_batches
 from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.reading.compile import compile_converter, plan_read, with_converters
+from pbio_spark.reading.parts import read_batches
+from pbio_spark.reading.plan import BatchLimits, FilePart, Selection
 from pbio_spark.wire import FileWriter
 
 LIMITS = BatchLimits()

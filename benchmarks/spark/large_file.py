@@ -20,8 +20,8 @@ from benchmarks.spark.readings import reading, readings, save
 from benchmarks.spark.spark_scan import scan, session
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.options.options import Options
-from pbio_spark.scan.listing import list_files
-from pbio_spark.scan.outlines import file_to_outline
+from pbio_spark.tables.files.indexing import index_file
+from pbio_spark.tables.files.listing import list_files
 from pbio_spark.wire.hints.sidecar import write_sidecar
 
 SIZE = int(float(os.environ.get("PBIO_BENCH_GB", "2")) * 1e9)
@@ -55,8 +55,8 @@ def made(path: Path, size: int) -> Path:
     save(path, record_to_format(type_), readings(type_, RECORD, REPEATED), max(size // RECORD // REPEATED, 1))
     (file,) = list_files([str(path)], Options())
     with path.open("rb") as source:
-        outline, _ = file_to_outline(file, source)
-    write_sidecar(LocalFileSystem(), str(path), outline)
+        file_index, _ = index_file(file, source)
+    write_sidecar(LocalFileSystem(), str(path), file_index)
     return path
 
 

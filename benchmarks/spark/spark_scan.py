@@ -19,10 +19,10 @@ import pyarrow as pa
 from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
 
 from benchmarks import Row, side_by_side
-from pbio_spark.columns.files.compile import plan_read
-from pbio_spark.columns.files.plan import FilePart, Selection
-from pbio_spark.columns.files.read import read_batches
 from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.reading.compile import plan_read
+from pbio_spark.reading.parts import read_batches
+from pbio_spark.reading.plan import FilePart, Selection
 from pbio_spark.wire import Scanner
 
 if TYPE_CHECKING:

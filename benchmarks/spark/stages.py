@@ -32,7 +32,7 @@ from pyspark.sql.streaming.datasource import ReadLimit, SupportsTriggerAvailable
 
 from benchmarks.spark.spark_scan import KINDS, PARTITIONS, session
 from pbio_spark.channels import ChannelSpace
-from pbio_spark.source.datasource import PbioDataSource
+from pbio_spark.spark.datasource import PbioDataSource
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -45,7 +45,7 @@ FILES = 8
 REPEATS = 3
 
 WATCHED = {
-    "open the space": ["pbio_spark.source.channels.writer:_opened"],
+    "open the space": ["pbio_spark.spark.channel_writer:_opened"],
     "compile": ["pbio_spark.columns.encode.encoder:compile_kernel"],
     "concatenate": ["pyarrow:concat_batches"],
     "group": ["pbio_spark.channels.publish.prepare:group"],
@@ -53,14 +53,14 @@ WATCHED = {
     "digest": ["pbio_spark.channels.publish.packed:contents_of_all"],
     "derive": ["pbio_spark.channels.derive.deriver:Deriver.derive"],
     "file": [
-        "pbio_spark.output.file:OutputFile.__init__",
-        "pbio_spark.output.file:OutputFile._write",
-        "pbio_spark.output.file:OutputFile.close",
+        "pbio_spark.tables.write.file:OutputFile.__init__",
+        "pbio_spark.tables.write.file:OutputFile._write",
+        "pbio_spark.tables.write.file:OutputFile.close",
     ],
-    "outline": ["pbio_spark.output.job:write_sidecar"],
+    "outline": ["pbio_spark.tables.write.job:write_sidecar"],
     "wait for the disk": ["concurrent.futures:Future.result", "concurrent.futures:ThreadPoolExecutor.shutdown"],
-    "bytes": ["pbio_spark.columns.files.chunks:Chunker.chunks"],
-    "decode": ["pbio_spark.columns.files.batches:BatchMaker.chunk_to_batches"],
+    "bytes": ["pbio_spark.reading.chunks:Chunker.chunks"],
+    "decode": ["pbio_spark.reading.batches:BatchMaker.chunk_to_batches"],
 }
 """The stages, by the functions that they begin with."""
 

@@ -40,6 +40,7 @@ from ecode.types import (
 )
 from morph.comparison.convertible import INT128
 from morph.errors import CODES as MORPH_CODES
+from pbio_spark.bp5.table.options import Bp5Options
 from pbio_spark.columns.numbers import field_to_conversion
 from pbio_spark.errors import CODES as PBIO_CODES
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
@@ -49,7 +50,6 @@ from pbio_spark.formats.body.type_string import type_to_type_string
 from pbio_spark.formats.layout import LARGEST_STRUCT, record_to_format
 from pbio_spark.formats.spark_names import BINARY, SPARK_NAMES
 from pbio_spark.options.options import READS, Options, option_name
-from pbio_spark.scan.bp5.options import Bp5Options
 from pbio_spark.values.inference import MOST_FIELDS
 
 REFERENCE = Path(__file__).parent

@@ -14,10 +14,10 @@
 This package knows only numpy arrays; the buffers of an Arrow array become numpy arrays without a copy.
 """
 
-from ecode.columns.apart import loop_kernels, run_apart, runs_apart
 from ecode.columns.batch import BatchProgram
 from ecode.columns.binding import ColumnBinding, ColumnSite
 from ecode.columns.column import Column, columns_of, values_of
+from ecode.columns.keyed_state import loop_kernels, run_apart, runs_apart
 from ecode.columns.run import BatchResult, OutputMemory, Run, run_together
 
 __all__ = [

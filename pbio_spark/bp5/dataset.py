@@ -9,6 +9,7 @@ from typing import Any
 
 import numpy as np
 
+from pbio_spark.bp5.errors import bad, placed
 from pbio_spark.bp5.folder import DatasetFolder
 from pbio_spark.bp5.meta import formats as mmd
 from pbio_spark.bp5.meta import index as idx
@@ -19,7 +20,6 @@ from pbio_spark.bp5.meta.formats import Formats, parse_formats
 from pbio_spark.bp5.meta.index import Step, StepIndex, parse_index
 from pbio_spark.bp5.meta.metadata import Located, locate
 from pbio_spark.bp5.meta.variables import NUMBERS, STRUCTURE, Variable
-from pbio_spark.bp5.trouble import bad, placed
 from pbio_spark.errors import PbioError
 
 

@@ -96,8 +96,8 @@ if TYPE_CHECKING:
     from pbio_spark.channels.subscribe.offset import offset_to_json as offset_to_json
     from pbio_spark.channels.subscribe.options import Start as Start
     from pbio_spark.channels.subscribe.reading import EVENT_TYPE as EVENT_TYPE
-    from pbio_spark.channels.subscribe.reading import Piece as Piece
-    from pbio_spark.channels.subscribe.reading import Stretch as Stretch
+    from pbio_spark.channels.subscribe.reading import EventRange as EventRange
+    from pbio_spark.channels.subscribe.reading import FileRange as FileRange
     from pbio_spark.channels.subscribe.reading import neighbours as neighbours
     from pbio_spark.channels.subscribe.skipping import Footers as Footers
     from pbio_spark.channels.subscribe.streams.eager_stream import OF_BATCHES as OF_BATCHES

@@ -13,7 +13,7 @@ from pbio_spark.channels.commits.checked import Keep, check_name, check_transact
 from pbio_spark.channels.commits.commit import Create, Drop
 from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.concentrator.client import TIMEOUT
-from pbio_spark.channels.concentrator.through import Through, Use
+from pbio_spark.channels.concentrator.publisher import ConcentratorPublisher, Use
 from pbio_spark.channels.datafiles.prepared import Prepared, channels_of
 from pbio_spark.channels.derive.control import Control, current, making
 from pbio_spark.channels.derive.deriver import Deriver
@@ -90,7 +90,7 @@ class ChannelSpace:
         self._deriver = Deriver(formats, self.source)
         self._control = Control(self.history, formats, self._deriver, self._info)
         self.publisher = Publisher(folder, self.history, formats, self._deriver)
-        self._through = Through(self.publisher, self.preparer, space, concentrator, concentrator_timeout)
+        self._through = ConcentratorPublisher(self.publisher, self.preparer, space, concentrator, concentrator_timeout)
 
     @classmethod
     def create(
@@ -444,7 +444,7 @@ class ChannelSpace:
         with self.history.lock:
             state = self.history.catch_up()
             if len(first) > 1:
-                state = state.outline()  # which other threads do not change
+                state = state.file_index()  # which other threads do not change
         channels: set[int] = set()
 
         def prepared(piece: list[Submission]) -> list[Prepared]:

@@ -4,7 +4,7 @@ console    what all commands share: files and standard input, errors, wrong usag
 formats    `pbio formats`, `pbio schema`: the formats in a file
 cat        `pbio cat`, `pbio count`: the records
 verify     `pbio verify`: checks every byte
-index      `pbio index`: outlines beside files, for splitting
+index      `pbio index`: file indexes beside files, for splitting
 convert    `pbio convert`: records as Parquet, CSV, JSON lines or Arrow, and JSON lines as records
 tables     the files of columns that `convert` writes
 from_json  JSON lines as records

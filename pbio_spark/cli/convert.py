@@ -25,9 +25,9 @@ from pbio_spark.wire.writer import format_to_item
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from pbio_spark.columns import ReadPlan
     from pbio_spark.formats import Format
     from pbio_spark.formats.body.opt_info import Nulls
+    from pbio_spark.reading.plan import ReadPlan
 
 
 class NullsWay(StrEnum):
@@ -169,8 +169,9 @@ def _check_direction(paths: Sequence[str], kind: FileKind, output: str) -> None:
 
 def _plan(paths: list[str], name: str | None, depth: int) -> ReadPlan:
     """The plan of reading the records of one name. Raises PBIO_SEVERAL_FORMATS."""
-    from pbio_spark.columns import BatchLimits, Selection, plan_read
     from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
+    from pbio_spark.reading.compile import plan_read
+    from pbio_spark.reading.plan import BatchLimits, Selection
 
     found = FoundFormats()
     each_file(paths, found.add)
@@ -201,7 +202,8 @@ def _to_columns(
     paths: list[str], partial: str, kind: FileKind, name: str | None, depth: int, guards: bool
 ) -> tuple[int, str]:
     """Write the records of one name as columns. Returns their number and name."""
-    from pbio_spark.columns import FilePart, read_batches
+    from pbio_spark.reading.parts import read_batches
+    from pbio_spark.reading.plan import FilePart
 
     plan = _plan(paths, name, depth)
     rows = 0

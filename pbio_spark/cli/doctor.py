@@ -12,7 +12,7 @@ import typer
 
 from pbio_spark.cli.console import printable_lines
 from pbio_spark.errors import PbioError
-from pbio_spark.source.doctor import check_adapter, check_java, check_spark, check_workers
+from pbio_spark.spark.doctor import check_adapter, check_java, check_spark, check_workers
 from pbio_spark.storage.atomic import create_file, may_create
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import open_to_write, opened

@@ -1,4 +1,4 @@
-"""`pbio index`: write the outline of each file beside it: its formats, and where it can be split."""
+"""`pbio index`: write the file index of each file beside it: its formats, and where it can be split."""
 
 from __future__ import annotations
 
@@ -28,33 +28,33 @@ def index(
       pbio index readings.ffs
     """
     from pbio_spark.options.options import Options
-    from pbio_spark.scan.listing import ListedFile, list_files
-    from pbio_spark.scan.outlines import file_to_outline
     from pbio_spark.storage.compressed import decompressed, frames_of
     from pbio_spark.storage.files import opened_as_stored
     from pbio_spark.storage.locations import locate
-    from pbio_spark.wire.hints.sidecar import Outline, write_sidecar
+    from pbio_spark.tables.files.indexing import index_file
+    from pbio_spark.tables.files.listing import ListedFile, list_files
+    from pbio_spark.wire.hints.sidecar import FileIndex, write_sidecar
 
-    def outline_of(file: ListedFile) -> Outline:
+    def file_index_of(file: ListedFile) -> FileIndex:
         with opened_as_stored(file.path) as stored:
             name = printable(PurePath(file.path).name)
             source = decompressed(bar.wrap_file(stored, total=file.size, description=name), file.path)
-            outline, error = file_to_outline(replace(file, frames=frames_of(source)), source, ranged=True)
+            file_index, error = index_file(replace(file, frames=frames_of(source)), source, ranged=True)
             if error is not None:
                 raise error
-            return outline.with_sums(source) if checksums else outline
+            return file_index.with_sums(source) if checksums else file_index
 
     failed = False
     with progress_bar() as bar:
         for file in list_files(files, Options(recursive_file_lookup=True)):
             try:
-                outline = outline_of(file)
+                file_index = file_index_of(file)
             except PbioError as error:
                 report(error)
                 failed = True
                 continue
-            write_sidecar(*locate(file.path), outline)
-            records, places = sum(outline.counts), len(outline.points)
-            print(f"{printable(file.path)}: formats: {len(outline.formats)}, records: {records}, places: {places}")
+            write_sidecar(*locate(file.path), file_index)
+            records, places = sum(file_index.counts), len(file_index.points)
+            print(f"{printable(file.path)}: formats: {len(file_index.formats)}, records: {records}, places: {places}")
     if failed:
         raise typer.Exit(1)

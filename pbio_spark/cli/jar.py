@@ -36,7 +36,7 @@ def jar(
         reason = "--output, --install and --uninstall exclude each other"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="give one of them")
     require("pyspark", "spark")
-    from pbio_spark.source.adapter.jar import adapter_jar, install_jar, uninstall_jar
+    from pbio_spark.spark.adapter.jar import adapter_jar, install_jar, uninstall_jar
 
     if install or uninstall:
         print(printable(f"installed {install_jar()}" if install else f"removed {uninstall_jar()}"))

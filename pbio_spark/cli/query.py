@@ -73,7 +73,7 @@ def queried(files: list[str], query: TableFlags, **options: Any) -> pa.RecordBat
     """The table of files, with the columns of `k=v` folders. Raises what `read_batches` raises."""
     from pbio_spark.options.options import option_name
     from pbio_spark.options.values import names
-    from pbio_spark.tables import read_batches
+    from pbio_spark.tables.api import read_batches
 
     if "-" in files:
         raise typer.BadParameter(f"with {flags_of(query)}, name files, not standard input")

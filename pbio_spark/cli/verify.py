@@ -14,7 +14,7 @@ from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import IndexCheck, Item, ItemKind, Scanner, decode
-from pbio_spark.wire.hints.sidecar import ChecksumBlock, Outline, Point, read_sidecar
+from pbio_spark.wire.hints.sidecar import ChecksumBlock, FileIndex, SplitPoint, read_sidecar
 from pbio_spark.wire.resync import damage_to_text, resume
 
 
@@ -40,11 +40,11 @@ def verify(
     def check(scanner: Scanner) -> bool:
         sound = True
         name = scanner.window.name
-        outline = outline_of(name)
-        blocks = () if outline is None else outline.blocks
-        anchors = () if outline is None else outline.points
+        file_index = file_index_of(name)
+        blocks = () if file_index is None else file_index.blocks
+        anchors = () if file_index is None else file_index.points
         source = cast(BinaryIO, scanner.window.source)  # `each_file` has opened it
-        lies = () if outline is None else range_problems(name, source, outline)
+        lies = () if file_index is None else range_problems(name, source, file_index)
         for problem in chain(Walk(scanner, anchors).problems(), checksum_problems(name, source, blocks), lies):
             report(problem)
             sound = False
@@ -59,10 +59,10 @@ def verify(
 class Walk:
     """A walk over all items of a file, also after damage."""
 
-    def __init__(self, scanner: Scanner, points: Sequence[Point]) -> None:
+    def __init__(self, scanner: Scanner, points: Sequence[SplitPoint]) -> None:
         """
         Args:
-            points: item boundaries that the file's outline names.
+            points: item boundaries that the file's index names.
         """
         self._scanner = scanner
         self._index = IndexCheck(scanner)
@@ -123,8 +123,8 @@ class Walk:
         return place is not None
 
 
-def outline_of(path: str) -> Outline | None:
-    """The file's outline, if it has one."""
+def file_index_of(path: str) -> FileIndex | None:
+    """The file's index, if it has one."""
     fs, plain = locate(path)
     entry = find_entry(fs, plain)
     return None if entry is None else read_sidecar(fs, plain, entry.version)
@@ -139,25 +139,25 @@ def checksum_problems(path: str, source: BinaryIO, blocks: Sequence[ChecksumBloc
             yield error
 
 
-def range_problems(path: str, source: BinaryIO, outline: Outline) -> Iterator[PbioError]:
-    """Errors in the outline's ranges of values; none for a file with bad records, which are problems of their own."""
-    from pbio_spark.scan.listing import ListedFile
-    from pbio_spark.scan.outlines import file_to_outline
+def range_problems(path: str, source: BinaryIO, file_index: FileIndex) -> Iterator[PbioError]:
+    """Errors in the file index's statistics; none for a file with bad records, which are reported separately."""
+    from pbio_spark.tables.files.indexing import index_file
+    from pbio_spark.tables.files.listing import ListedFile
 
-    if not outline.ranges:
+    if not file_index.ranges:
         return
-    file = ListedFile(path, FileVersion(outline.size, outline.modified))
-    found, error = file_to_outline(file, source, ranged=True, points_of=outline.points)
+    file = ListedFile(path, FileVersion(file_index.size, file_index.modified))
+    found, error = index_file(file, source, ranged=True, points_of=file_index.points)
     if error is not None or not found.ranges:
         return
     hint = "remove the sidecar index, or write it again with `pbio index`"
-    if (found.formats, found.counts) != (outline.formats, outline.counts):
+    if (found.formats, found.counts) != (file_index.formats, file_index.counts):
         yield PbioError(
             "PBIO_BAD_INDEX", "the sidecar index has other formats, or other counts of records", file=path, hint=hint
         )
         return
-    starts = (0, *(point.offset for point in outline.points))
-    for form, said, true in zip(outline.formats, outline.ranges, found.ranges, strict=True):
+    starts = (0, *(point.offset for point in file_index.points))
+    for form, said, true in zip(file_index.formats, file_index.ranges, found.ranges, strict=True):
         for what, block in said.unlike(true):
             reason = f"the sidecar index is wrong about {what} of the block from offset {starts[block]} on"
             yield PbioError("PBIO_BAD_INDEX", reason, file=path, format=form.name, offset=starts[block], hint=hint)

@@ -13,12 +13,12 @@ import pyarrow as pa
 
 from ecode.types import CHAR, STRING, Array, Basic
 from pbio_spark.columns.decode.plan import number_at, slot_at
-from pbio_spark.columns.files.walk import DATA_ITEM, ITEM_HEAD
 from pbio_spark.columns.row_encoder import CODES
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import How, SchemaColumn, record_to_columns
-from pbio_spark.values.shown import Shown
+from pbio_spark.values.record_to_row import Shown
+from pbio_spark.wire import DATA_ITEM, ITEM_HEAD
 from pbio_spark.wire.decode import decode
 from pbio_spark.wire.header import header_to_bytes, length_word
 from pbio_spark.wire.images import align, images_of

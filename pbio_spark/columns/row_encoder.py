@@ -32,8 +32,8 @@ from pbio_spark.columns.encode.plan import (
     Text,
 )
 from pbio_spark.columns.encode.planner import format_to_encode_plan
-from pbio_spark.columns.files.walk import DATA_ITEM, ITEM_HEAD
 from pbio_spark.formats import Format
+from pbio_spark.wire import DATA_ITEM, ITEM_HEAD
 from pbio_spark.wire.header import header_to_bytes, length_word
 from pbio_spark.wire.images import align
 

@@ -11,13 +11,13 @@ from morph.units import Path
 from pbio_spark.columns.encode.encoder import Encoded
 from pbio_spark.columns.encode.null_value import NullValue
 from pbio_spark.columns.encoders import Encoders
-from pbio_spark.columns.files.walk import ITEM_HEAD
 from pbio_spark.columns.row_encoder import FEW_ROWS, RowEncoder, format_to_row_encoder
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.values.objects import as_mapping
 from pbio_spark.values.rows import Rows, check_rows, columns_to_batch, rows_to_batch, with_row
+from pbio_spark.wire import ITEM_HEAD
 
 __all__ = ["RowWriter", "Rows", "check_rows", "columns_to_batch", "rows_to_batch", "with_row"]
 """With the names that `pbio_spark.columns` has offered since 0.9.0."""

@@ -71,7 +71,7 @@ def take_inventory(place: Place, options: Mapping[str, Any], advance: Advance | 
     from pbio_spark.options.from_python import options_of, options_to_strings
     from pbio_spark.options.options import Scope
     from pbio_spark.options.parse import locations_of
-    from pbio_spark.tables import listed_paths
+    from pbio_spark.tables.api import listed_paths
 
     found, paths = Inventory(), list[str]()
     if isinstance(place, ChannelSpace):
@@ -113,7 +113,7 @@ def _of_topic(paths: Sequence[str]) -> dict[str, str]:
 
 def _add_path(found: Inventory, path: str, options: Options, advance: Advance | None) -> None:
     from pbio_spark.channels import ChannelSpace
-    from pbio_spark.scan.query.naming import store_of
+    from pbio_spark.tables.query.naming import store_of
 
     fs, plain = locate(path)
     entry = find_entry(fs, plain)
@@ -146,7 +146,7 @@ def _add_priors(found: Inventory, store: FormatStore) -> None:
 def _add_space(found: Inventory, space: ChannelSpace, advance: Advance | None) -> None:
     """The log knows the events that channels still keep; no data file is read."""
     from pbio_spark.channels import Data
-    from pbio_spark.columns import ITEM_HEAD
+    from pbio_spark.wire import ITEM_HEAD
 
     channels = {info.id: info for info in space.channels()}
     met = {info.format: None for _, info in sorted(channels.items())}
@@ -170,12 +170,12 @@ def _add_space(found: Inventory, space: ChannelSpace, advance: Advance | None) -
 def _add_files(
     found: Inventory, path: str, options: Options, store: FormatStore | None, advance: Advance | None
 ) -> None:
-    from pbio_spark.scan.listing import list_files
-    from pbio_spark.scan.outlines import outline_files, outlines_to_formats
+    from pbio_spark.tables.files.indexing import index_files, indexes_to_formats
+    from pbio_spark.tables.files.listing import list_files
 
     files = list_files([path], options)
     if advance is None:
-        found.add(outlines_to_formats(outline_files(files, options, all_formats=True)))
+        found.add(indexes_to_formats(index_files(files, options, all_formats=True)))
         return
     root, done, total = full_path(*locate(path)), 0, sum(file.size for file in files)
     for file in files:
@@ -193,8 +193,8 @@ def _count_file(found: Inventory, path: str, name: str, store: FormatStore | Non
     """Count the records of a file as far as it is valid, and yield the share that is done."""
     import numpy as np
 
-    from pbio_spark.columns import Chunker
-    from pbio_spark.scan.outlines import CHUNKS
+    from pbio_spark.reading.chunks import Chunker
+    from pbio_spark.tables.files.indexing import CHUNKS
 
     unknown = 0
     with opened(path) as source:

@@ -30,7 +30,7 @@ def stop_signals() -> list[signal.Signals]:
     return [signal.SIGINT, signal.SIGTERM, *hangup]
 
 
-class Half(Protocol):
+class ProtocolHandler(Protocol):
     """The protocol that a gateway speaks on one of its ports.
 
     Attributes:
@@ -60,7 +60,7 @@ class Half(Protocol):
 class Listener:
     """A half, and where it listens; port 0 takes any that is free."""
 
-    half: Half
+    half: ProtocolHandler
     host: str
     port: int
 
@@ -85,7 +85,7 @@ class Server:
         self._tls = tls
         self._stopping = asyncio.Event()
         self._servers: list[asyncio.Server] = []
-        self._started: list[Half] = []
+        self._started: list[ProtocolHandler] = []
         self._open: Counter[str] = Counter()
         self._tasks: set[asyncio.Task[None]] = set()
         self._numbers = count(1)
@@ -161,7 +161,9 @@ class Server:
         if is_open and not is_loopback(bound[0]):
             log.warning("%s: anyone who reaches %s may connect; [tls] clients says who may", half.name, place)
 
-    async def _connected(self, half: Half, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _connected(
+        self, half: ProtocolHandler, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
         if self._tls is not None:  # the handshake counts as a connection, and its bytes are not for the reader
             cast(asyncio.Transport, writer.transport).pause_reading()
         peer = Peer(reader, writer, self._limits, next(self._numbers), self._stopping, self._room, self._access)
@@ -191,7 +193,7 @@ class Server:
             return PbioError("PBIO_LIMIT", f"{self._limits.per_peer} connections from its host are open")
         return None
 
-    async def _is_encrypted(self, half: Half, peer: Peer) -> bool:
+    async def _is_encrypted(self, half: ProtocolHandler, peer: Peer) -> bool:
         """Whether a connection is encrypted as the server requires; if not, it is ended."""
         try:
             if self._tls is not None:
@@ -202,7 +204,7 @@ class Server:
             return False
         return True
 
-    async def _serve(self, half: Half, peer: Peer) -> None:
+    async def _serve(self, half: ProtocolHandler, peer: Peer) -> None:
         log.debug("%s: %s connected", half.name, peer)
         try:
             if not await self._is_encrypted(half, peer):

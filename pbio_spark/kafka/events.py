@@ -12,11 +12,11 @@ from pbio_spark.channels import (
     PUT_BACK,
     Channel,
     DataFiles,
+    EventRange,
+    FileRange,
     LogFollower,
     LogOffset,
-    Piece,
     Position,
-    Stretch,
     stored_format,
 )
 from pbio_spark.errors import PbioError
@@ -69,9 +69,9 @@ class EventReader:
         self.position = end.position
         return found
 
-    def _events(self, piece: Piece) -> Iterator[RecordEvent]:
+    def _events(self, piece: EventRange) -> Iterator[RecordEvent]:
         group = piece.group
-        stretch = Stretch.of([piece], {group.channel: self._name})
+        stretch = FileRange.of([piece], {group.channel: self._name})
         items = self._files.read_bytes(stretch) or b""
         form = stored_format(group.format, self._formats)
         # An offset of 0 would mean that the bytes begin with a file's magic.

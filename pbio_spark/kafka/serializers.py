@@ -23,7 +23,7 @@ from cachetools import FIFOCache
 
 from ecode.types import Record
 from morph.units import NO_UNITS
-from pbio_spark.columns import MODE_HINT, ErrorPolicy, Request, RowWriter, Selection, ValueReader, plan_read, with_row
+from pbio_spark.columns import RowWriter, with_row
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
@@ -33,9 +33,14 @@ from pbio_spark.kafka.settings import NO_SETTINGS
 from pbio_spark.kafka.stores import format_of_record, to_store
 from pbio_spark.keywords import suggesting_class
 from pbio_spark.quantities import Duration
+from pbio_spark.reading.batches import MODE_HINT
+from pbio_spark.reading.binary import ValueReader
+from pbio_spark.reading.compile import plan_read
+from pbio_spark.reading.plan import ErrorPolicy, Selection
+from pbio_spark.reading.resolve import Request
 from pbio_spark.values.objects import as_mapping
 from pbio_spark.values.python_rows import sound_rows
-from pbio_spark.values.shown import Shown
+from pbio_spark.values.record_to_row import Shown
 from pbio_spark.wire import decode, encode
 from pbio_spark.wire.container import legible_id
 

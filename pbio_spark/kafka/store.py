@@ -93,7 +93,7 @@ class KafkaStore:
 
     def get(self, format_id: bytes) -> Format | None:
         """Raises PBIO_BAD_BODY, PBIO_BAD_ID or PBIO_FORMAT_CONFLICT if all messages with the ID are unusable."""
-        with self._own():
+        with self._lock_after_fork():
             if format_id not in self._known:
                 self._catch_up()
             found = self._load(format_id)
@@ -104,7 +104,7 @@ class KafkaStore:
     def find(self, format_ids: Iterable[bytes]) -> list[Format]:
         """The formats of some IDs that the topic has; an ID with only unusable messages counts as missing."""
         wanted = list(format_ids)
-        with self._own():
+        with self._lock_after_fork():
             if not self._known.keys() >= set(wanted):
                 self._catch_up()
             return [found for format_id in wanted if (found := self._load(format_id)) is not None]
@@ -113,7 +113,7 @@ class KafkaStore:
         """Raises PBIO_BAD_OPTION if the topic is not compacted, because formats would be lost."""
         format.verify_id()
         topic = self.address.topic
-        with self._own():
+        with self._lock_after_fork():
             if not self._catch_up():
                 room = str(MAX_BODY + ROOM)
                 make_compacted(self._client, topic, {"max.message.bytes": room})
@@ -134,25 +134,25 @@ class KafkaStore:
                 raise self._conflict(format.id, known)
 
     def __iter__(self) -> Iterator[Format]:
-        with self._own():
+        with self._lock_after_fork():
             if not self._catch_up():
                 log.warning("%s: there is no such topic yet, and no format", self.address)
             ids = sorted(self._known)
         for format_id in ids:
-            with self._own():
+            with self._lock_after_fork():
                 found = self._load(format_id)
             if found is not None:
                 yield found
 
     def close(self) -> None:
         """Leave the brokers. The store can be used again."""
-        with self._own():
+        with self._lock_after_fork():
             self._reader.close()
 
     def __reduce__(self) -> tuple[Callable[..., KafkaStore], tuple[str, dict[str, str]]]:
         return shared_store, (str(self.address), self._settings)
 
-    def _own(self) -> threading.RLock:
+    def _lock_after_fork(self) -> threading.RLock:
         """The lock. After a fork, it first forgets what belongs to the parent process."""
         if self._process != os.getpid():
             # The parent's threads do not exist here, so its clients cannot even be closed.

@@ -22,7 +22,7 @@ from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.globs import compile_glob, expand
 
 if TYPE_CHECKING:
-    from pbio_spark.columns import RawLayout
+    from pbio_spark.reading.raw import RawLayout
 
 OF_HEADERS = (
     *("cHeader", "cStruct", "machine", "skipBytes"),
@@ -78,8 +78,8 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
 
     Raises PBIO_BAD_OPTION, and what `header_to_struct` and `check_chosen` raise.
     """
-    from pbio_spark.columns import RawLayout
     from pbio_spark.formats.c.structs import check_chosen, header_to_struct
+    from pbio_spark.reading.raw import RawLayout
 
     versions: list[RawVersion] = []
     structs: list[CStruct] = []

@@ -5,7 +5,7 @@ Reading goes down this list, writing goes up:
     window      bytes by position, of a file or a buffer
     container   the items of a file: comments, formats, records, index blocks
     resync      where reading continues after damage
-    hints       index blocks and outlines: where items are, checked against them
+    hints       index blocks and sidecar indexes: where items are, checked against them
     attributes  attribute lists, which an index attaches to records
     header      the header of a record
     images      the values of a format in memory
@@ -20,6 +20,8 @@ from pbio_spark.wire.attributes import Attribute as Attribute
 from pbio_spark.wire.attributes import attribute as attribute
 from pbio_spark.wire.attributes import attributes_from_bytes as attributes_from_bytes
 from pbio_spark.wire.attributes import attributes_to_bytes as attributes_to_bytes
+from pbio_spark.wire.container import DATA_ITEM as DATA_ITEM
+from pbio_spark.wire.container import ITEM_HEAD as ITEM_HEAD
 from pbio_spark.wire.container import MAGIC as MAGIC
 from pbio_spark.wire.container import Item as Item
 from pbio_spark.wire.container import ItemKind as ItemKind

@@ -31,6 +31,10 @@ from pbio_spark.wire.header import length_word
 from pbio_spark.wire.window import CHUNK, Source, Window
 
 MAGIC = b"\x43\x56\xff\xa9"
+ITEM_HEAD = 8
+"""The bytes before a record in a file; also counted for values, which have none."""
+DATA_ITEM = 3 << 56
+"""The kind of a data item, before the six bytes of its length (ffs-wire-format 2.2)."""
 INDEX_BLOCK = 256
 MOST_SEARCHED = 1 << 24
 """How many bytes of a truncated item at the file's end are searched for sound items."""

@@ -1,7 +1,7 @@
 """Where reading resumes after damage between the records of a file.
 
 Nothing in the container says where the next item begins (see `wire.container`). Two things help: a boundary that an
-index or an outline names, and the format IDs that every format item and every record starts with.
+index or a file index names, and the format IDs that every format item and every record starts with.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from pbio_spark.wire.container import Item, ItemKind, Scanner
 from pbio_spark.wire.window import Source, Window
 
 if TYPE_CHECKING:
-    from pbio_spark.wire.hints.sidecar import Point
+    from pbio_spark.wire.hints.sidecar import SplitPoint
 
 SOUND = 3
 """How many sound items must follow each other for a place to be believed."""
@@ -37,7 +37,7 @@ def resume(
     formats: Mapping[bytes, Format],
     damage: int,
     end: int,
-    anchors: Sequence[Point],
+    anchors: Sequence[SplitPoint],
     *,
     search: bool,
 ) -> tuple[int, int | None] | None:
@@ -46,7 +46,7 @@ def resume(
     Args:
         formats: known so far, by ID.
         damage: the offset of the item that is damaged.
-        anchors: item boundaries that an index or outline names, ascending; they are tried before they are believed.
+        anchors: item boundaries that an index or file index names, ascending; they are tried before they are believed.
         search: whether to look for a place between those, too.
     """
     known = next(

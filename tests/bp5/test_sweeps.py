@@ -14,7 +14,7 @@ from typer.testing import CliRunner
 from pbio_spark import PbioError, read_bp5
 from pbio_spark.cli.bp5 import app
 from tests.bp5.made import Maker, make
-from tests.source.bp5.test_stream import Stream
+from tests.spark.bp5.test_stream import Stream
 
 LENIENT = [{"mode": "DROPMALFORMED"}, {"mode": "PERMISSIVE"}, {"ignoreCorruptFiles": "true"}]
 

@@ -11,8 +11,8 @@ import pyarrow as pa
 from pyspark.sql.datasource import CaseInsensitiveDict
 
 from pbio_spark.pushdown.pruning import Pushdown
-from pbio_spark.source.bp5.datasource import Bp5DataSource
-from pbio_spark.source.reader import BatchReader
+from pbio_spark.spark.bp5 import Bp5DataSource
+from pbio_spark.spark.reader import BatchReader
 
 
 def spelled(value: Any) -> Any:

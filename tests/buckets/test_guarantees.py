@@ -10,7 +10,7 @@ from s3fs import S3FileSystem
 from s3fs.errors import translate_boto_error
 
 import pbio_spark as pbio
-from tests.source.by_hand import run_task, save, writer
+from tests.spark.by_hand import run_task, save, writer
 
 ROWS = pa.record_batch({"n": [1]})
 

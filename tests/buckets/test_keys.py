@@ -13,10 +13,10 @@ from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.options.options import Options
-from pbio_spark.scan.listing import list_files
-from pbio_spark.source.writer import PbioWriter
+from pbio_spark.spark.writer import PbioWriter
 from pbio_spark.storage.listing import folder_entries
 from pbio_spark.storage.locations import locate
+from pbio_spark.tables.files.listing import list_files
 
 SCHEMA = pa.schema([("n", pa.int32())])
 LOAD = pbio.Format.of(pbio.parse_record({"Load": {"n": "int32"}}))

@@ -14,8 +14,8 @@ from pyspark.sql.types import LongType, StructField, StructType
 import pbio_spark as pb
 from pbio_spark.options.options import Options
 from pbio_spark.options.parse import HADOOP, paths_of
-from pbio_spark.output.job import TaskOutput, WriteJob
-from pbio_spark.source.datasource import PbioDataSource
+from pbio_spark.spark.datasource import PbioDataSource
+from pbio_spark.tables.write.job import TaskOutput, WriteJob
 from tests.buckets.webhdfs import serving
 
 ROWS = pa.record_batch({"n": [1, 2]})

@@ -21,7 +21,7 @@ from tests.bp5.made import make
 from tests.buckets.conftest import connection, on_azure, on_s3
 from tests.pages.test_blocks import code
 from tests.selection import sample
-from tests.source import by_hand
+from tests.spark import by_hand
 
 N = pb.Format.of(pb.parse_record({"r": {"n": "long"}}))
 

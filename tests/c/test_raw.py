@@ -21,8 +21,8 @@ import pytest
 
 import pbio_spark as pb
 from pbio_spark import PbioError
-from pbio_spark.scan.follower import TriggerLimits
-from tests.source.local import batches, plan, source
+from pbio_spark.tables.base import TriggerLimits
+from tests.spark.local import batches, plan, source
 
 V1 = "typedef struct { uint32_t seq; int16_t temp; /* unit: dK */ } frame_t;"
 V2 = "struct frame2 { uint32_t seq; uint8_t ok : 1, level : 3; float kelvin; /* unit: K */ };"

@@ -13,7 +13,7 @@ from pbio_spark.channels.upkeep.check import problems
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FolderStore
-from pbio_spark.tables import open_writer
+from pbio_spark.tables.write.record_writer import open_writer
 from tests.channels.spaces import COUNT, READING, again, everything, values
 
 

@@ -7,7 +7,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from pbio_spark.tables import open_writer, read
+from pbio_spark.tables.api import read
+from pbio_spark.tables.write.record_writer import open_writer
 from tests.command import Ran
 
 

@@ -15,16 +15,16 @@ from pbio_spark import open_writer, read_arrow
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.options.options import Options
-from pbio_spark.scan.listing import list_files
-from pbio_spark.scan.outlines import outline_files
-from pbio_spark.scan.planning import files_to_read, plan_partitions, scan_files, scan_to_schema
-from pbio_spark.scan.splits import read_splits
 from pbio_spark.storage import files as storage_files
+from pbio_spark.tables.files.indexing import index_files
+from pbio_spark.tables.files.listing import list_files
+from pbio_spark.tables.files.planning import files_to_read, plan_partitions, scan_files, scan_to_schema
+from pbio_spark.tables.files.splits import read_splits
 from pbio_spark.wire import Scanner
 from pbio_spark.wire.hints.sidecar import STEP
 from tests.command import Ran
 from tests.plans import plan_of
-from tests.source.by_hand import save
+from tests.spark.by_hand import save
 
 Pbio = Callable[..., Ran]
 
@@ -57,7 +57,7 @@ def flip(path: Path, offset: int) -> None:
 def read(path: Path, options: Options = SPLIT) -> list[int]:
     scan = scan_files(files_to_read([str(path)], options), options)
     plan = plan_of(scan_to_schema(scan))
-    splits = [split for part in plan_partitions(scan.files, scan.outlines, options) for split in part]
+    splits = [split for part in plan_partitions(scan.files, scan.file_indexes, options) for split in part]
     assert len(splits) > 2
     return [n for split in splits for batch in read_splits(plan, [split], options) for n in batch["n"].to_pylist()]
 
@@ -70,8 +70,8 @@ def test_a_flipped_bit_in_a_value_is_an_error_with_its_block(path: Path, pbio: P
     with path.open("rb") as file:
         items = list(Scanner(file).items())
     flip(path, items[15].payload + 5000)
-    (outline,) = outline_files(list_files([str(path)], SPLIT), SPLIT, all_formats=True)
-    (block,) = [block for block in outline.blocks if block.start <= items[15].offset < block.end]
+    (file_index,) = index_files(list_files([str(path)], SPLIT), SPLIT, all_formats=True)
+    (block,) = [block for block in file_index.blocks if block.start <= items[15].offset < block.end]
     with pytest.raises(PbioError, match=rf"PBIO_CHECKSUM.* from offset {block.start} to {block.end}") as caught:
         read(path)
     assert (caught.value.file, caught.value.offset) == (str(path), block.start)

@@ -18,7 +18,7 @@ from pbio_spark import __version__
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.storage.version import FileVersion
-from pbio_spark.tables import read
+from pbio_spark.tables.api import read
 from pbio_spark.wire import FileWriter, ItemKind, Scanner
 from pbio_spark.wire.hints.sidecar import read_sidecar
 from pbio_spark.wire.writer import format_to_item
@@ -153,10 +153,10 @@ def test_index_writes_what_spark_splits_by(pbio: Pbio, readings: Path) -> None:
     assert (ran.code, ran.err) == (0, "")
     assert ran.out == f"{readings}: formats: 2, records: 4, places: 0\n"
     state = readings.stat()
-    outline = read_sidecar(LocalFileSystem(), str(readings), FileVersion.of_stat(state))
-    assert outline is not None
-    assert outline.is_whole
-    assert [(f.machine, count) for f, count in zip(outline.formats, outline.counts, strict=True)] == [
+    file_index = read_sidecar(LocalFileSystem(), str(readings), FileVersion.of_stat(state))
+    assert file_index is not None
+    assert file_index.is_whole
+    assert [(f.machine, count) for f, count in zip(file_index.formats, file_index.counts, strict=True)] == [
         ("be32", 1),
         ("le64", 3),
     ]

@@ -15,7 +15,8 @@ import pytest
 from ecode.types import CHAR, FLOAT64, INT32, INT64, STRING, Array, Field, Notes, record
 from pbio_spark.cli.tables import SUFFIXES
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.tables import open_writer, read_arrow
+from pbio_spark.tables.api import read_arrow
+from pbio_spark.tables.write.record_writer import open_writer
 from pbio_spark.wire import FileWriter
 from tests.command import Ran
 

@@ -10,7 +10,7 @@ from fsspec.implementations.local import LocalFileSystem
 from ecode.types import INT64, STRING, Field, record
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.wire import FileWriter, ItemKind, Scanner
-from pbio_spark.wire.hints.sidecar import Outline, Point, write_sidecar
+from pbio_spark.wire.hints.sidecar import FileIndex, SplitPoint, write_sidecar
 from tests.cli.test_cli import Pbio
 from tests.corpus import CORPUS, ffs_json
 
@@ -32,9 +32,9 @@ def test_verify_lists_all_damage(pbio: Pbio, tmp_path: Path, known: str) -> None
     data = data if known == "outline" else data[: places[198].offset + 9]
     path.write_bytes(data)
     if known == "outline":
-        stat, points = path.stat(), (Point(places[100].offset, 100),)
-        outline = Outline(stat.st_size, stat.st_mtime, (form,), (200,), points, True)
-        write_sidecar(LocalFileSystem(), str(path), outline)
+        stat, points = path.stat(), (SplitPoint(places[100].offset, 100),)
+        file_index = FileIndex(stat.st_size, stat.st_mtime, (form,), (200,), points, True)
+        write_sidecar(LocalFileSystem(), str(path), file_index)
     ran = pbio("verify", path)
     assert ran.code == 1
     lost = [(places[end].offset - places[start].offset, end - start) for start, end in ((3, 4), (50, 52), (120, 121))]

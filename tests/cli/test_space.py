@@ -15,7 +15,7 @@ import pytest
 from ecode.types import INT32, STRING, Field, record
 from pbio_spark.channels import ChannelSpace, Submission
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.tables import open_writer
+from pbio_spark.tables.write.record_writer import open_writer
 from tests.channels.clock import Clock
 from tests.cli.conftest import OLD
 from tests.command import Ran

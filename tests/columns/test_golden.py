@@ -7,9 +7,9 @@ import io
 import pyarrow as pa
 import pytest
 
-from pbio_spark.columns.files.plan import FilePart
-from pbio_spark.columns.files.read import read_batches
 from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
+from pbio_spark.reading.parts import read_batches
+from pbio_spark.reading.plan import FilePart
 from pbio_spark.wire import ItemKind, Scanner, decode
 from tests.columns.encode.test_generate import encode_rows
 from tests.columns.expected import record_to_row

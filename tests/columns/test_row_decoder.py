@@ -10,7 +10,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
-from pbio_spark.values.shown import Shown
+from pbio_spark.values.record_to_row import Shown
 from pbio_spark.wire import decode
 from tests.columns import arrow_rows
 from tests.columns.encode.test_generate import MANY

@@ -18,7 +18,7 @@ from ecode.types import FLOAT32, FLOAT64, INT32, INT64, STRING, UINT32, Array, F
 from pbio_spark.channels import Channel, ChannelSpace
 from pbio_spark.columns import rows_to_batch
 from pbio_spark.errors import PbioError
-from pbio_spark.tables import open_writer
+from pbio_spark.tables.write.record_writer import open_writer
 
 READING = record(
     "reading",

@@ -11,11 +11,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from ecode.types import FLOAT64, INT32, INT64, STRING, Array, Field, record
-from pbio_spark.columns import BatchLimits, ErrorPolicy, Selection, ValueReader, plan_read
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FolderStore, MemoryStore
+from pbio_spark.reading.binary import ValueReader
+from pbio_spark.reading.compile import plan_read
+from pbio_spark.reading.plan import BatchLimits, ErrorPolicy, Selection
 from pbio_spark.wire import decode, encode
 
 FIELDS = [Field("id", INT64), Field("name", STRING), Field("k", INT32), Field("v", Array(FLOAT64, ("k",)))]

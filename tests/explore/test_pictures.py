@@ -23,7 +23,8 @@ from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.formats_to_graph import formats_to_graph
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record as parse_record
-from pbio_spark.tables import open_writer, read_formats
+from pbio_spark.tables.api import read_formats
+from pbio_spark.tables.write.record_writer import open_writer
 from pbio_spark.testing.strategies import record_types
 from tests.channels.publish.test_publisher import WIDER
 from tests.channels.spaces import COUNT

@@ -11,8 +11,8 @@ import pytest
 from pbio_spark.wire import ItemKind, Scanner
 from tests.ffs.native import natural, struct
 from tests.ffs_library import Item, read_file, write_file
-from tests.source.by_hand import save
-from tests.source.local import batches, load, plan
+from tests.spark.by_hand import save
+from tests.spark.local import batches, load, plan
 
 POINT = pa.struct([("x", pa.float32()), ("ok", pa.bool_())])
 NULLABLE = pa.schema(

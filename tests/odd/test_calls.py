@@ -19,9 +19,9 @@ from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FolderStore
 from tests.selection import LONG
-from tests.source.by_hand import save
-from tests.source.local import load, source
-from tests.source.samples import NEW, OLD, OTHER, write_readings
+from tests.spark.by_hand import save
+from tests.spark.local import load, source
+from tests.spark.samples import NEW, OLD, OTHER, write_readings
 
 CALLS = 1_000 if LONG else 150
 OURS = (PbioError, MorphError, EcodeError)

@@ -8,7 +8,7 @@ from pathlib import Path
 from pyspark.sql import SparkSession
 from pyspark.sql import functions as sf
 
-from pbio_spark.source.compat import VERSION
+from pbio_spark.spark.compat import VERSION
 from tests.adapter import setting
 
 OLD = "SELECT * FROM VALUES (1, 'a', 1), (2, NULL, 1), (3, 'c', 2), (4, 'd', NULL) AS old(id, name, day)"

@@ -9,7 +9,7 @@ from pyspark.sql import Window
 from pyspark.sql import functions as sf
 
 import pbio_spark as pbio
-from pbio_spark.source.compat import VERSION
+from pbio_spark.spark.compat import VERSION
 from tests.adapter import setting
 
 

@@ -16,10 +16,10 @@ OLDER = ("4.0.5", "4.1.4", "4.2.1")
 SHORT = ("tests/platforms/test_every_spark.py",)
 MAIN = (
     *SHORT,
-    "tests/source/values/test_roundtrip.py",
-    "tests/source/values/test_nulls.py",
-    "tests/source/test_functions.py",
-    "tests/source/channels/test_kills.py",
+    "tests/spark/values/test_roundtrip.py",
+    "tests/spark/values/test_nulls.py",
+    "tests/spark/test_functions.py",
+    "tests/spark/channels/test_kills.py",
     "tests/pushdown",
     "tests/parity",
     "tests/platforms/test_cluster.py",

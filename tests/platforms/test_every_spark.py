@@ -8,7 +8,7 @@ from pyspark.errors import StreamingQueryException
 from pyspark.sql.functions import col, struct
 
 import pbio_spark as pb
-from pbio_spark.source.compat import VERSION
+from pbio_spark.spark.compat import VERSION
 from tests.adapter import plan_of
 from tests.bp5.made import make
 from tests.pushdown.test_scan import save

@@ -8,9 +8,9 @@ import pytest
 from pyspark.sql.types import StructType, VariantType
 
 import pbio_spark as pb
-from pbio_spark.source.bp5.datasource import Bp5DataSource
+from pbio_spark.spark.bp5 import Bp5DataSource
 from tests.bp5.made import make
-from tests.source import by_hand, local
+from tests.spark import by_hand, local
 
 
 def numbers(*values, **more):

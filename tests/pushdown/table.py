@@ -11,9 +11,9 @@ import pyarrow as pa
 
 import pbio_spark as pbio
 from pbio_spark.options.options import Options
-from pbio_spark.scan import outlines
-from pbio_spark.scan.planning import files_to_read
 from pbio_spark.storage.locations import locate
+from pbio_spark.tables.files import indexing as file_indexes
+from pbio_spark.tables.files.planning import files_to_read
 from pbio_spark.wire.hints.sidecar import write_sidecar
 
 FIRST = pa.schema(
@@ -59,13 +59,13 @@ def row(rng, seq, *, nulls):
 
 def index(folder, step=600):
     """Writes sidecars with small blocks."""
-    before, outlines.STEP = outlines.STEP, step
+    before, file_indexes.STEP = file_indexes.STEP, step
     try:
         for file in files_to_read([str(folder)], Options()):
             with open(file.path, "rb") as source:
-                write_sidecar(*locate(file.path), outlines.file_to_outline(file, source, ranged=True)[0])
+                write_sidecar(*locate(file.path), file_indexes.index_file(file, source, ranged=True)[0])
     finally:
-        outlines.STEP = before
+        file_indexes.STEP = before
 
 
 def write(folder):

@@ -16,8 +16,8 @@ from pyspark.errors import AnalysisException
 from pyspark.sql import DataFrame
 
 import pbio_spark as pb
-from pbio_spark.source import session
-from pbio_spark.source.adapter import jar
+from pbio_spark.spark import session
+from pbio_spark.spark.adapter import jar
 from tests.adapter import plan_of, setting
 from tests.bp5.made import make
 from tests.conftest import ROOT

@@ -11,12 +11,13 @@ from pathlib import Path
 import pyspark
 import pytest
 
-from pbio_spark.source.adapter import jar, notices, relay
-from pbio_spark.source.being_read import FOLDERS
+from pbio_spark.source.adapter import relay
+from pbio_spark.spark.adapter import jar, notices
+from pbio_spark.spark.overwrite_guard import FOLDERS
 from tests.conftest import ROOT
 from tests.platforms.sparks import OLDER
 from tests.pushdown.test_scan import save
-from tests.source import local
+from tests.spark import local
 
 PLAIN_SESSION = """
 import sys

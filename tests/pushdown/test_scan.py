@@ -12,8 +12,8 @@ import pytest
 import pbio_spark as pb
 from ecode.native import compile as compiling
 from pbio_spark.columns.decode.converter import Decoder
-from pbio_spark.scan import splits
 from pbio_spark.storage import files
+from pbio_spark.tables.files import splits
 from pbio_spark.wire.hints import sidecar
 from tests.pushdown.table import ROWS, index, predicate
 from tests.selection import LONG

@@ -6,7 +6,7 @@ from pyspark.sql import Observation
 from pyspark.sql import functions as sf
 
 import pbio_spark as pbio
-from pbio_spark.source.session import ADAPTER
+from pbio_spark.spark.session import ADAPTER
 from tests.adapter import setting
 from tests.bp5.made import make
 

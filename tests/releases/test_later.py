@@ -12,12 +12,12 @@ from pbio_spark.channels.layout import missing_path
 from pbio_spark.channels.upkeep.check import problems
 from pbio_spark.formats.body.opt_info import NOTES
 from pbio_spark.formats.format import OptInfo
-from pbio_spark.source.bp5.datasource import Bp5DataSource
+from pbio_spark.spark.bp5 import Bp5DataSource
 from pbio_spark.versions import UPGRADE
 from tests.releases.store import METER
 from tests.releases.test_stored import numbers
 from tests.releases.test_streams import COLUMNS, offset
-from tests.source.local import source
+from tests.spark.local import source
 
 
 @pytest.fixture

@@ -15,7 +15,7 @@ from tests.kafka.test_relay import messages
 from tests.kafka.test_store import make, say
 from tests.releases.conftest import after_the_first
 from tests.releases.store import LATER, METER, PRODUCERS, SCHEMA, SLOW, TYPED, WIDE, append, feed, meters
-from tests.source.local import load, plan
+from tests.spark.local import load, plan
 
 
 def numbers(path, channel, **options):

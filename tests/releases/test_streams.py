@@ -8,7 +8,7 @@ from pyspark.sql.types import LongType, StructType
 import pbio_spark as pbio
 from tests.releases.store import append, copy_stream, feed
 from tests.releases.test_stored import numbers
-from tests.source.local import source
+from tests.spark.local import source
 
 COLUMNS = StructType().add("n", LongType()).add("day", LongType())
 

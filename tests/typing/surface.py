@@ -15,7 +15,7 @@ reveal_type(pbio.encode(form, {"load": 1.0}))  # bytes
 reveal_type(pbio.decode(form, b""))  # dict[str, bool | int | float | str | bytes | list[...] | dict[str, ...] | None]
 reveal_type(pbio.read("loads"))  # typing.Iterator[dict[str, Any]]
 reveal_type(pbio.read_formats(["loads"]))  # list[pbio_spark.formats.format.Format]
-reveal_type(pbio.open_writer("a.ffs", record))  # pbio_spark.tables.RecordWriter
+reveal_type(pbio.open_writer("a.ffs", record))  # pbio_spark.tables.write.record_writer.RecordWriter
 reveal_type(pbio.ChannelSpace.open("space"))  # pbio_spark.channels.space.ChannelSpace
 reveal_type(pbio.ChannelSpace.open("space").channel("loads"))  # pbio_spark.channels.channel.Channel
 plain = pbio.ChannelSpace.open("space").channel("loads").subscribe(print, start="earliest")

@@ -14,7 +14,6 @@ from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
 from pbio_spark import MemoryStore, PbioDeserializer, PbioSerializer, wire
-from pbio_spark.columns import ErrorPolicy, Selection, ValueReader, plan_read
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
@@ -22,8 +21,11 @@ from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
+from pbio_spark.reading.binary import ValueReader
+from pbio_spark.reading.compile import plan_read
+from pbio_spark.reading.plan import ErrorPolicy, Selection
 from pbio_spark.testing.strategies import Limits, formats, values
-from pbio_spark.values.shown import Shown
+from pbio_spark.values.record_to_row import Shown
 from pbio_spark.wire import encode
 from tests.columns.arrow_rows import rows
 from tests.selection import LONG

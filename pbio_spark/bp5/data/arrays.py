@@ -10,12 +10,12 @@ import numpy as np
 from pbio_spark.bp5.data.bytes import read_each, room
 from pbio_spark.bp5.data.operators import undo
 from pbio_spark.bp5.data.places import Places, place_blocks
+from pbio_spark.bp5.errors import bad, placed
 from pbio_spark.bp5.folder import Bytes, DatasetFolder
 from pbio_spark.bp5.meta.blocks import Blocks
 from pbio_spark.bp5.meta.index import Int64s, Step
 from pbio_spark.bp5.meta.metadata import Array
 from pbio_spark.bp5.meta.variables import Shape
-from pbio_spark.bp5.trouble import bad, placed
 from pbio_spark.errors import PbioError
 
 MOST_BYTES = (1 << 31) - 1

@@ -10,9 +10,9 @@ import numpy.typing as npt
 import pyarrow as pa
 
 from pbio_spark.bp5.data.places import Places, subfile_name
+from pbio_spark.bp5.errors import bad
 from pbio_spark.bp5.folder import Bytes, DatasetFolder
 from pbio_spark.bp5.meta.index import Int64s
-from pbio_spark.bp5.trouble import bad
 from pbio_spark.errors import PbioError
 
 LARGE = 1 << 18

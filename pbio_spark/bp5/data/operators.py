@@ -7,7 +7,7 @@ import struct
 from collections.abc import Callable
 
 from pbio_spark.bp5.data.zfp import zfp
-from pbio_spark.bp5.trouble import VERIFY
+from pbio_spark.bp5.errors import VERIFY
 from pbio_spark.errors import PbioError
 from pbio_spark.extras import require
 

@@ -8,9 +8,9 @@ from itertools import pairwise, starmap
 
 import numpy as np
 
+from pbio_spark.bp5.errors import bad
 from pbio_spark.bp5.meta.blocks import MOST, NOT_STORED, Blocks
 from pbio_spark.bp5.meta.index import Int64s, Step
-from pbio_spark.bp5.trouble import bad
 
 _FAR = 1 << 62
 

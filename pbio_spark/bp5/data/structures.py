@@ -7,8 +7,8 @@ from typing import Any
 import numpy as np
 
 from ecode.types import Array, Basic, Kind, Ref, Type
+from pbio_spark.bp5.errors import VERIFY
 from pbio_spark.bp5.meta.variables import Variable
-from pbio_spark.bp5.trouble import VERIFY
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.wire.images import images_of

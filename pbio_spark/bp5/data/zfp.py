@@ -8,8 +8,8 @@ from typing import Any
 
 import numpy as np
 
+from pbio_spark.bp5.errors import VERIFY
 from pbio_spark.bp5.folder import Bytes
-from pbio_spark.bp5.trouble import VERIFY
 from pbio_spark.errors import PbioError
 from pbio_spark.extras import require
 

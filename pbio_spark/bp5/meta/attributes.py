@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from pbio_spark.bp5.errors import bad
 from pbio_spark.bp5.meta.formats import HEAD, Formats
 from pbio_spark.bp5.meta.variables import LONG_DOUBLE, NAMES, NUMBERS, STRING, field_to_variable
-from pbio_spark.bp5.trouble import bad
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.wire import decode

@@ -7,11 +7,11 @@ from dataclasses import dataclass, replace
 import numpy as np
 import numpy.typing as npt
 
+from pbio_spark.bp5.errors import bad
 from pbio_spark.bp5.meta.formats import ArrayRecord, VariablePlace
 from pbio_spark.bp5.meta.index import Int64s
 from pbio_spark.bp5.meta.metadata import Array, FormatBlocks, Located
 from pbio_spark.bp5.meta.variables import CHAR, STRUCTURE, Shape, Variable
-from pbio_spark.bp5.trouble import bad
 from pbio_spark.errors import PbioError
 
 JOINED = -2

@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 import numpy as np
 
+from pbio_spark.bp5.errors import VERIFY, bad
 from pbio_spark.bp5.meta.variables import NUMBERS, STRING, Variable, field_to_variable
-from pbio_spark.bp5.trouble import VERIFY, bad
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 

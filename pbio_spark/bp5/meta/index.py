@@ -10,7 +10,7 @@ from typing import TypeAlias
 import numpy as np
 import numpy.typing as npt
 
-from pbio_spark.bp5.trouble import CONVERT, bad
+from pbio_spark.bp5.errors import CONVERT, bad
 from pbio_spark.errors import PbioError
 
 Int64s: TypeAlias = npt.NDArray[np.int64]

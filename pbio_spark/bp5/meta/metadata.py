@@ -17,10 +17,10 @@ from typing import Any, TypeAlias
 import numpy as np
 import numpy.typing as npt
 
+from pbio_spark.bp5.errors import bad
 from pbio_spark.bp5.folder import Bytes, DatasetFolder
 from pbio_spark.bp5.meta.formats import HEAD, Formats, Listed, MetadataFormat, Slot, VariablePlace
 from pbio_spark.bp5.meta.index import Header, Int64s, Step
-from pbio_spark.bp5.trouble import bad
 from pbio_spark.errors import PbioError
 
 Array: TypeAlias = npt.NDArray[Any]

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 import numpy as np
 import numpy.typing as npt
 
+from pbio_spark.bp5.errors import bad
 from pbio_spark.bp5.meta.formats import VariablePlace
 from pbio_spark.bp5.meta.index import Int64s
 from pbio_spark.bp5.meta.metadata import Array, FormatBlocks, Located
 from pbio_spark.bp5.meta.variables import STRING, Variable
-from pbio_spark.bp5.trouble import bad
 
 
 @dataclass

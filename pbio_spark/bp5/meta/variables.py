@@ -6,7 +6,7 @@ import re
 from enum import StrEnum
 from typing import NamedTuple
 
-from pbio_spark.bp5.trouble import VERIFY
+from pbio_spark.bp5.errors import VERIFY
 from pbio_spark.errors import PbioError
 
 INTEGERS = {1: "i1", 2: "i2", 3: "i4", 4: "i8", 5: "u1", 6: "u2", 7: "u4", 8: "u8"}

@@ -1,6 +1,6 @@
 """BP5 datasets -> rows, as Arrow batches.
 
-wanted    what a reader wants, and the part of a dataset that a task reads
+plan      what a reader wants, and the part of a dataset that a task reads
 survey    datasets -> the columns that they can give
 arrow     elements and shapes -> Arrow
 contents  the metadata of a variable in some steps, and its column

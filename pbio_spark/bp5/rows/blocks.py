@@ -19,8 +19,8 @@ from pbio_spark.bp5.meta.metadata import Array, Located
 from pbio_spark.bp5.meta.variables import Shape
 from pbio_spark.bp5.rows.arrow.leaves import leaf_of, natural_type
 from pbio_spark.bp5.rows.finish import finish, narrowed
+from pbio_spark.bp5.rows.plan import Bp5ReadPlan, ColumnOf, DatasetPart
 from pbio_spark.bp5.rows.survey import apart, chunks
-from pbio_spark.bp5.rows.wanted import ColumnOf, DatasetPart, Wanted
 from pbio_spark.errors import PbioError
 from pbio_spark.values.lists import bitmap, nest
 
@@ -44,7 +44,7 @@ def block_fields(element: pa.DataType) -> list[pa.Field]:
     ]
 
 
-def read_block_rows(part: DatasetPart, wanted: Wanted) -> Iterator[pa.RecordBatch]:
+def read_block_rows(part: DatasetPart, wanted: Bp5ReadPlan) -> Iterator[pa.RecordBatch]:
     """The blocks of a part as batches of the wanted schema: of a few steps at a time, variable by variable."""
     with DatasetFolder(part.dataset.path) as folder:
         flatten = part.dataset.index.header.flatten
@@ -53,7 +53,7 @@ def read_block_rows(part: DatasetPart, wanted: Wanted) -> Iterator[pa.RecordBatc
 
 
 def _tolerant(
-    part: DatasetPart, wanted: Wanted, folder: DatasetFolder, steps: Sequence[Step]
+    part: DatasetPart, wanted: Bp5ReadPlan, folder: DatasetFolder, steps: Sequence[Step]
 ) -> Iterator[pa.RecordBatch]:
     tells, flatten = wanted.mode == "PERMISSIVE" and part.is_first_share, part.dataset.index.header.flatten
     try:
@@ -104,7 +104,7 @@ def _of_share(found: Sequence[Blocks], located: Located, part: DatasetPart) -> S
 
 
 def _rows(
-    part: DatasetPart, wanted: Wanted, folder: DatasetFolder, located: Located, blocks: Blocks
+    part: DatasetPart, wanted: Bp5ReadPlan, folder: DatasetFolder, located: Located, blocks: Blocks
 ) -> Iterator[pa.RecordBatch]:
     has_values = any(column.variable == "value" for column in wanted.columns)
     sizes = (blocks.elements * (max(1, blocks.variable.size) * has_values) + HEAD).tolist()
@@ -118,7 +118,7 @@ def _rows(
 
 
 def _batch(
-    part: DatasetPart, wanted: Wanted, folder: DatasetFolder, located: Located, blocks: Blocks
+    part: DatasetPart, wanted: Bp5ReadPlan, folder: DatasetFolder, located: Located, blocks: Blocks
 ) -> Iterator[pa.RecordBatch]:
     steps = [located.steps[step] for step in blocks.step.tolist()]
     try:
@@ -141,7 +141,7 @@ def _batch(
 
 
 def _column(
-    column: ColumnOf, part: DatasetPart, wanted: Wanted, folder: DatasetFolder, located: Located, blocks: Blocks
+    column: ColumnOf, part: DatasetPart, wanted: Bp5ReadPlan, folder: DatasetFolder, located: Located, blocks: Blocks
 ) -> pa.Array:
     field, name = wanted.schema.field(column.name), column.variable
     want = field.type
@@ -173,7 +173,7 @@ def _column(
 def _leaf(
     values: Array,
     part: DatasetPart,
-    wanted: Wanted,
+    wanted: Bp5ReadPlan,
     blocks: Blocks,
     want: pa.DataType,
     validity: pa.Buffer | None = None,

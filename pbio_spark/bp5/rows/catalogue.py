@@ -17,8 +17,8 @@ from pbio_spark.bp5.meta.index import Step
 from pbio_spark.bp5.meta.metadata import Located
 from pbio_spark.bp5.meta.variables import Variable
 from pbio_spark.bp5.rows.finish import finish, narrowed
+from pbio_spark.bp5.rows.plan import Bp5ReadPlan, DatasetPart
 from pbio_spark.bp5.rows.survey import chunks, owner_of, plain
-from pbio_spark.bp5.rows.wanted import DatasetPart, Wanted
 from pbio_spark.errors import PbioError
 
 VARIABLES = pa.schema(
@@ -62,7 +62,7 @@ class _Seen:
     blocks: int
 
 
-def read_variables(part: DatasetPart, wanted: Wanted) -> Iterator[pa.RecordBatch]:
+def read_variables(part: DatasetPart, wanted: Bp5ReadPlan) -> Iterator[pa.RecordBatch]:
     """A row for each form of each variable in the dataset."""
     seen: dict[Variable, _Seen] = {}
     with DatasetFolder(part.dataset.path) as folder:
@@ -92,7 +92,7 @@ def read_variables(part: DatasetPart, wanted: Wanted) -> Iterator[pa.RecordBatch
 
 
 def _see_one(
-    seen: dict[Variable, _Seen], part: DatasetPart, wanted: Wanted, folder: DatasetFolder, step: Any
+    seen: dict[Variable, _Seen], part: DatasetPart, wanted: Bp5ReadPlan, folder: DatasetFolder, step: Any
 ) -> Iterator[pa.RecordBatch]:
     try:
         _see(seen, part.dataset.locate(folder, [step]))
@@ -125,7 +125,7 @@ def _see(seen: dict[Variable, _Seen], located: Located) -> None:
         known.blocks += one.blocks
 
 
-def read_attributes(part: DatasetPart, wanted: Wanted) -> Iterator[pa.RecordBatch]:
+def read_attributes(part: DatasetPart, wanted: Bp5ReadPlan) -> Iterator[pa.RecordBatch]:
     """A row for each attribute, and another for each change of its value."""
     names = part.dataset.formats.variables
     known: dict[str, DatasetAttribute] = {}
@@ -163,7 +163,7 @@ def _row(one: DatasetAttribute, step: int, names: Container[str], part: DatasetP
 
 
 def _batch(
-    rows: list[dict[str, Any]], schema: pa.Schema, steps: Sequence[Step], part: DatasetPart, wanted: Wanted
+    rows: list[dict[str, Any]], schema: pa.Schema, steps: Sequence[Step], part: DatasetPart, wanted: Bp5ReadPlan
 ) -> pa.RecordBatch:
     columns = {
         column.name: narrowed(

@@ -17,7 +17,7 @@ from pbio_spark.bp5.meta.metadata import Array, Located
 from pbio_spark.bp5.meta.scalars import Scalars, lowest, read_scalars
 from pbio_spark.bp5.meta.variables import STRING, Shape
 from pbio_spark.bp5.rows.arrow.leaves import kind_of_scaled, leaf_of, scaled
-from pbio_spark.bp5.rows.wanted import ColumnOf, DatasetPart, Wanted
+from pbio_spark.bp5.rows.plan import Bp5ReadPlan, ColumnOf, DatasetPart
 from pbio_spark.errors import PbioError
 from pbio_spark.values.lists import bitmap, list_levels, nest, shape_lengths
 
@@ -53,7 +53,12 @@ def read_content(dataset: Dataset, located: Located, name: str) -> Content:
 
 
 def content_to_column(
-    content: Content, column: ColumnOf, wanted: Wanted, part: DatasetPart, folder: DatasetFolder, steps: Sequence[Step]
+    content: Content,
+    column: ColumnOf,
+    wanted: Bp5ReadPlan,
+    part: DatasetPart,
+    folder: DatasetFolder,
+    steps: Sequence[Step],
 ) -> pa.Array:
     """The column of a variable, a value for each row.
 
@@ -73,7 +78,7 @@ def content_to_column(
         raise error.at(field=column.variable, file=folder.path) from None
 
 
-def _scalars(scalars: Scalars, rows: int, want: pa.DataType, wanted: Wanted, part: DatasetPart) -> pa.Array:
+def _scalars(scalars: Scalars, rows: int, want: pa.DataType, wanted: Bp5ReadPlan, part: DatasetPart) -> pa.Array:
     variable, scale = scalars.variable, part.scales.get(scalars.variable.name)
     kind = np.dtype(object) if variable.type == STRING else part.dataset.kind(variable)
     shown = kind_of_scaled(kind, scale)
@@ -109,7 +114,7 @@ def _arrays(
     blocks: Blocks,
     rows: int,
     want: pa.DataType,
-    wanted: Wanted,
+    wanted: Bp5ReadPlan,
     part: DatasetPart,
     folder: DatasetFolder,
     steps: Sequence[Step],

@@ -9,7 +9,7 @@ import pyarrow as pa
 
 from ecode.errors import valid_text
 from pbio_spark.bp5.meta.index import Step
-from pbio_spark.bp5.rows.wanted import DatasetPart, Wanted
+from pbio_spark.bp5.rows.plan import Bp5ReadPlan, DatasetPart
 from pbio_spark.columns import columns_to_batch
 from pbio_spark.errors import PbioError
 
@@ -18,7 +18,7 @@ def finish(
     columns: Mapping[str, pa.Array],
     steps: Sequence[Step],
     part: DatasetPart,
-    wanted: Wanted,
+    wanted: Bp5ReadPlan,
     errors: Sequence[PbioError] = (),
 ) -> pa.RecordBatch:
     """A batch with all columns; those that nothing fills are null.

@@ -12,10 +12,10 @@ from pbio_spark.bp5.rows.blocks import read_block_rows
 from pbio_spark.bp5.rows.catalogue import read_attributes, read_variables
 from pbio_spark.bp5.rows.elements.elements import read_elements
 from pbio_spark.bp5.rows.openpmd.rows import read_iteration
+from pbio_spark.bp5.rows.plan import Bp5ReadPlan, DatasetPart
 from pbio_spark.bp5.rows.steps import read_steps
-from pbio_spark.bp5.rows.wanted import DatasetPart, Wanted
 
-_READERS: dict[str, Callable[[DatasetPart, Wanted], Iterator[pa.RecordBatch]]] = {
+_READERS: dict[str, Callable[[DatasetPart, Bp5ReadPlan], Iterator[pa.RecordBatch]]] = {
     "elements": read_elements,
     "blocks": read_block_rows,
     "variables": read_variables,
@@ -24,7 +24,7 @@ _READERS: dict[str, Callable[[DatasetPart, Wanted], Iterator[pa.RecordBatch]]] =
 }
 
 
-def read_all(parts: Iterable[DatasetPart], wanted: Wanted) -> Iterator[pa.RecordBatch]:
+def read_all(parts: Iterable[DatasetPart], wanted: Bp5ReadPlan) -> Iterator[pa.RecordBatch]:
     """The rows of parts, as batches of the wanted schema. Raises what is wrong with a dataset under FAILFAST."""
     if wanted.rows == "steps":
         batches = _widened(_own_columns(parts, wanted), wanted)
@@ -33,7 +33,7 @@ def read_all(parts: Iterable[DatasetPart], wanted: Wanted) -> Iterator[pa.Record
     return batches if wanted.pushdown is None else map(wanted.pushdown.result, batches)
 
 
-def _own_columns(parts: Iterable[DatasetPart], wanted: Wanted) -> Iterator[pa.RecordBatch]:
+def _own_columns(parts: Iterable[DatasetPart], wanted: Bp5ReadPlan) -> Iterator[pa.RecordBatch]:
     """Steps, without the columns of other datasets if these are the most."""
     filled = {column.name for column in wanted.columns}
     added = [name for name in wanted.places if name not in filled]
@@ -46,7 +46,7 @@ def _own_columns(parts: Iterable[DatasetPart], wanted: Wanted) -> Iterator[pa.Re
             yield from read_steps(part, replace(wanted, schema=schema, columns=tuple(own)))
 
 
-def _widened(batches: Iterable[pa.RecordBatch], wanted: Wanted) -> Iterator[pa.RecordBatch]:
+def _widened(batches: Iterable[pa.RecordBatch], wanted: Bp5ReadPlan) -> Iterator[pa.RecordBatch]:
     """Batches with all columns. Those that lack some are joined, or N datasets with names of their own, as the
     iterations of a series have, would make N times N arrays."""
     held: list[pa.RecordBatch] = []
@@ -66,7 +66,7 @@ def _widened(batches: Iterable[pa.RecordBatch], wanted: Wanted) -> Iterator[pa.R
         yield _joined(held, wanted)
 
 
-def _joined(batches: Sequence[pa.RecordBatch], wanted: Wanted) -> pa.RecordBatch:
+def _joined(batches: Sequence[pa.RecordBatch], wanted: Bp5ReadPlan) -> pa.RecordBatch:
     pieces: dict[str, list[tuple[int, pa.Array]]] = {name: [] for name in wanted.places}
     count = 0
     for batch in batches:

@@ -16,13 +16,13 @@ from pbio_spark.bp5.meta.scalars import read_scalars
 from pbio_spark.bp5.meta.stacks import stackable, stacked
 from pbio_spark.bp5.rows.contents import Content, content_to_column, read_content
 from pbio_spark.bp5.rows.finish import finish
+from pbio_spark.bp5.rows.plan import Bp5ReadPlan, ColumnOf, DatasetPart
 from pbio_spark.bp5.rows.survey import chunks, halves
-from pbio_spark.bp5.rows.wanted import ColumnOf, DatasetPart, Wanted
 from pbio_spark.bp5.rows.where import numbers_to_column, scalars_to_column
 from pbio_spark.errors import PbioError
 
 
-def read_steps(part: DatasetPart, wanted: Wanted) -> Iterator[pa.RecordBatch]:
+def read_steps(part: DatasetPart, wanted: Bp5ReadPlan) -> Iterator[pa.RecordBatch]:
     """The steps of a part as batches of the wanted schema. Under FAILFAST it raises what is wrong with the first bad
     step; otherwise a bad step is a row with its sound values and the reason, or is left out."""
     with DatasetFolder(part.dataset.path) as folder:
@@ -49,7 +49,7 @@ class _Stack(NamedTuple):
 class _Reader:
     """Reads some steps, whose metadata is held at once."""
 
-    def __init__(self, part: DatasetPart, wanted: Wanted, folder: DatasetFolder, steps: tuple[Step, ...]) -> None:
+    def __init__(self, part: DatasetPart, wanted: Bp5ReadPlan, folder: DatasetFolder, steps: tuple[Step, ...]) -> None:
         self.part = part
         self.wanted = wanted
         self.folder = folder

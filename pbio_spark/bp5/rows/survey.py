@@ -13,6 +13,7 @@ import pyarrow as pa
 
 from ecode.errors import valid_text
 from pbio_spark.bp5.dataset import Dataset
+from pbio_spark.bp5.errors import bad
 from pbio_spark.bp5.folder import DatasetFolder
 from pbio_spark.bp5.meta.attributes import DatasetAttribute
 from pbio_spark.bp5.meta.index import Step
@@ -21,7 +22,6 @@ from pbio_spark.bp5.meta.scalars import lowest, read_scalars
 from pbio_spark.bp5.meta.stacks import with_dimensions
 from pbio_spark.bp5.meta.variables import STRING, STRUCTURE, Shape, Variable
 from pbio_spark.bp5.rows.arrow.leaves import kind_of_scaled, natural_type, wider
-from pbio_spark.bp5.trouble import bad
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.metadata import SPARK_KEY
 

@@ -20,10 +20,10 @@ from ecode.types import STRING, Basic, Field, Kind, record
 from pbio_spark.bp5.meta.metadata import Array
 from pbio_spark.bp5.meta.scalars import Scalars, lowest
 from pbio_spark.bp5.rows.arrow.leaves import scaled
-from pbio_spark.columns import check_says_something
 from pbio_spark.errors import PbioError
 from pbio_spark.pushdown.predicates import Condition, all_of, required
 from pbio_spark.pushdown.statistics import bound_to_predicate
+from pbio_spark.reading.resolve import reject_empty_filter
 
 if TYPE_CHECKING:
     from ecode.columns import BatchProgram
@@ -94,7 +94,7 @@ def compile_where(source: str, given: Iterable[Given], step_column: str = "step"
         missing: names that nothing has yet. They are absent, and numbers or strings, whichever the program can take.
     """
     fields, unclear = _fields(given, step_column)
-    check_says_something("where", source)
+    reject_empty_filter("where", source)
     try:
         program, fields = _program(source, fields, missing)
         compiled = program.kernel()

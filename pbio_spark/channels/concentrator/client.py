@@ -14,9 +14,9 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias
 
+from pbio_spark.channels.concentrator.address import CODE, MeetingPlace, is_own_peer, is_private
 from pbio_spark.channels.concentrator.frames import PROTOCOL, FrameError, Words, frame, json_to_error
-from pbio_spark.channels.concentrator.parcel import prepared_to_message
-from pbio_spark.channels.concentrator.place import CODE, MeetingPlace, is_own_peer, is_private
+from pbio_spark.channels.concentrator.serialize import prepared_to_message
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.source import Source
 from pbio_spark.channels.publish.publisher import Published

@@ -14,11 +14,11 @@ from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Any, Self
 
 from pbio_spark.channels.batcher import Batcher
+from pbio_spark.channels.concentrator.address import CODE, ListeningSocket, is_own_peer, place_of
+from pbio_spark.channels.concentrator.connection import Allowance, ClientConnection
 from pbio_spark.channels.concentrator.frames import PROTOCOL, FrameError, error_to_json, frame
-from pbio_spark.channels.concentrator.joint import Publication, publish_each
-from pbio_spark.channels.concentrator.parcel import Part, message_to_parts, parts_to_prepared
-from pbio_spark.channels.concentrator.place import CODE, Occupied, is_own_peer, place_of
-from pbio_spark.channels.concentrator.visitor import Allowance, Visitor
+from pbio_spark.channels.concentrator.group_commit import Publication, publish_each
+from pbio_spark.channels.concentrator.serialize import Part, message_to_parts, parts_to_prepared
 from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.channels.types import stored_format
 from pbio_spark.errors import PbioError
@@ -77,7 +77,7 @@ class _Waiting:
         control: as for `Publication`.
     """
 
-    visitor: Visitor
+    visitor: ClientConnection
     parts: list[Part]
     control: int | None
     size: int
@@ -119,13 +119,13 @@ class Concentrator:
         self._room = Allowance(self._limits.waiting)
         self._batcher = Batcher(self._commit, linger=self._limits.linger)
         self._changed = threading.Condition()
-        self._visitors: set[Visitor] = set()
-        self._expected: set[Visitor] = set()
+        self._visitors: set[ClientConnection] = set()
+        self._expected: set[ClientConnection] = set()
         """The writers of the last commit that are about to publish again; a batch lingers only for them."""
         self._is_stopping = False
         self._threads: list[threading.Thread] = []
         space.history.catch_up()
-        self._occupied = Occupied(place)
+        self._occupied = ListeningSocket(place)
 
     @property
     def writers(self) -> int:
@@ -173,7 +173,7 @@ class Concentrator:
                 log.warning("concentrator: cannot accept a connection: %s", error)
                 backoff.sleep()  # too many files are open
                 continue
-            visitor = Visitor(connection)
+            visitor = ClientConnection(connection)
             with self._changed:
                 is_welcome = not self._is_stopping and len(self._visitors) < self._limits.connections
                 if is_welcome and is_own_peer(connection):
@@ -182,7 +182,7 @@ class Concentrator:
                     continue
             connection.close()
 
-    def _attend(self, visitor: Visitor) -> None:
+    def _attend(self, visitor: ClientConnection) -> None:
         try:
             if visitor.greet(self._space.id, self._welcome()):
                 while (request := visitor.request(self._room, self._most)) is not None:
@@ -207,7 +207,7 @@ class Concentrator:
             "identity": self.place.identity,
         }
 
-    def _take(self, visitor: Visitor, said: dict[str, Any], body: memoryview, size: int) -> None:
+    def _take(self, visitor: ClientConnection, said: dict[str, Any], body: memoryview, size: int) -> None:
         """Queue a publication for its commit. Raises FrameError if its sender has not waited for the one before."""
         try:
             if visitor.is_waiting:
@@ -229,7 +229,7 @@ class Concentrator:
                 return
         waiting.answer({"kind": "busy"})
 
-    def _stop_expecting(self, visitor: Visitor) -> None:
+    def _stop_expecting(self, visitor: ClientConnection) -> None:
         self._expected.discard(visitor)
         if not self._expected:
             self._batcher.flush()

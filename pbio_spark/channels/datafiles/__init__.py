@@ -1,7 +1,7 @@
 """Data files: encoded events, and a footer with ranges of values, by which readers with a filter skip blocks.
 
-prepared   `Prepared`: encoded events with their groups
-writer     these -> a data file, and back
-footer     `Footer`, and its bytes
-making     events being published, or an existing file -> a footer
+prepared        `Prepared`: encoded events with their groups
+writer          these -> a data file, and back
+footer          `Footer`, and its bytes
+footer_builder  events being published, or an existing file -> a footer
 """

@@ -14,17 +14,15 @@ from ecode.native import Kernel
 from pbio_spark.channels.commits.checked import bad
 from pbio_spark.channels.commits.commit import DataFile
 from pbio_spark.channels.commits.groups import Groups
-from pbio_spark.channels.datafiles.making import placed_to_footer
+from pbio_spark.channels.datafiles.footer_builder import placed_to_footer
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.layout import new_data_path
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.types import stored_format
-from pbio_spark.columns import (
-    BatchLimits,
-    Chunker,
-    Encoded,
-)
+from pbio_spark.columns import Encoded
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.reading.chunks import Chunker
+from pbio_spark.reading.plan import BatchLimits
 from pbio_spark.wire import MAGIC
 from pbio_spark.wire.writer import format_to_item
 

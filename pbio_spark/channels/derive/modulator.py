@@ -103,7 +103,7 @@ class Modulator:
 
         Raises PBIO_BAD_OPTION, and PBIO_BAD_PROGRAM for an empty filter.
         """
-        from pbio_spark.columns import check_says_something  # which needs the compiler
+        from pbio_spark.reading.resolve import reject_empty_filter  # which needs the compiler
 
         if self.when is not None:
             check_word(self.when, ("always", "subscribed"), "when")
@@ -116,7 +116,7 @@ class Modulator:
                     hint="give the text of a program in E-code, such as { return input.x > 3; }",
                 )
             if text is not None:
-                check_says_something(what, text)
+                reject_empty_filter(what, text)
         if isinstance(self.services, str):
             raise PbioError(
                 "PBIO_BAD_OPTION",

@@ -33,8 +33,8 @@ from pbio_spark.channels.derive.period import due, run_period
 from pbio_spark.channels.derive.step import Lying, NativeStep, Stage, Statics, Tally
 from pbio_spark.channels.derive.timer import Period
 from pbio_spark.channels.log.state import ChannelInfo, State
-from pbio_spark.columns import STATE
 from pbio_spark.errors import PbioError
+from pbio_spark.reading.resolve import STATE
 from pbio_spark.wire.encode import encode
 from pbio_spark.wire.writer import record_to_item
 

@@ -13,8 +13,10 @@ import pyarrow as pa
 import ecode
 from ecode.types import STRING, Array, Basic, Pointer, Record, Ref, Struct, Type, item_type
 from pbio_spark.channels.commits.derivation import block_to_inputs
-from pbio_spark.columns import ITEM_HEAD, PARAMETERS, Encoded, RecordRoute
+from pbio_spark.columns import Encoded, RecordRoute
 from pbio_spark.formats import Format
+from pbio_spark.reading.resolve import PARAMETERS
+from pbio_spark.wire import ITEM_HEAD
 from pbio_spark.wire.decode import decode
 from pbio_spark.wire.encode import encode
 from pbio_spark.wire.writer import record_to_item
@@ -34,7 +36,7 @@ class PlainProgram:
     @cached_property
     def row(self) -> ecode.Row:
         """The filter and the transform, one after the other."""
-        named = {"filter": self.route.keep, "transform": self.route.make}
+        named = {"filter": self.route.filter, "transform": self.route.transform}
         programs = {name: program for name, program in named.items() if program is not None}
         return ecode.Row(tuple(programs.values()), tuple(programs) if len(programs) > 1 else ())
 

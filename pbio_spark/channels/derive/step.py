@@ -22,7 +22,6 @@ from pbio_spark.channels.derive.plain import PlainProgram
 from pbio_spark.channels.types import WHOLE
 from pbio_spark.columns import (
     BLANK,
-    ITEM_HEAD,
     AnyConverter,
     Converter,
     Decoded,
@@ -32,14 +31,9 @@ from pbio_spark.columns import (
     FilterDecoder,
     ProgramConverter,
     RecordRoute,
-    Request,
-    Selection,
     decode_apart,
-    find_route,
     format_to_encoder,
     one_by_one,
-    plan_read,
-    rejection_to_error,
     runs_apart,
     samples_of,
     select_apart,
@@ -53,6 +47,10 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.reading.compile import plan_read
+from pbio_spark.reading.plan import Selection
+from pbio_spark.reading.resolve import Request, find_route, rejection_to_error
+from pbio_spark.wire import ITEM_HEAD
 
 PARAMETERS_TYPE, STATE_TYPE = "parameter_block", "state_block"
 
@@ -111,8 +109,8 @@ class Stage:
             ((self.input.name, self.input.record),),
             columns=None if self.output is None else self.output.record,
             policy=WHOLE,
-            keep=self.filter,
-            make=self.transform,
+            filter=self.filter,
+            transform=self.transform,
             parameters=self.parameters_type,
             work=self.work,
             functions=self.functions,
@@ -236,7 +234,7 @@ def compiled(stage: Stage, form: Format, formats: FormatStore) -> StageStep:
 
 def _check_cost(route: RecordRoute, most: int) -> None:
     """Raise PBIO_BAD_PROGRAM if the programs always take more than a source allows."""
-    named = (("filter", route.keep), ("transform", route.make))
+    named = (("filter", route.filter), ("transform", route.transform))
     try:
         ecode.check_source({name: program for name, program in named if program is not None}, most)
     except ecode.CostError as error:

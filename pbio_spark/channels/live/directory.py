@@ -12,7 +12,7 @@ from typing import Annotated, Literal, TypeAlias
 from msgspec import Meta, Struct, structs
 
 from pbio_spark.channels.commits.checked import parse, typed
-from pbio_spark.channels.concentrator.place import make_private, socket_path, sockets_folder
+from pbio_spark.channels.concentrator.address import make_private, socket_path, sockets_folder
 from pbio_spark.channels.layout import LIVE, live_path, name_to_live
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.errors import PbioError

@@ -13,8 +13,8 @@ from msgspec import Meta, Struct
 from pbio_spark.channels.commits.checked import EARLIEST, LATEST, FormatId, Size, Time
 from pbio_spark.channels.commits.groups import Group
 from pbio_spark.channels.datafiles.prepared import Prepared
-from pbio_spark.columns import DATA_ITEM, ITEM_HEAD
 from pbio_spark.errors import PbioError
+from pbio_spark.wire import DATA_ITEM, ITEM_HEAD
 
 LARGEST_EVENT = 64 << 20
 LARGEST_MESSAGE = LARGEST_EVENT + (1 << 20)

@@ -29,9 +29,11 @@ from pbio_spark.channels.subscribe.plan import PLACE, split_place
 from pbio_spark.channels.subscribe.subscription import Handler, Handlers
 from pbio_spark.channels.times import to_datetime
 from pbio_spark.channels.types import stored_format
-from pbio_spark.columns import FilePart, RowDecoder, format_to_row_decoder, read_batches
+from pbio_spark.columns import RowDecoder, format_to_row_decoder
 from pbio_spark.errors import PbioError
 from pbio_spark.quantities import Duration, Size, to_bytes, to_seconds
+from pbio_spark.reading.parts import read_batches
+from pbio_spark.reading.plan import FilePart
 from pbio_spark.wire.resync import numbered
 
 if TYPE_CHECKING:

@@ -172,7 +172,7 @@ class State:
                 return False
         return True
 
-    def outline(self, channel: int | None = None) -> State:
+    def file_index(self, channel: int | None = None) -> State:
         """A copy with only the channels, as needed for preparing events.
 
         Args:

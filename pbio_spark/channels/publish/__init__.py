@@ -7,7 +7,7 @@ records      the same for records that others have encoded
 grouping     for both: rows of any channels and producers -> their groups
 admission    for both: whether the events reach their channel's type
 publisher    batches -> one commit, tried until it is made
-once         for each attempt: what the log already has
+deduplicate  for each attempt: what the log already has
 draft        for each attempt: the data files and the commit
 packed       batches, and what is derived from them -> a data file
 delivery     waits until the subscribers of a publication have it

@@ -17,20 +17,15 @@ from morph.explain import FIELDS_SHOWN
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.grouping import column_of
 from pbio_spark.channels.types import WHOLE, channel_format
-from pbio_spark.columns import (
-    Encoded,
-    FilePart,
-    ReadPlan,
-    Request,
-    Selection,
-    find_route,
-    plan_read,
-    read_batches,
-)
+from pbio_spark.columns import Encoded
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.reading.compile import plan_read
+from pbio_spark.reading.parts import read_batches
+from pbio_spark.reading.plan import FilePart, ReadPlan, Selection
+from pbio_spark.reading.resolve import Request, find_route
 
 _FOREIGN_PLANS = 64
 

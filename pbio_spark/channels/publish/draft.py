@@ -18,7 +18,7 @@ from pbio_spark.channels.derive.timer import Period, PeriodTimer
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.state import State
-from pbio_spark.channels.publish.once import known_of
+from pbio_spark.channels.publish.deduplicate import known_of
 from pbio_spark.channels.publish.packed import Packed, pack, remove_files
 from pbio_spark.formats.store import FormatStore
 

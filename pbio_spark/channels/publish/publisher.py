@@ -28,8 +28,8 @@ from pbio_spark.channels.derive.timer import Period, PeriodTimer
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History, pause
 from pbio_spark.channels.log.state import State
+from pbio_spark.channels.publish.deduplicate import next_transaction
 from pbio_spark.channels.publish.draft import Draft
-from pbio_spark.channels.publish.once import next_transaction
 from pbio_spark.channels.publish.packed import Packed, contents_of_all
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FormatStore

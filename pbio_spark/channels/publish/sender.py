@@ -19,13 +19,13 @@ from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.publisher import Published, Unless
 from pbio_spark.channels.times import to_microseconds
-from pbio_spark.columns import ITEM_HEAD, RowWriter, with_row
+from pbio_spark.columns import RowWriter, with_row
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.errors import UNKNOWN
-from pbio_spark.values.shown import Shown
-from pbio_spark.wire import decode
+from pbio_spark.values.record_to_row import Shown
+from pbio_spark.wire import ITEM_HEAD, decode
 
 _Item: TypeAlias = "bytes | bytearray | tuple[bytes | bytearray, int]"
 """A data item, with its event time if it has one."""

@@ -14,11 +14,9 @@ from pbio_spark.channels.publish.packed import Packed, pack_all
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Publisher
 from pbio_spark.channels.publish.submission import ITEM_BYTES, Submission, in_pieces
-from pbio_spark.columns import (
-    checksum_kernel,
-    ranges_kernel,
-)
+from pbio_spark.columns import checksum_kernel
 from pbio_spark.errors import PbioError
+from pbio_spark.reading.ranges import ranges_kernel
 
 PIECE = 32 << 20
 """How many bytes a task gathers for one data file: enough to be worth a request and an fsync, few enough that columns,

@@ -18,9 +18,9 @@ from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.log.root import no_space_to_error, read_id
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
-from pbio_spark.channels.subscribe.reading import Stretch, read_stretch
-from pbio_spark.columns import ReadPlan
+from pbio_spark.channels.subscribe.reading import FileRange, read_stretch
 from pbio_spark.errors import PbioError
+from pbio_spark.reading.plan import ReadPlan
 from pbio_spark.storage.errors import translated
 
 log = logging.getLogger("pbio_spark.channels")
@@ -43,7 +43,7 @@ class DataFiles:
         self._history = history
         self._fail_on_loss = fail_on_loss
 
-    def read(self, plan: ReadPlan, stretch: Stretch) -> Iterator[pa.RecordBatch]:
+    def read(self, plan: ReadPlan, stretch: FileRange) -> Iterator[pa.RecordBatch]:
         """The events of a stretch, as from `read_stretch`; none if they are lost and loss is allowed."""
         opened = self._open(stretch)
         if opened is not None:
@@ -51,7 +51,7 @@ class DataFiles:
             with source:
                 yield from read_stretch(plan, stretch, source, self._folder.path(name), shift)
 
-    def read_bytes(self, stretch: Stretch) -> bytes | None:
+    def read_bytes(self, stretch: FileRange) -> bytes | None:
         """The raw items of a stretch; None if they are lost and loss is allowed."""
         opened = self._open(stretch)
         if opened is None:
@@ -62,7 +62,7 @@ class DataFiles:
             source.seek(start)
             return bytes(source.read(end - start))
 
-    def _open(self, stretch: Stretch) -> tuple[Any, str, int] | None:
+    def _open(self, stretch: FileRange) -> tuple[Any, str, int] | None:
         """A file, its present path, and the shift of the stretch in it; None if it is lost and loss is allowed."""
         try:
             return self._folder.open(stretch.path), stretch.path, 0

@@ -15,9 +15,9 @@ from pbio_spark.channels.presence.watch import PRESENCE, release
 from pbio_spark.channels.subscribe.delivered import Event
 from pbio_spark.channels.subscribe.options import SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Handler, Handlers, Subscription
-from pbio_spark.columns import records_to_targets
 from pbio_spark.formats import Format
 from pbio_spark.quantities import Duration
+from pbio_spark.reading.resolve import records_to_targets
 
 if TYPE_CHECKING:
     from pbio_spark.channels.space import ChannelSpace

@@ -20,7 +20,7 @@ from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.subscribe.data_files import gone_to_error, loss_to_error
 from pbio_spark.channels.subscribe.offset import LogOffset
-from pbio_spark.channels.subscribe.reading import Piece
+from pbio_spark.channels.subscribe.reading import EventRange
 from pbio_spark.channels.subscribe.refusals import CodeRefusals
 from pbio_spark.errors import PbioError
 
@@ -75,7 +75,7 @@ class LogFollower:
         self._pattern = None if pattern is None else re.compile(pattern)
         self._fail_on_loss = fail_on_loss
         self._followed = self._version if known is None else known
-        self._pieces: dict[int, Sequence[Piece]] = {}
+        self._pieces: dict[int, Sequence[EventRange]] = {}
         """By version, the events of cached commits."""
         self._drops: dict[int, int] = {}
         """The commits read so far that dropped channels."""
@@ -159,7 +159,7 @@ class LogFollower:
         known = (pieces for version, pieces in self._pieces.items() if Position(version) < end)
         return {piece.group.channel for pieces in known for piece in pieces}
 
-    def pieces(self, start: LogOffset, end: Position) -> Iterator[Piece]:
+    def pieces(self, start: LogOffset, end: Position) -> Iterator[EventRange]:
         """The events from one place to another, in the order of the log. Raises PBIO_EVENTS_GONE, PBIO_BAD_OFFSET."""
         self.checked(end)
         # Channels have no events from before their creation.
@@ -232,7 +232,7 @@ class LogFollower:
         """Whether a commit can be read without its own file, because it was already read or has been folded."""
         return version in self._pieces or self._history.block(version) is not None
 
-    def read(self, version: int, start: LogOffset) -> Sequence[Piece] | None:
+    def read(self, version: int, start: LogOffset) -> Sequence[EventRange] | None:
         """All kept events of the channels in a commit; None if the commit does not exist yet.
 
         Args:
@@ -283,7 +283,7 @@ class LogFollower:
     def _read_block(self, block: FoldBlock, version: int, start: LogOffset) -> None:
         """Read commits from a version on in a block."""
         end = min(block.last + 1, version + READ_AHEAD)
-        found: dict[int, list[Piece]] = {one: [] for one in range(version, end)}
+        found: dict[int, list[EventRange]] = {one: [] for one in range(version, end)}
         for one in block.walk(self.ids | self._gone.keys(), version, end):
             if isinstance(one, int):
                 before = set(self.ids)
@@ -313,7 +313,7 @@ class LogFollower:
                 self.dropped = self.infos[change.channel], version
             self.ids.remove(change.channel)
 
-    def _entry_to_pieces(self, version: int, entry: Commit, start: LogOffset) -> Iterator[Piece]:
+    def _entry_to_pieces(self, version: int, entry: Commit, start: LogOffset) -> Iterator[EventRange]:
         if not isinstance(entry.change, Data):
             return
         for status, reasons in (("refused", entry.change.refused), ("suspended", entry.change.suspended)):
@@ -324,7 +324,7 @@ class LogFollower:
             placed = Placed(group, version, entry.time, entry.change.files[group.file].path)
             yield from self._group_to_pieces(placed, start)
 
-    def _group_to_pieces(self, placed: Placed, start: LogOffset) -> Iterator[Piece]:
+    def _group_to_pieces(self, placed: Placed, start: LogOffset) -> Iterator[EventRange]:
         group, version, published, path = placed
         end = group.end_in(version)
         if group.channel in self._gone:
@@ -338,9 +338,9 @@ class LogFollower:
                 self._lose(info)
             return
         path, shift = self._history.located(version, path) or (path, 0)
-        yield Piece(group, version, published, path, shift, group.ordinal, end.ordinal)
+        yield EventRange(group, version, published, path, shift, group.ordinal, end.ordinal)
 
-    def resolved(self, piece: Piece) -> Piece | None:
+    def resolved(self, piece: EventRange) -> EventRange | None:
         """The piece with the sequence numbers and times of its events loaded; None if lost and loss is allowed.
 
         Raises PBIO_BAD_LOG, and the errors of `DataFiles` for lost events.

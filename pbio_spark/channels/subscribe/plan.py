@@ -8,9 +8,11 @@ import pyarrow as pa
 
 from morph.units import NO_UNITS
 from pbio_spark.channels.commits.groups import Int64s
-from pbio_spark.columns import ErrorPolicy, ReadPlan, Request, Selection, plan_read
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.reading.compile import plan_read
+from pbio_spark.reading.plan import ErrorPolicy, ReadPlan, Selection
+from pbio_spark.reading.resolve import Request
 
 PLACE = pa.field("\0place", pa.struct([("ordinal", pa.int64())]))
 """The last column of batches that identify the event of each row."""

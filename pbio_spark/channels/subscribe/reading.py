@@ -1,7 +1,7 @@
 """Data files of a space -> batches of the wanted events, with their metadata from the log.
 
-A `Stretch` is read together: groups that are near each other in one file, however many, as columns. Small commits that
-were compacted into one file are thus read as one.
+A `FileRange` is read together: groups that are near each other in one file, however many, as columns. Small commits
+that were compacted into one file are thus read as one.
 """
 
 from __future__ import annotations
@@ -21,9 +21,11 @@ from ecode.native.table import address_of
 from pbio_spark.channels.commits.checked import PUT_BACK
 from pbio_spark.channels.commits.groups import NO_NUMBER, NO_TIME, Group, Int64s
 from pbio_spark.channels.position import Position
-from pbio_spark.columns import METADATA_TYPE, BatchMaker, Chunk, Chunker, FilePart, ReadPlan
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.reading.batches import BatchMaker
+from pbio_spark.reading.chunks import Chunk, Chunker
+from pbio_spark.reading.plan import METADATA_TYPE, FilePart, ReadPlan
 from pbio_spark.storage.errors import translated
 
 _TIME = pa.timestamp("us", tz="UTC")
@@ -62,7 +64,7 @@ class Extent:
 
 
 @dataclass(frozen=True, slots=True)
-class Piece:
+class EventRange:
     """Some events of a group.
 
     Attributes:
@@ -108,7 +110,7 @@ class Piece:
         place = self.place
         return (place.end - place.start) * self.events // place.count
 
-    def between(self, start: Position, end: Position | None = None) -> Piece | None:
+    def between(self, start: Position, end: Position | None = None) -> EventRange | None:
         """The part between two positions; None if it is empty."""
         first, stop = self.first, self.stop
         place = self.version, self.group.file
@@ -122,12 +124,12 @@ class Piece:
 
 
 @dataclass(frozen=True, slots=True)
-class Stretch:
+class FileRange:
     """Events in one data file that are read together, in the order of the file.
 
     Attributes:
         path: of the file, below the root of the space.
-        runs: a row for each group, with the attributes of a `Piece`; producers by number.
+        runs: a row for each group, with the attributes of a `EventRange`; producers by number.
         channels: the names of the channels, by ID.
         producers: the names of producers.
         own: by the number of the run, groups with times and sequence numbers for each event.
@@ -140,7 +142,7 @@ class Stretch:
     own: Mapping[int, Group] = field(default_factory=dict)
 
     @classmethod
-    def of(cls, pieces: Sequence[Piece], names: Mapping[int, str]) -> Stretch:
+    def of(cls, pieces: Sequence[EventRange], names: Mapping[int, str]) -> FileRange:
         """The stretch of some pieces of one file; `names` are those of channels."""
         producers: dict[str, int] = {}
         rows = []
@@ -166,7 +168,7 @@ class Stretch:
 
 
 def read_stretch(
-    plan: ReadPlan, stretch: Stretch, source: BinaryIO, name: str, shift: int = 0
+    plan: ReadPlan, stretch: FileRange, source: BinaryIO, name: str, shift: int = 0
 ) -> Iterator[pa.RecordBatch]:
     """The events of a stretch as batches of `plan.schema`, whose metadata column is of EVENT_TYPE or parts of it.
 
@@ -185,7 +187,7 @@ def read_stretch(
         raise PbioError("PBIO_BAD_LOG", reason, file=name, hint=PUT_BACK)
     chunker = Chunker(source, name, plan.formats, plan.store, plan.limits, plan.walk)
     maker = EventMaker(plan, part, chunker.formats, stretch, shift)
-    rest: Iterable[Stretch] = ()
+    rest: Iterable[FileRange] = ()
     try:
         for chunk in _chunks(chunker, part, len(runs)):
             chosen = maker.choose(chunk)
@@ -238,7 +240,7 @@ def _part(chunk: Chunk, kept: Int64s | slice) -> Chunk:
 class EventMaker(BatchMaker):
     """Turns chunks of a data file into batches of the wanted events."""
 
-    def __init__(self, plan: ReadPlan, part: FilePart, formats: list[Format], stretch: Stretch, shift: int) -> None:
+    def __init__(self, plan: ReadPlan, part: FilePart, formats: list[Format], stretch: FileRange, shift: int) -> None:
         super().__init__(plan, part, formats)
         self._stretch = stretch
         self._starts = stretch.runs["start"] + shift
@@ -330,7 +332,7 @@ class EventMaker(BatchMaker):
             hint=PUT_BACK,
         )
 
-    def rest(self) -> Iterator[Stretch]:
+    def rest(self) -> Iterator[FileRange]:
         """The unread rest, group by group."""
         for number in range(self._passed, len(self._counted)):
             runs = self._stretch.runs[number : number + 1].copy()
@@ -391,9 +393,9 @@ class EventMaker(BatchMaker):
         }
 
 
-def neighbours(pieces: Iterable[Piece], near: int) -> list[list[Piece]]:
+def neighbours(pieces: Iterable[EventRange], near: int) -> list[list[EventRange]]:
     """Pieces grouped with their neighbours in the file, at most `near` bytes apart."""
-    parts: list[list[Piece]] = []
+    parts: list[list[EventRange]] = []
     for piece in pieces:
         last = parts[-1][-1] if parts else None
         if last is not None and last.path == piece.path and 0 <= piece.start - last.end <= near:

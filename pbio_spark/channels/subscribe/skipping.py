@@ -14,14 +14,14 @@ from cachetools import FIFOCache
 
 from pbio_spark.channels.datafiles.footer import DamagedFooterError, Footer, read_footer
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.subscribe.reading import Extent, Piece
+from pbio_spark.channels.subscribe.reading import EventRange, Extent
 from pbio_spark.errors import PbioError
 from pbio_spark.versions import LaterVersionError
 from pbio_spark.wire.hints.ranges import runs_of
 from pbio_spark.wire.resync import numbered
 
 if TYPE_CHECKING:
-    from pbio_spark.columns import Excluding
+    from pbio_spark.columns import BlockFilter
 
 log = logging.getLogger("pbio_spark.channels")
 
@@ -51,7 +51,9 @@ class Footers:
         self._level = level
         self._known: FIFOCache[str, Footer | None] = FIFOCache(_KEPT)
 
-    def kept(self, pieces: Sequence[Piece], excluding_of: Callable[[Piece], Excluding | None]) -> list[Piece]:
+    def kept(
+        self, pieces: Sequence[EventRange], excluding_of: Callable[[EventRange], BlockFilter | None]
+    ) -> list[EventRange]:
         """Some events in order, without those that a filter certainly refuses.
 
         Args:
@@ -64,7 +66,7 @@ class Footers:
                 sizes[piece.path] = sizes.get(piece.path, 0) + piece.bytes
         footers = self._read([path for path, size in sizes.items() if size >= LEAST])
         excluded: dict[tuple[str, str, int], npt.NDArray[np.bool_] | None] = {}
-        made: list[Piece] = []
+        made: list[EventRange] = []
         skipped = Skipped()
         for piece, excluding in zip(pieces, known, strict=True):
             footer = footers.get(piece.path)
@@ -121,7 +123,7 @@ class Footers:
         return None
 
 
-def _excluded(footer: Footer, format_id: str, excluding: Excluding) -> npt.NDArray[np.bool_] | None:
+def _excluded(footer: Footer, format_id: str, excluding: BlockFilter) -> npt.NDArray[np.bool_] | None:
     """The blocks in which the filter refuses all events of a format; None if unknown."""
     ranges = footer.of(format_id)
     if ranges is None:
@@ -130,7 +132,7 @@ def _excluded(footer: Footer, format_id: str, excluding: Excluding) -> npt.NDArr
     return found if found.any() else None
 
 
-def _kept(piece: Piece, footer: Footer, excluded: npt.NDArray[np.bool_] | None) -> Iterator[Piece]:
+def _kept(piece: EventRange, footer: Footer, excluded: npt.NDArray[np.bool_] | None) -> Iterator[EventRange]:
     """The parts of a piece in blocks that are not excluded; all of it where footer and log disagree."""
     place, start, end = piece.group, piece.start, piece.end
     offsets = footer.offsets

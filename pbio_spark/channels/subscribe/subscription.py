@@ -22,34 +22,28 @@ from pbio_spark.channels.log.history import History, has_events
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
-from pbio_spark.channels.subscribe.ahead import MOST_BYTES, MOST_PIECES, read_together
+from pbio_spark.channels.subscribe.coalesce import MOST_BYTES, MOST_PIECES, read_together
 from pbio_spark.channels.subscribe.data_files import DataFiles
 from pbio_spark.channels.subscribe.delivered import Delivery, Event
 from pbio_spark.channels.subscribe.follower import LogFollower
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.options import Start, SubscriptionOptions, check_handlers, checked_start, seconds_of
 from pbio_spark.channels.subscribe.plan import PLACES, format_to_plan, split_place
-from pbio_spark.channels.subscribe.reading import Piece, Stretch
+from pbio_spark.channels.subscribe.reading import EventRange, FileRange
 from pbio_spark.channels.subscribe.refusals import CodeRefusals
 from pbio_spark.channels.subscribe.skipping import Footers
 from pbio_spark.channels.subscribe.unfilled import refuse_unfilled
 from pbio_spark.channels.times import to_datetime
 from pbio_spark.channels.types import channel_format, stored_format
-from pbio_spark.columns import (
-    ReadPlan,
-    Request,
-    check_filter,
-    converter_to_unfilled,
-    find_route,
-    plan_to_excluding,
-    records_to_targets,
-    rejection_to_error,
-)
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.quantities import Duration
+from pbio_spark.reading.column_paths import converter_to_unfilled
+from pbio_spark.reading.compile import plan_to_block_filter
+from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.reading.resolve import Request, check_filter, find_route, records_to_targets, rejection_to_error
 from pbio_spark.storage.backoff import Backoff
 
 log = logging.getLogger("pbio_spark.channels")
@@ -319,14 +313,14 @@ class Subscription:
             self._check_dropped()
         return self._follower.start(where).start(self.channel.id)
 
-    def _read(self, version: int) -> Sequence[Piece] | None:
+    def _read(self, version: int) -> Sequence[EventRange] | None:
         return self._follower.read(version, LogOffset(self.position))
 
     def _deliver(self) -> Iterator[Delivery]:
         """The events of a commit and of the available commits after it; then `position` is after them."""
         version = self.position.version
         self._follower.forget(version)
-        waiting: list[Piece] = []
+        waiting: list[EventRange] = []
         size = 0
         while True:
             try:
@@ -357,7 +351,7 @@ class Subscription:
         yield from self._deliver_pieces(waiting)
         self.position = Position(version)
 
-    def _deliver_pieces(self, pieces: Sequence[Piece]) -> Iterator[Delivery]:
+    def _deliver_pieces(self, pieces: Sequence[EventRange]) -> Iterator[Delivery]:
         """The events of groups of one format."""
         self._stay()
         answer = self._plan_of(pieces[0].group.format) if pieces else None
@@ -367,7 +361,7 @@ class Subscription:
         plan, type_ = answer
         passed = pieces[-1].group.end_in(pieces[-1].version)
         if self._footers is not None:
-            excluding = plan_to_excluding(plan, stored_format(pieces[0].group.format, self._formats))
+            excluding = plan_to_block_filter(plan, stored_format(pieces[0].group.format, self._formats))
             pieces = self._footers.kept(pieces, lambda _: excluding)
         name, mode, together = self.channel.name, self._mode, None
         if len(pieces) > 1 and mode == "FAILFAST" and all(piece.extent is None for piece in pieces):
@@ -390,12 +384,12 @@ class Subscription:
                 yield delivery
         self._passed = passed
 
-    def _deliver_piece(self, piece: Piece, plan: ReadPlan, type_: str | None) -> Iterator[Delivery]:
+    def _deliver_piece(self, piece: EventRange, plan: ReadPlan, type_: str | None) -> Iterator[Delivery]:
         resolved = self._follower.resolved(piece)
         if resolved is None:
             return
         name, group, published = self.channel.name, resolved.group, to_datetime(piece.published)
-        for batch in self._files.read(plan, Stretch.of([resolved], {self.channel.id: name})):
+        for batch in self._files.read(plan, FileRange.of([resolved], {self.channel.id: name})):
             data, ordinals = split_place(batch)
             delivery = Delivery(data, type_, piece.version, ordinals, group, published, name, self._mode)
             self.position = self._given = delivery.end
@@ -423,7 +417,7 @@ class Subscription:
             assert route.target is not None
             type_, record = route.target, self._types[route.target]
             request = Request(
-                ((type_, record),), policy=policy, keep=self._filter, units=self._units.get(type_, NO_UNITS)
+                ((type_, record),), policy=policy, filter=self._filter, units=self._units.get(type_, NO_UNITS)
             )
         elif not self._takes_rest:
             if self._on_reject == "drop":

@@ -8,21 +8,20 @@ from typing import NoReturn
 from ecode.types import Record
 from morph import Policy, Rejection
 from pbio_spark.channels.subscribe.plan import format_to_plan
-from pbio_spark.columns import (
-    NAMES_SHOWN,
-    Request,
-    converter_to_unfilled,
-    first_mistake,
-    is_below,
-    names_at,
-    rejection_to_error,
-    schema_to_paths,
-    suggestion,
-)
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.reading.column_paths import (
+    NAMES_SHOWN,
+    converter_to_unfilled,
+    first_mistake,
+    is_below,
+    names_at,
+    schema_to_paths,
+    suggestion,
+)
+from pbio_spark.reading.resolve import Request, rejection_to_error
 
 
 def refuse_unfilled(

@@ -12,7 +12,7 @@ from pbio_spark.channels.commits.checked import COPY, PUT_BACK, VERIFY, bad
 from pbio_spark.channels.commits.commit import Compact, Create, Data
 from pbio_spark.channels.commits.groups import Group
 from pbio_spark.channels.datafiles.footer import DamagedFooterError, read_footer
-from pbio_spark.channels.datafiles.making import file_to_footer
+from pbio_spark.channels.datafiles.footer_builder import file_to_footer
 from pbio_spark.channels.layout import DATA, commit_path
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.log.state import State

@@ -17,7 +17,7 @@ import numpy as np
 from pbio_spark.channels.commits.checked import bad
 from pbio_spark.channels.commits.commit import Commit, Compact, Data, DataFile, Drop, Trim, Trims
 from pbio_spark.channels.commits.groups import Int64s
-from pbio_spark.channels.datafiles.making import merged_footer, points_in
+from pbio_spark.channels.datafiles.footer_builder import merged_footer, points_in
 from pbio_spark.channels.layout import DATA, FOLDERS, LOG, is_checkpoint_path, is_named_by_commits, new_data_path
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History

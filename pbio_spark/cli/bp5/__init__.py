@@ -14,7 +14,7 @@ from pbio_spark.cli.console import assignments, printable, progress_bar, report,
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from pbio_spark.scan.bp5.scan import DatasetScan
+    from pbio_spark.bp5.table.scan import DatasetScan
 
 app = typer.Typer(help="Look into BP5 folders, as ADIOS2 writes them.", no_args_is_help=True, rich_markup_mode=None)
 
@@ -35,9 +35,9 @@ Settings: TypeAlias = Annotated[
 
 
 def _scan(folders: list[str], settings: list[str] | None, **given: str | None) -> DatasetScan:
+    from pbio_spark.bp5.table.options import parse_bp5_options
+    from pbio_spark.bp5.table.scan import scan_datasets
     from pbio_spark.options.options import Scope
-    from pbio_spark.scan.bp5.options import parse_bp5_options
-    from pbio_spark.scan.bp5.scan import scan_datasets
 
     options = {name: value for name, value in given.items() if value is not None}
     options |= assignments(settings or [], "mode=PERMISSIVE")
@@ -45,7 +45,7 @@ def _scan(folders: list[str], settings: list[str] | None, **given: str | None) -
 
 
 def _batches(scan: DatasetScan) -> Iterator[pa.RecordBatch]:
-    from pbio_spark.scan.bp5.tables import scan_to_batches
+    from pbio_spark.bp5.table.api import scan_to_batches
 
     with progress_bar() as bar:
         yield from scan_to_batches(scan, checked=False, each=lambda tasks: bar.track(tasks, description="reading"))
@@ -85,8 +85,8 @@ def schema(folders: Folders, species: Species = None, mesh: Mesh = None, option:
     Example:
       pbio bp5 schema run.bp
     """
+    from pbio_spark.bp5.table.plan import scan_to_schema
     from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
-    from pbio_spark.scan.bp5.plan import scan_to_schema
 
     print(printable(arrow_to_ddl(scan_to_schema(_scan(folders, option, species=species, mesh=mesh)))))
 
@@ -136,8 +136,8 @@ def verify(folders: Folders) -> None:
     Example:
       pbio bp5 verify run.bp
     """
-    from pbio_spark.bp5.trouble import VERIFY
-    from pbio_spark.scan.bp5.check import problems
+    from pbio_spark.bp5.errors import VERIFY
+    from pbio_spark.bp5.table.check import problems
 
     scan = _scan(folders, None, mode="PERMISSIVE", ignoreCorruptFiles="true")
     failed = bool(scan.skipped)  # the scan has said why

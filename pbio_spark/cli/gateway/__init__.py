@@ -136,11 +136,11 @@ async def _serve(root: str, addresses: dict[str, str | None], config: Config, se
     from pbio_spark.gateways.evpath import ThinGateway
     from pbio_spark.gateways.grid import GridGateway
     from pbio_spark.gateways.monitoring import serving_metrics
-    from pbio_spark.gateways.server import Half, Listener, Server
+    from pbio_spark.gateways.server import Listener, ProtocolHandler, Server
     from pbio_spark.gateways.text import to_address
 
     space = open_space(root)
-    halves: list[Half] = [ThinGateway(space, config.evpath), GridGateway(space, config.grid)]
+    halves: list[ProtocolHandler] = [ThinGateway(space, config.evpath), GridGateway(space, config.grid)]
     listeners = [
         Listener(half, *to_address(address)) for half in halves if (address := addresses[half.name]) is not None
     ]

@@ -16,12 +16,15 @@ from pbio_spark.channels import WHOLE, Channel, Submission
 from pbio_spark.cli.console import each_file, expand, opened, scanner_of
 from pbio_spark.cli.formats import FoundFormats
 from pbio_spark.cli.from_json import BATCH_BYTES, is_lines, lines_of, lines_to_records
-from pbio_spark.columns import BatchLimits, FilePart, ReadPlan, Request, Selection, find_route, plan_read, read_batches
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.merge import merge
+from pbio_spark.reading.compile import plan_read
+from pbio_spark.reading.parts import read_batches
+from pbio_spark.reading.plan import BatchLimits, FilePart, ReadPlan, Selection
+from pbio_spark.reading.resolve import Request, find_route
 from pbio_spark.values.python_rows import batch_to_rows, time_to_text
 from pbio_spark.values.rows import rows_to_batch
 from pbio_spark.wire import Item, ItemKind

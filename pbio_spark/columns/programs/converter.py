@@ -26,9 +26,9 @@ from ecode.types import Record
 from pbio_spark.columns.decode.converter import Converter, Decoded, SharedPlans, format_to_converter
 from pbio_spark.columns.decode.runner import Int64s
 from pbio_spark.columns.programs.binding import WireBinding
-from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED, Excluding, program_to_excluding
+from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED, BlockFilter, program_to_excluding
 from pbio_spark.columns.programs.output import ProgramOutput
-from pbio_spark.columns.programs.routes import RecordRoute
+from pbio_spark.columns.programs.route import RecordRoute
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
@@ -52,8 +52,8 @@ def route_to_converter(
     """
     spec = route.fill(spec)
     # A filter has a kernel of its own where the plain kernels follow, or transforms that go on from the same record.
-    is_apart = route.keep is not None and (route.is_direct or (route.keeps_first and bool(route.transforms)))
-    last = ((FILTER, None if is_apart else route.keep), (TRANSFORM, route.make))
+    is_apart = route.filter is not None and (route.is_direct or (route.filters_first and bool(route.transforms)))
+    last = ((FILTER, None if is_apart else route.filter), (TRANSFORM, route.transform))
     steps = [*route.transforms, *((name, program) for name, program in last if program is not None)]
     try:
         inner: Converter | ProgramConverter
@@ -66,9 +66,9 @@ def route_to_converter(
             # Columns that can never be are found here, by a batch of nothing.
             tried = with_samples(inner, dict.fromkeys(samples_of(inner), 0.0))
             tried.decoder().decode(np.empty(0, np.int64), np.empty(0, np.int64))
-        if route.keep is None or not is_apart:
+        if route.filter is None or not is_apart:
             return inner
-        kept = _programs(form, [(FILTER, route.keep)], 0, spec.aliases, has_output=False)
+        kept = _programs(form, [(FILTER, route.filter)], 0, spec.aliases, has_output=False)
         return FilterConverter(inner, kept, route.text, route.target)
     except ecode.ParameterError as error:
         raise PbioError("PBIO_INCOMPATIBLE_TYPE", error.message, format=form.name, hint=error.hint or None) from error
@@ -184,7 +184,7 @@ class Programs:
     blocks: Mapping[str, Column] = field(default_factory=dict, compare=False, repr=False)
     statics: Statics | None = field(default=None, compare=False)
     samples: Mapping[str, float] = field(default_factory=dict, compare=False)
-    excluding: Excluding = NOTHING_EXCLUDED
+    excluding: BlockFilter = NOTHING_EXCLUDED
 
     @property
     def initial(self) -> Statics:

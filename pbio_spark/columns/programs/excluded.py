@@ -24,7 +24,7 @@ from morph.transforms import record_to_meaning
 from morph.written import copied_fields
 from pbio_spark.columns.defaults import default_of
 from pbio_spark.columns.numbers import field_to_conversion
-from pbio_spark.columns.programs.routes import RecordRoute
+from pbio_spark.columns.programs.route import RecordRoute
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec, FieldRule, Mapped, map_columns
 from pbio_spark.formats.arrow.names import Names, Path, struct_to_counts, walk_path
@@ -70,7 +70,7 @@ class Seen:
 
 
 @dataclass(frozen=True, slots=True)
-class Excluding:
+class BlockFilter:
     """What the stored fields of a record must meet, if it is to become a row.
 
     Attributes:
@@ -96,10 +96,10 @@ class Excluding:
         return out | ~may_hold(self.predicate, statistics, ranges.blocks)
 
 
-NOTHING_EXCLUDED = Excluding()
+NOTHING_EXCLUDED = BlockFilter()
 
 
-def program_to_excluding(program: ecode.Program, form: Format, names: Names) -> Excluding:
+def program_to_excluding(program: ecode.Program, form: Format, names: Names) -> BlockFilter:
     """What the bounds of a filter, the first program that sees records of a format, exclude."""
     first = program.params[0]
     if not isinstance(first.type, Record):
@@ -110,7 +110,7 @@ def program_to_excluding(program: ecode.Program, form: Format, names: Names) -> 
         return NOTHING_EXCLUDED
     paths = dict(_reads(program.typed, first.name))
     reads = (_seen(first.type, path, type_, form, names) for path, type_ in paths.items())
-    return Excluding(bounds, tuple(seen for seen in reads if seen is not None))
+    return BlockFilter(bounds, tuple(seen for seen in reads if seen is not None))
 
 
 def _required(seen: Seen, bound: Bound) -> Predicate:
@@ -123,7 +123,7 @@ def _required(seen: Seen, bound: Bound) -> Predicate:
 
 def stored_predicate(predicate: Predicate, form: Format, route: RecordRoute, spec: ColumnSpec) -> Predicate:
     """What the stored fields of a record meet, if its row meets a predicate on some columns."""
-    if route.make is not None or (route.hops and route.keep is not None and not route.keeps_first):
+    if route.transform is not None or (route.hops and route.filter is not None and not route.filters_first):
         return TRUE
     spec = route.fill(spec)
     columns = map_columns(route.reached.flattened() if route.hops and route.reached else form.record, spec)

@@ -19,9 +19,9 @@ if TYPE_CHECKING:
     from pbio_spark.gateways.grid.peers.consumer import GridConsumer as GridConsumer
     from pbio_spark.gateways.grid.peers.consumer import GridSubscription as GridSubscription
     from pbio_spark.gateways.grid.peers.events import GridEvent as GridEvent
-    from pbio_spark.gateways.grid.peers.handed import Handed as Handed
-    from pbio_spark.gateways.grid.peers.handed import text_to_handed as text_to_handed
     from pbio_spark.gateways.grid.peers.producer import GridProducer as GridProducer
+    from pbio_spark.gateways.grid.peers.receipt import Handed as Handed
+    from pbio_spark.gateways.grid.peers.receipt import text_to_handed as text_to_handed
     from pbio_spark.gateways.grid.protocol.messages import EventName as EventName
     from pbio_spark.gateways.grid.settings import GridSettings as GridSettings
 else:

@@ -1,11 +1,1 @@
-"""The optional JVM adapter, which relays between Spark's optimiser and the Python sources (docs/spark/pushdown.md).
-
-java          the JVM end; `Relay` is the provider that Spark finds
-jar           compiles, caches and installs the jar
-sources       the Java sources, and their hash
-relay         the Python end: the queries and questions that the JVM sends
-filters       Spark's filters -> predicates
-guards        the statements on tables that are refused, before anything changes
-file_columns  `_metadata` and `input_file_name()`
-notices       says once that the adapter is missing or outdated
-"""
+"""The module that jars of earlier releases call."""

@@ -10,7 +10,7 @@ from typing import BinaryIO
 
 from pbio_spark.errors import PbioError
 from pbio_spark.wire.container import INDEX_BLOCK, Item, ItemKind, Scanner, legible_id
-from pbio_spark.wire.hints.sidecar import Point
+from pbio_spark.wire.hints.sidecar import SplitPoint
 
 HEAD = struct.Struct(">IIII")
 FORMAT_ENTRY, DATA_ENTRY, END = 0, 1, 0xFF
@@ -171,15 +171,15 @@ class IndexCheck:
         if self.block is not None and self.block.next != offset:
             yield self.wrong(f"the block says that the next one is at offset {self.block.next}, but it is at {offset}")
 
-    def anchors(self) -> Iterator[Point]:
+    def anchors(self) -> Iterator[SplitPoint]:
         """The announced items that are still to come, and the next block."""
         if self.block is None:
             return
         ordinal = self.block.ordinals.stop - sum(entry.is_data for entry in self.announced)
         for entry in self.announced:
-            yield Point(entry.offset, ordinal)
+            yield SplitPoint(entry.offset, ordinal)
             ordinal += entry.is_data
-        yield Point(self.block.next, ordinal)
+        yield SplitPoint(self.block.next, ordinal)
 
     def resume(self, offset: int) -> None:
         """Resume after damage: the items that the block announces before an offset are no longer expected."""

@@ -1,6 +1,6 @@
 """`Ranges`: the least and the greatest value of number fields in each block of a file, so that readers can skip blocks.
 
-A block is the part of a file between two points of its outline. Ranges are a hint, like the rest of an outline;
+A block is the part of a file between two points of its index. Ranges are a hint, like the rest of a file index;
 docs/decisions/statistics.md says how they are checked.
 """
 

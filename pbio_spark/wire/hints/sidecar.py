@@ -1,9 +1,10 @@
 """Outlines of files: the formats in a file and the places where it can be split, so that no reader walks it again.
 
-A sidecar is the outline of a file on disk, a small JSON file beside it that `pbio index` and the writer of this package
+A sidecar is the file index of a file on disk, a small JSON file beside it that `pbio index` and the writer of this
+package
 make: `.reading.ffs.outline` belongs to `reading.ffs`. It is a hint: it counts only while it is intact (it has a digest
 of itself), the file has the size and the time of modification that it names, and the bytes at the start, at the end and
-at the places to split are those of the outlined file. It may say what values the records hold between these places.
+at the places to split are those of the indexed file. It may say what values the records hold between these places.
 That of a compressed file also locates its frames.
 """
 
@@ -31,7 +32,7 @@ if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
 STEP = FRAME
-"""The least distance between the points of an outline, in bytes; in a compressed file, each starts a frame."""
+"""The least distance between the points of a file index, in bytes; in a compressed file, each starts a frame."""
 PLAIN_VERSION = 2
 """The version of the sidecars of uncompressed files, which earlier releases read too."""
 LIMIT = 16 << 20
@@ -43,7 +44,7 @@ SAMPLE, END_SAMPLE = 64, 4096
 
 
 @dataclass(frozen=True, slots=True)
-class Point:
+class SplitPoint:
     """An item boundary: its offset in the file, and the ordinal of the next record; None if that is not known."""
 
     offset: int
@@ -79,15 +80,15 @@ class ChecksumBlock:
 
 
 @dataclass(frozen=True, slots=True)
-class Outline:
+class FileIndex:
     """What is known about a file.
 
     Attributes:
-        size, modified: of the outlined file; plain bytes, and seconds since 1970.
+        size, modified: of the indexed file; plain bytes, and seconds since 1970.
         formats: in the order of the file.
         counts: the number of records of each format.
         points: places to split, ascending and at least `STEP` apart; neither the start nor the end.
-        is_whole: whether the outline covers the whole file, or only its head.
+        is_whole: whether the file index covers the whole file, or only its head.
         samples: checksums of the file's bytes at its start, at each point, and at its end; see `with_samples`.
         sums: CRC-32 of all bytes before the first point, between points, and after the last; () without checksums.
         ranges: of each format, what its records hold in each of these blocks; () without.
@@ -98,7 +99,7 @@ class Outline:
     modified: float
     formats: tuple[Format, ...]
     counts: tuple[int, ...]
-    points: tuple[Point, ...]
+    points: tuple[SplitPoint, ...]
     is_whole: bool
     samples: tuple[int, ...] = ()
     sums: tuple[int, ...] = ()
@@ -115,8 +116,8 @@ class Outline:
         places = self._places
         return tuple(map(ChecksumBlock, places, places[1:], self.sums)) if self.sums else ()
 
-    def with_sums(self, source: BinaryIO) -> Outline:
-        """The outline with a checksum of each block of its file."""
+    def with_sums(self, source: BinaryIO) -> FileIndex:
+        """The file index with a checksum of each block of its file."""
         blocks = replace(self, sums=(0,) * (len(self.points) + 1)).blocks
         return replace(self, sums=tuple(block.sum_in(source) for block in blocks))
 
@@ -129,12 +130,12 @@ class Outline:
         """The samples by their places; empty without samples."""
         return dict(zip(self._places, self.samples, strict=True)) if self.samples else {}
 
-    def with_samples(self, source: BinaryIO) -> Outline:
-        """The outline with samples of its file."""
+    def with_samples(self, source: BinaryIO) -> FileIndex:
+        """The file index with samples of its file."""
         return replace(self, samples=tuple(sample_of(source, place, self.size) for place in self._places))
 
-    def fits(self, source: BinaryIO, points: Iterable[Point]) -> bool:
-        """Whether a file has, at its start, its end and these points, the bytes of the outlined file."""
+    def fits(self, source: BinaryIO, points: Iterable[SplitPoint]) -> bool:
+        """Whether a file has, at its start, its end and these points, the bytes of the indexed file."""
         if not self.samples:  # version 1 has only the size and the time to compare
             return self.is_whole
         if len(self.samples) != len(self.points) + 2:
@@ -168,30 +169,30 @@ def sample_of(source: BinaryIO, place: int, size: int) -> int:
     return zlib.crc32(source.read(len(there)))
 
 
-def outline_to_json(outline: Outline) -> str:
+def file_index_to_json(file_index: FileIndex) -> str:
     """
-    >>> outline = Outline(4, 0.5, (), (), (), True)
-    >>> outline_from_json(outline_to_json(outline)) == outline
+    >>> file_index = FileIndex(4, 0.5, (), (), (), True)
+    >>> file_index_from_json(file_index_to_json(file_index)) == file_index
     True
     """
     formats = [
         {"name": format.name, "id": format.id.hex(), "records": count, "body": b64encode(format.body).decode()}
-        for format, count in zip(outline.formats, outline.counts, strict=True)  # noqa: A001
+        for format, count in zip(file_index.formats, file_index.counts, strict=True)  # noqa: A001
     ]
     said = {
-        SIDECAR.key: PLAIN_VERSION if outline.frames is None else SIDECAR.version,
-        "size": outline.size,
-        "modified": outline.modified,
-        "whole": outline.is_whole,
+        SIDECAR.key: PLAIN_VERSION if file_index.frames is None else SIDECAR.version,
+        "size": file_index.size,
+        "modified": file_index.modified,
+        "whole": file_index.is_whole,
         "formats": formats,
-        "points": [[point.offset, point.ordinal] for point in outline.points],
-        "samples": list(outline.samples),
-        "sums": list(outline.sums),
+        "points": [[point.offset, point.ordinal] for point in file_index.points],
+        "samples": list(file_index.samples),
+        "sums": list(file_index.sums),
     }
-    if outline.ranges:
-        said["ranges"] = [ranges_to_json(one) for one in outline.ranges]
-    if outline.frames is not None:
-        said["frames"] = {"stored": outline.frames.stored, "starts": list(map(list, outline.frames.starts))}
+    if file_index.ranges:
+        said["ranges"] = [ranges_to_json(one) for one in file_index.ranges]
+    if file_index.frames is not None:
+        said["frames"] = {"stored": file_index.frames.stored, "starts": list(map(list, file_index.frames.starts))}
     return json.dumps({**said, "digest": _digest(said)})
 
 
@@ -199,36 +200,36 @@ def _digest(said: dict[str, Any]) -> str:
     return sha256(json.dumps(said, sort_keys=True).encode()).hexdigest()[:32]
 
 
-def outline_from_json(text: str | bytes) -> Outline | None:
-    """The outline, or None if the text is corrupt. Raises LaterVersionError."""
+def file_index_from_json(text: str | bytes) -> FileIndex | None:
+    """The file index, or None if the text is corrupt. Raises LaterVersionError."""
     try:
         said = json.loads(text)
         has_digest = SIDECAR.version_of(said) > 1 or "digest" in said
         if has_digest and said.pop("digest") != _digest(said):
             return None
-        outline = Outline(
+        file_index = FileIndex(
             size=int(said["size"]),
             modified=float(said["modified"]),
             formats=tuple(Format.from_body(b64decode(f["body"]), bytes.fromhex(f["id"])) for f in said["formats"]),
             counts=tuple(int(f["records"]) for f in said["formats"]),
-            points=tuple(Point(int(offset), int(ordinal)) for offset, ordinal in said["points"]),
+            points=tuple(SplitPoint(int(offset), int(ordinal)) for offset, ordinal in said["points"]),
             is_whole=bool(said["whole"]),
             samples=tuple(int(sample) for sample in said.get("samples", ())),
             sums=tuple(int(found) for found in said.get("sums", ())),
             ranges=_ranges(said.get("ranges"), len(said["formats"]), len(said["points"]) + 1),
             frames=_frames(said["frames"], int(said["size"])) if "frames" in said else None,
         )
-        for format in outline.formats:  # noqa: A001
+        for format in file_index.formats:  # noqa: A001
             format.verify_id()
     except LaterVersionError:
         raise
     except (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError, PbioError):
         return None
-    if outline.sums and len(outline.sums) != len(outline.points) + 1:
+    if file_index.sums and len(file_index.sums) != len(file_index.points) + 1:
         return None
-    places = [(0, 0), *((point.offset, point.ordinal or 0) for point in outline.points)]
+    places = [(0, 0), *((point.offset, point.ordinal or 0) for point in file_index.points)]
     ascending = all(a[0] < b[0] and a[1] <= b[1] for a, b in pairwise(places))
-    return outline if ascending and places[-1][0] <= outline.size else None
+    return file_index if ascending and places[-1][0] <= file_index.size else None
 
 
 def _frames(said: Any, size: int) -> FrameIndex:
@@ -258,8 +259,8 @@ def sidecar_path(path: str) -> str:
     return f"{folder}{slash}.{name}.outline"
 
 
-def read_sidecar(fs: AbstractFileSystem, path: str, version: FileVersion) -> Outline | None:
-    """The outline in a file's sidecar; None if it is missing or does not fit the current file.
+def read_sidecar(fs: AbstractFileSystem, path: str, version: FileVersion) -> FileIndex | None:
+    """The file index in a file's sidecar; None if it is missing or does not fit the current file.
 
     Raises LaterVersionError: without the sidecar, columns may be missing and checksums would not be compared.
     """
@@ -269,20 +270,20 @@ def read_sidecar(fs: AbstractFileSystem, path: str, version: FileVersion) -> Out
     except (OSError, ValueError, PbioError):
         return None
     try:
-        outline = outline_from_json(text)
+        file_index = file_index_from_json(text)
     except LaterVersionError as error:
         raise error.at(file=full_path(fs, sidecar_path(path))) from None
-    if outline is None:
+    if file_index is None:
         return None
     modified = version.modified
     # A store may list milliseconds, but states the time of a single object in whole seconds.
-    if not is_local(fs) and min(modified, outline.modified) == max(modified, outline.modified) // 1:
-        outline = replace(outline, modified=modified)
-    return outline if outline.is_of(version) else None
+    if not is_local(fs) and min(modified, file_index.modified) == max(modified, file_index.modified) // 1:
+        file_index = replace(file_index, modified=modified)
+    return file_index if file_index.is_of(version) else None
 
 
-def write_sidecar(fs: AbstractFileSystem, path: str, outline: Outline) -> None:
+def write_sidecar(fs: AbstractFileSystem, path: str, file_index: FileIndex) -> None:
     """Write the sidecar of a file, whole or not at all."""
     target = sidecar_path(path)
-    fs.pipe_file(f"{target}.tmp", outline_to_json(outline).encode())
+    fs.pipe_file(f"{target}.tmp", file_index_to_json(file_index).encode())
     move_file(fs, f"{target}.tmp", target)

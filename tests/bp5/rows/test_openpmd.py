@@ -19,7 +19,7 @@ from pbio_spark import PbioError, read_bp5
 from pbio_spark.cli.bp5 import app
 from tests.bp5.made import Maker, make
 from tests.bp5.series import ENCODINGS, SCALAR, constant, open_series, store, write_iteration, write_series
-from tests.source.bp5.test_stream import Stream
+from tests.spark.bp5.test_stream import Stream
 
 
 @pytest.fixture(scope="module")

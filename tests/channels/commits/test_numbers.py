@@ -21,8 +21,8 @@ from pbio_spark.channels.upkeep.check import problems
 from pbio_spark.errors import PbioError
 from tests.channels.faults.test_failures import failing
 from tests.channels.spaces import COUNT, again, everything
-from tests.source.channels.query import Query
-from tests.source.local import load
+from tests.spark.channels.query import Query
+from tests.spark.local import load
 
 NOW = timedelta(0)
 COLUMNS = Columns(producer="p", sequence="s", event_time="t")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pbio_spark.channels.concentrator.place import FOLDER
+from pbio_spark.channels.concentrator.address import FOLDER
 
 
 @pytest.fixture

@@ -15,7 +15,7 @@ from typing import Any
 
 from pbio_spark.channels import ChannelSpace, Concentrator
 from pbio_spark.channels.concentrator import server
-from pbio_spark.channels.concentrator.visitor import Visitor
+from pbio_spark.channels.concentrator.connection import ClientConnection
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
 
@@ -39,10 +39,10 @@ def main(root: str, moment: str, by: int = signal.SIGKILL) -> None:
 
         return called
 
-    tell = Visitor.tell
+    tell = ClientConnection.tell
     tell_done = at("committed", tell)
 
-    def tell_at(self: Visitor, said: dict[str, Any] | bytes) -> Any:
+    def tell_at(self: ClientConnection, said: dict[str, Any] | bytes) -> Any:
         is_done = isinstance(said, dict) and said["kind"] == "done"
         return (tell_done if is_done else tell)(self, said)
 
@@ -51,7 +51,7 @@ def main(root: str, moment: str, by: int = signal.SIGKILL) -> None:
     server.publish_each = at("taken", server.publish_each)
     History.append = at("trying", History.append)  # type: ignore[method-assign]
     Folder.create = at("linking", Folder.create)  # type: ignore[method-assign]
-    Visitor.tell = tell_at  # type: ignore[method-assign]
+    ClientConnection.tell = tell_at  # type: ignore[method-assign]
     with Concentrator(space):
         print("listening", flush=True)
         signal.pause()

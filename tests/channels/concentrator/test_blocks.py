@@ -10,8 +10,8 @@ import pytest
 
 from pbio_spark.channels import ChannelSpace, Concentrator
 from pbio_spark.channels.concentrator.client import ConcentratorConnection, _limit
+from pbio_spark.channels.concentrator.connection import ClientConnection
 from pbio_spark.channels.concentrator.frames import BLOCK, FrameError, Words, frame
-from pbio_spark.channels.concentrator.visitor import Visitor
 from tests.channels.spaces import COUNT, again
 
 pytestmark = pytest.mark.usefixtures("sockets")
@@ -37,7 +37,7 @@ def said(words: Words) -> list[dict[str, Any]]:
 def test_announcements_and_their_answer_fill_blocks(
     ends: tuple[socket.socket, socket.socket], attempts: int, length: int
 ) -> None:
-    visitor = Visitor(ends[0])
+    visitor = ClientConnection(ends[0])
     answer = {"kind": "failed", "error": {"code": "PBIO_BAD_VALUE", "reason": "x" * length}}
     for _ in range(2):
         for _ in range(attempts):
@@ -57,7 +57,7 @@ def test_what_was_announced_before_the_silence_is_there(ends: tuple[socket.socke
     _limit(ends[1], 0.05)
     with pytest.raises(BlockingIOError):
         words.next()
-    Visitor(ends[0]).announce(TRYING)
+    ClientConnection(ends[0]).announce(TRYING)
     with pytest.raises(BlockingIOError):
         words.next()
     ends[1].shutdown(socket.SHUT_RDWR)

@@ -18,7 +18,7 @@ import pytest
 
 import pbio_spark.channels.concentrator.client as client_module
 from pbio_spark.channels import Channel, ChannelSpace, Concentrator, Published
-from pbio_spark.channels.concentrator.through import Use
+from pbio_spark.channels.concentrator.publisher import Use
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
 from pbio_spark.errors import PbioError

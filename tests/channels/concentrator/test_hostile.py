@@ -20,18 +20,19 @@ import pytest
 
 from pbio_spark.channels import Channel, ChannelSpace, Columns, Concentrator, ConcentratorLimits, Prepared, Submission
 from pbio_spark.channels.commits.groups import ROW
-from pbio_spark.channels.concentrator import server, visitor
+from pbio_spark.channels.concentrator import connection as visitor
+from pbio_spark.channels.concentrator import server
+from pbio_spark.channels.concentrator.address import is_own_peer
+from pbio_spark.channels.concentrator.connection import Allowance
 from pbio_spark.channels.concentrator.frames import PREFIX, PROTOCOL, Words, frame
-from pbio_spark.channels.concentrator.joint import Announce, Publication
-from pbio_spark.channels.concentrator.parcel import (
+from pbio_spark.channels.concentrator.group_commit import Announce, Publication
+from pbio_spark.channels.concentrator.serialize import (
     Lookup,
     message_to_parts,
     parts_to_prepared,
     prepared_to_message,
     size_of,
 )
-from pbio_spark.channels.concentrator.place import is_own_peer
-from pbio_spark.channels.concentrator.visitor import Allowance
 from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Publisher

@@ -16,12 +16,7 @@ from ecode.types import FLOAT64, STRING, Field, record
 from pbio_spark.channels import Channel, ChannelSpace, Columns, Concentrator, ConcentratorLimits, Prepared, Submission
 from pbio_spark.channels.commits.groups import ROW, groups_to_json
 from pbio_spark.channels.concentrator.frames import frame
-from pbio_spark.channels.concentrator.parcel import (
-    Part,
-    message_to_parts,
-    parts_to_prepared,
-    prepared_to_message,
-)
+from pbio_spark.channels.concentrator.serialize import Part, message_to_parts, parts_to_prepared, prepared_to_message
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.types import stored_format
 from pbio_spark.channels.upkeep.check import problems

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pbio_spark.channels.datafiles import making
+from pbio_spark.channels.datafiles import footer_builder as making
 from pbio_spark.channels.subscribe import skipping
 
 

@@ -25,7 +25,7 @@ from pbio_spark.channels import (
     problems,
 )
 from pbio_spark.channels.datafiles import footer as module
-from pbio_spark.channels.datafiles import making
+from pbio_spark.channels.datafiles import footer_builder as making
 from pbio_spark.channels.datafiles.footer import (
     MOST_BYTES,
     TAIL,
@@ -34,7 +34,7 @@ from pbio_spark.channels.datafiles.footer import (
     footer_to_bytes,
     read_footer,
 )
-from pbio_spark.channels.datafiles.making import file_to_footer
+from pbio_spark.channels.datafiles.footer_builder import file_to_footer
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.errors import PbioError
 from pbio_spark.versions import UPGRADE

@@ -13,7 +13,7 @@ from pbio_spark import PbioError
 from tests.channels.live.conftest import SAMPLE, numbers, sample
 from tests.channels.spaces import everything
 from tests.conftest import ROOT
-from tests.source.local import load
+from tests.spark.local import load
 
 
 def command(*arguments):

@@ -12,10 +12,7 @@ import pytest
 from ecode.columns import run as runs_of_programs
 from ecode.types import FLOAT64, INT32, INT64, STRING, Array, Field, Notes, Record, record
 from morph import Policy, Transform
-from pbio_spark.columns.files.compile import compile_converter
-from pbio_spark.columns.files.plan import CORRUPT_TYPE, METADATA_TYPE, FilePart, ReadPlan
-from pbio_spark.columns.files.read import read_batches
-from pbio_spark.columns.programs.routes import RecordRoute, Request, find_route
+from pbio_spark.columns.programs.route import RecordRoute
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
@@ -24,6 +21,10 @@ from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.merge import merge
 from pbio_spark.formats.store import MemoryStore
+from pbio_spark.reading.compile import compile_converter
+from pbio_spark.reading.parts import read_batches
+from pbio_spark.reading.plan import CORRUPT_TYPE, METADATA_TYPE, FilePart, ReadPlan
+from pbio_spark.reading.resolve import Request, find_route
 from pbio_spark.wire import FileWriter
 from tests.plans import changed, plan_of
 
@@ -109,9 +110,9 @@ def test_metadata_names_the_route() -> None:
 
 def test_a_filter_is_typed_against_the_target() -> None:
     formats = generations("be64")
-    plan = reading(REV0, formats, keep="{ return input.total > 3.5; }")
+    plan = reading(REV0, formats, filter="{ return input.total > 3.5; }")
     assert rows(plan, content(formats)) == [{"total": 4.0, "host": "a"}, {"total": 9.0, "host": "c"}]
-    none = reading(REV0, formats, keep="{ return 0; }")
+    none = reading(REV0, formats, filter="{ return 0; }")
     assert rows(none, content(formats)) == []
 
 
@@ -120,21 +121,21 @@ def test_formats_of_one_request_have_one_filter() -> None:
 
     def filters(request: Request, *formats: Format) -> list[Any]:
         routes = [find_route(form, request, (), None) for form in formats]
-        return [route.keep for route in routes if isinstance(route, RecordRoute)]
+        return [route.filter for route in routes if isinstance(route, RecordRoute)]
 
-    many = Request(typed=REV1, keep="{ return input.n > 5; }")
-    few = replace(many, keep="{ return input.n > 50; }")
+    many = Request(input_type=REV1, filter="{ return input.n > 5; }")
+    few = replace(many, filter="{ return input.n > 50; }")
     a, b, c, d = *filters(many, first, second), *filters(few, first, second)
     assert (a is b, c is d, a is c) == (True, True, False)
     with pytest.raises(PbioError, match=r"\[PBIO_BAD_PROGRAM\].*keeps state"):
-        filters(replace(many, keep="{ static int n = 0; n++; return n > 5; }"), first)
+        filters(replace(many, filter="{ static int n = 0; n++; return n > 5; }"), first)
 
 
 def test_a_transform_makes_the_columns() -> None:
     formats = generations("le32")
     made = record("Made", [Field("twice", INT64), Field("who", STRING)])
     source = "{ if (input.total > 8) return 0; output.twice = 2 * input.total; output.who = input.host; return 1; }"
-    plan = changed(reading(REV0, formats, columns=made, make=source), schema=record_to_arrow(made))
+    plan = changed(reading(REV0, formats, columns=made, transform=source), schema=record_to_arrow(made))
     assert rows(plan, content(formats)) == [{"twice": 8, "who": "a"}, {"twice": 6, "who": "b"}]
 
 
@@ -142,12 +143,13 @@ def test_a_transform_need_not_return_anything() -> None:
     formats = generations("be64")
     made = record("Made", [Field("twice", INT64)])
     plan = changed(
-        reading(REV0, formats, columns=made, make="{ output.twice = 2 * input.total; }"), schema=record_to_arrow(made)
+        reading(REV0, formats, columns=made, transform="{ output.twice = 2 * input.total; }"),
+        schema=record_to_arrow(made),
     )
     assert rows(plan, content(formats)) == [{"twice": 8}, {"twice": 6}, {"twice": 18}]
     sometimes = "{ if (input.total > 4) return 0; output.twice = 2 * input.total; }"
     with pytest.raises(PbioError, match=r"PBIO_BAD_PROGRAM.*return"):
-        rows(changed(plan, request=replace(plan.selection.request, make=sometimes)), content(formats))
+        rows(changed(plan, request=replace(plan.selection.request, transform=sometimes)), content(formats))
 
 
 @pytest.mark.parametrize("end", ["return 0;", "if (new.n != 2) { old.host = new.host; return 0; } return 1;"])
@@ -174,12 +176,12 @@ def test_without_a_target_programs_see_the_record_as_it_came() -> None:
     formats = generations("be32")
     union = merge([form.record for form in formats])
     schema = pa.schema([("total", pa.float64()), ("host", pa.string())])
-    request = Request(columns=arrow_to_record(schema, "wanted"), typed=union, keep="{ return input.at == 99; }")
+    request = Request(columns=arrow_to_record(schema, "wanted"), input_type=union, filter="{ return input.at == 99; }")
     plan = plan_of(schema, formats=formats, request=request)
     values = [VALUES[0], VALUES[1], VALUES[2] | {"at": 1}, VALUES[2], VALUES[2] | {"machine": "d"}]
     data = content((formats[0], formats[1], *[formats[2]] * 3), values)
     assert rows(plan, data) == [{"total": 9.0, "host": "c"}, {"total": 9.0, "host": "d"}]
-    divides = replace(request, keep="{ return 1 / (input.at - 1); }")
+    divides = replace(request, filter="{ return 1 / (input.at - 1); }")
     assert rows(changed(plan, request=divides, mode="DROPMALFORMED"), data) == [
         {"total": 4.0, "host": "a"},
         {"total": 3.0, "host": "b"},
@@ -188,7 +190,7 @@ def test_without_a_target_programs_see_the_record_as_it_came() -> None:
     make = (
         "{ output.host = present(input.host) ? input.host : input.machine; output.n = input.n; return input.at != 1; }"
     )
-    request = Request(columns=arrow_to_record(made, "made"), typed=union, make=make)
+    request = Request(columns=arrow_to_record(made, "made"), input_type=union, transform=make)
     assert rows(plan_of(made, formats=formats, request=request), data) == [
         {"host": "a", "n": 0},
         {"host": "b", "n": 2},
@@ -247,7 +249,7 @@ def test_defaults_of_the_target_fill_what_is_missing() -> None:
     formats = generations("be32")
     found = rows(reading(target, formats), content(formats))
     assert {row["unit"] for row in found} == {"kPa"}
-    kept = rows(reading(target, formats, keep="{ return present(input.unit); }"), content(formats))
+    kept = rows(reading(target, formats, filter="{ return present(input.unit); }"), content(formats))
     assert [row["host"] for row in kept] == ["a", "b", "c"]
 
 
@@ -261,9 +263,9 @@ def test_transforms_may_come_from_the_reader() -> None:
 def test_programs_that_keep_state_or_are_wrong_are_refused() -> None:
     formats = generations("le64")
     with pytest.raises(PbioError, match="PBIO_BAD_PROGRAM"):
-        rows(reading(REV0, formats, keep="{ static int n = 0; n++; return n > 1; }"), content(formats))
+        rows(reading(REV0, formats, filter="{ static int n = 0; n++; return n > 1; }"), content(formats))
     with pytest.raises(PbioError, match="did you mean"):
-        rows(reading(REV0, formats, keep="{ return input.totl > 1; }"), content(formats))
+        rows(reading(REV0, formats, filter="{ return input.totl > 1; }"), content(formats))
 
 
 def test_records_that_become_much_larger_come_in_smaller_batches(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -32,10 +32,6 @@ from ecode.types import (
     Type,
     record,
 )
-from pbio_spark.columns.files.plan import FilePart, ReadPlan
-from pbio_spark.columns.files.read import read_batches
-from pbio_spark.columns.programs.routes import Request
-from pbio_spark.columns.programs.seen import record_to_seen
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
@@ -43,6 +39,10 @@ from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.merge import merge
 from pbio_spark.formats.store import MemoryStore
+from pbio_spark.reading.input_type import record_to_seen
+from pbio_spark.reading.parts import read_batches
+from pbio_spark.reading.plan import FilePart, ReadPlan
+from pbio_spark.reading.resolve import Request
 from pbio_spark.testing import strategies
 from pbio_spark.wire import FileWriter, decode, encode
 from tests.columns.checked import CheckedKernel
@@ -77,7 +77,7 @@ def rows(plan: ReadPlan, data: bytes) -> list[dict[str, Any]]:
 def filtered(keep: str, *formats: Format, columns: pa.Schema | None = None, **plan: Any) -> ReadPlan:
     union = merge([form.record for form in formats])
     schema = record_to_arrow(union) if columns is None else columns
-    return plan_of(schema, formats=formats, request=Request(typed=union, keep=keep), **plan)
+    return plan_of(schema, formats=formats, request=Request(input_type=union, filter=keep), **plan)
 
 
 # Random filters
@@ -185,7 +185,7 @@ def test_elements_of_arrays_in_arrays() -> None:
             assert len(rows(filtered(f"{{ return {keep}; }}", form), content((form, value)))) == 1, (machine, keep)
     source = "{ output.n = 2; output.dd[1][1] = input.dd[1][1]; output.ds[1][0] = 5; return 1; }"
     made = record("o", [Field("n", INT32), fields[2], Field("ds", Array(Array(INT32, (2,)), (2,)))])
-    request = Request(typed=form.record, columns=made, make=source)
+    request = Request(input_type=form.record, columns=made, transform=source)
     (row,) = rows(plan_of(record_to_arrow(made), formats=(form,), request=request), content((form, value)))
     assert row == {"n": 2, "dd": [[0, 0], [0, 4]], "ds": [[0, 0], [5, 0]]}
 
@@ -232,7 +232,7 @@ def test_null_reads_as_zero_and_present_tells(machine: str) -> None:
         found = rows(filtered(f"{{ return {keep}; }}", form, columns=columns), data)
         assert [row["x"] for row in found] == kept, keep
     for keep, kept in (("input.p.a == 0", [2, 3]), ("present(input.p)", [1, 3]), ("present(input.p.a)", [1, 3])):
-        request = Request(targets=(("mine", IN_PLACE),), keep=f"{{ return {keep}; }}")
+        request = Request(targets=(("mine", IN_PLACE),), filter=f"{{ return {keep}; }}")
         assert [row["x"] for row in rows(plan_of(columns, formats=(form,), request=request), data)] == kept, keep
 
 
@@ -304,7 +304,7 @@ def test_a_trap_does_what_mode_says_with_its_reason(keep: str, reason: str) -> N
 def test_a_value_that_the_programs_type_lacks_is_named() -> None:
     form = record_to_format(record("r", [Field("x", INT64)]))
     target = record("r", [Field("x", INT8)])
-    request = Request(targets=(("mine", target),), keep="{ return input.x == 0; }")
+    request = Request(targets=(("mine", target),), filter="{ return input.x == 0; }")
     plan = plan_of(pa.schema([]), formats=(form,), request=request)
     with pytest.raises(PbioError, match=r"PBIO_VALUE_BEYOND_TYPE.*\$\.x.*int8"):
         rows(plan, content((form, {"x": 2**40})))
@@ -325,12 +325,14 @@ def test_damage_is_damage_to_programs_too() -> None:
             plan_of(
                 record_to_arrow(made),
                 formats=(form,),
-                request=Request(typed=form.record, columns=made, make="{ if (input.p) output.y = *input.p; }"),
+                request=Request(
+                    input_type=form.record, columns=made, transform="{ if (input.p) output.y = *input.p; }"
+                ),
             ),
             plan_of(
                 record_to_arrow(target),
                 formats=(form,),
-                request=Request(targets=(("mine", target),), keep="{ return input.p > 0; }"),
+                request=Request(targets=(("mine", target),), filter="{ return input.p > 0; }"),
             ),
         )
         found = [rows(changed(way, mode="DROPMALFORMED"), bad) for way in ways]

@@ -31,9 +31,6 @@ from ecode.types import (
     Struct,
     record,
 )
-from pbio_spark.columns.files.compile import compile_converter
-from pbio_spark.columns.files.plan import FilePart, ReadPlan
-from pbio_spark.columns.files.read import read_batches
 from pbio_spark.columns.programs.converter import (
     FilterConverter,
     ProgramConverter,
@@ -43,11 +40,14 @@ from pbio_spark.columns.programs.converter import (
     with_samples,
     with_state,
 )
-from pbio_spark.columns.programs.routes import Request
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.layout import record_to_format
+from pbio_spark.reading.compile import compile_converter
+from pbio_spark.reading.parts import read_batches
+from pbio_spark.reading.plan import FilePart, ReadPlan
+from pbio_spark.reading.resolve import Request
 from pbio_spark.wire import FileWriter
 from tests.plans import plan_of
 
@@ -56,12 +56,12 @@ OUT = record("out", [Field("n", INT64), Field("sum", INT64), Field("text", STRIN
 STATE = record("state", [Field("n", INT64), Field("sum", INT64), Field("last", Array(INT64, (2,)))])
 COUNT = "state.n += 1; state.sum += input.x; state.last[state.n & 1] = input.x;"
 FORMS = tuple(record_to_format(EVENT, machine) for machine in ("le64", "be32"))
-FILTER = Request((("event", EVENT),), keep=f"{{ {COUNT} return state.n % 3 == 0; }}", state=STATE, ordered=True)
+FILTER = Request((("event", EVENT),), filter=f"{{ {COUNT} return state.n % 3 == 0; }}", state=STATE, ordered=True)
 BOTH = Request(
     (("event", EVENT),),
     columns=OUT,
-    keep="{ static int n; n += 1; state.n += 1; return input.x != 3; }",
-    make="""{ static int n = 100; n += 1; state.sum += input.x; output.n = n; output.sum = state.sum;
+    filter="{ static int n; n += 1; state.n += 1; return input.x != 3; }",
+    transform="""{ static int n = 100; n += 1; state.sum += input.x; output.n = n; output.sum = state.sum;
         output.text = input.s; if (input.x == 7) state.last[input.x] = 1; }""",
     state=STATE,
     ordered=True,
@@ -69,7 +69,7 @@ BOTH = Request(
 
 
 def plan(request: Request, forms: tuple[Format, ...] = FORMS[:1], **more: Any) -> ReadPlan:
-    schema = pa.schema([]) if request.make is None else record_to_arrow(OUT)
+    schema = pa.schema([]) if request.transform is None else record_to_arrow(OUT)
     schema = schema.append(pa.field("_place", pa.struct([("ordinal", pa.int64())])))
     made = plan_of(schema, request=request, metadata_column="_place", mode="DROPMALFORMED", **more)
     return replace(made, converters={form.id: compile_converter(made, form, fused=False) for form in forms})
@@ -90,9 +90,9 @@ def content(events: list[dict[str, Any]], forms: list[Format]) -> bytes:
 def expected(request: Request, events: list[dict[str, Any]]) -> list[tuple[list[int], dict[str, Any]]]:
     """For each event the ordinals that came of it, and the state afterwards, by the interpreter."""
     params = [ecode.Param("input", EVENT), ecode.Param("state", STATE, ecode.Mode.STATE)]
-    row = [ecode.compile(request.keep or "", params)]
-    if request.make is not None:
-        row.append(ecode.compile(request.make, [*params, ecode.Param("output", OUT, ecode.Mode.OUT)], None))
+    row = [ecode.compile(request.filter or "", params)]
+    if request.transform is not None:
+        row.append(ecode.compile(request.transform, [*params, ecode.Param("output", OUT, ecode.Mode.OUT)], None))
     twin = ecode.Row(row, ("filter", "transform") if len(row) > 1 else ("",))
     state, found = twin.statics, []
     for number, event in enumerate(events):
@@ -184,7 +184,7 @@ def test_state_resumes_from_a_copy() -> None:
 
 
 def test_a_read_without_order_refuses_state() -> None:
-    hidden = replace(FILTER, state=None, keep="{ static int n; return n++; }")
+    hidden = replace(FILTER, state=None, filter="{ static int n; return n++; }")
     for request in (FILTER, BOTH, hidden):
         with pytest.raises(PbioError, match="keeps state"):
             plan(replace(request, ordered=False))
@@ -218,7 +218,7 @@ INSIDE = """{ int i; long sum = 0;
 
 
 def test_a_parameter_block_may_be_any_record_and_change_without_compiling(monkeypatch: pytest.MonkeyPatch) -> None:
-    request = Request((("event", EVENT),), keep=INSIDE, parameters=BLOCK)
+    request = Request((("event", EVENT),), filter=INSIDE, parameters=BLOCK)
     events = [{"x": n, "s": s} for n in range(6) for s in (None, "a", "abc")]
     data = content(events, [FORMS[0]] * len(events))
     compiled = plan(request)
@@ -247,7 +247,7 @@ def test_a_parameter_block_may_be_any_record_and_change_without_compiling(monkey
     [{"bounds": 1.0}, {"bounds": [1], "count": 2}, {"nme": "x"}, {"box": {"lo": 0.5}}, {"name": 5}, {"grid": [[1, 2]]}],
 )
 def test_a_parameter_of_another_type_is_an_error(block: dict[str, Any]) -> None:
-    (converter,) = plan(Request((("event", EVENT),), keep=INSIDE, parameters=BLOCK)).converters.values()
+    (converter,) = plan(Request((("event", EVENT),), filter=INSIDE, parameters=BLOCK)).converters.values()
     with pytest.raises(ecode.ParameterError, match="param"):
         with_parameters(converter, block)  # type: ignore[arg-type]
 
@@ -271,7 +271,7 @@ def test_a_transform_may_begin_with_a_copy_of_the_whole_record() -> None:
     schema = record_to_arrow(made)
     for machine in ("le64", "be32"):
         data = content([{name: value for name, (_, value) in fields.items()}], [record_to_format(made, machine)])
-        request = Request((("event", made),), columns=made, make="{ output = input; output.x += 1; }")
+        request = Request((("event", made),), columns=made, transform="{ output = input; output.x += 1; }")
         given = [plan_of(schema), plan_of(schema, request=request)]
         (plain,), (copied,) = (
             [row for batch in read_batches(one, FilePart("a"), io.BytesIO(data)) for row in batch.to_pylist()]
@@ -282,7 +282,7 @@ def test_a_transform_may_begin_with_a_copy_of_the_whole_record() -> None:
 
 def test_services_are_granted_and_sampled_ones_come_with_the_batch() -> None:
     load = ecode.service("double load()", lambda: 0.0, is_sampled=True)
-    request = Request((("event", EVENT),), keep="{ return load() * 10 > input.x; }", functions=(load,))
+    request = Request((("event", EVENT),), filter="{ return load() * 10 > input.x; }", functions=(load,))
     given = plan(request)
     (converter,) = given.converters.values()
     assert samples_of(converter) == {"load"}  # type: ignore[arg-type]

@@ -16,18 +16,13 @@ from ecode.types import (
     Record,
     record,
 )
-from pbio_spark.columns import (
-    FilterConverter,
-    Request,
-    Selection,
-    format_to_encoder,
-    plan_read,
-    select_together,
-    with_parameters,
-)
-from pbio_spark.columns.programs.together import TILE
+from pbio_spark.columns import FilterConverter, format_to_encoder, select_together, with_parameters
+from pbio_spark.columns.programs.multi_filter import TILE
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.layout import record_to_format
+from pbio_spark.reading.compile import plan_read
+from pbio_spark.reading.plan import Selection
+from pbio_spark.reading.resolve import Request
 
 EVENT = record("event", [Field("n", INT64), Field("x", FLOAT64), Field("s", STRING)])
 LEAST = record("p", [Field("least", INT64)])
@@ -73,7 +68,7 @@ def expected(number: int, numbers: list[int]) -> int:
 
 
 def converter(form: Any, source: str, type_: Record = EVENT) -> FilterConverter:
-    request = Request(((type_.name, type_),), keep=source, parameters=LEAST)
+    request = Request(((type_.name, type_),), filter=source, parameters=LEAST)
     plan = plan_read(Selection(pa.schema([]), request=request), (form,), coming=[form])
     made = plan.converters[form.id]
     assert isinstance(made, FilterConverter)

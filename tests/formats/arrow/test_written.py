@@ -22,7 +22,7 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.wire import FileWriter, decode
 from tests.columns.encode.test_generate import encode_rows
 from tests.ffs_library import read_file
-from tests.source.by_hand import save
+from tests.spark.by_hand import save
 
 READ = [
     "",

@@ -10,6 +10,7 @@ import numpy as np
 import pyarrow as pa
 
 from pbio_spark.bp5.data.arrays import Elements
+from pbio_spark.bp5.errors import bad, placed
 from pbio_spark.bp5.folder import DatasetFolder
 from pbio_spark.bp5.meta.blocks import Blocks
 from pbio_spark.bp5.meta.index import Int64s, Step
@@ -33,10 +34,9 @@ from pbio_spark.bp5.rows.elements.counted import CountedColumns
 from pbio_spark.bp5.rows.elements.reader import ArrayReader
 from pbio_spark.bp5.rows.elements.units import Unit, as_array, part_of
 from pbio_spark.bp5.rows.finish import finish, narrowed
+from pbio_spark.bp5.rows.plan import Bp5ReadPlan, ColumnOf, DatasetPart
 from pbio_spark.bp5.rows.survey import apart, chunks
-from pbio_spark.bp5.rows.wanted import ColumnOf, DatasetPart, Wanted
 from pbio_spark.bp5.rows.where import Given, numbers_to_column, scalars_to_column
-from pbio_spark.bp5.trouble import bad, placed
 from pbio_spark.errors import PbioError
 from pbio_spark.pushdown.predicates import Condition
 from pbio_spark.values.lists import bitmap
@@ -45,7 +45,7 @@ Around: TypeAlias = Sequence[tuple[Box, Int64s]]
 """The parts of a box that have chosen elements, and which those are of each part."""
 
 
-def read_elements(part: DatasetPart, wanted: Wanted) -> Iterator[pa.RecordBatch]:
+def read_elements(part: DatasetPart, wanted: Bp5ReadPlan) -> Iterator[pa.RecordBatch]:
     """The elements of a part as batches of the wanted schema. Memory holds about `max_batch_bytes` at a time, and
     whole blocks of arrays that an operator made. Damage becomes a row or is left out if `mode` says so."""
     with DatasetFolder(part.dataset.path) as folder:
@@ -58,7 +58,7 @@ def read_elements(part: DatasetPart, wanted: Wanted) -> Iterator[pa.RecordBatch]
 
 
 def _tolerant(
-    part: DatasetPart, wanted: Wanted, folder: DatasetFolder, steps: Sequence[Step], counted: CountedColumns
+    part: DatasetPart, wanted: Bp5ReadPlan, folder: DatasetFolder, steps: Sequence[Step], counted: CountedColumns
 ) -> Iterator[pa.RecordBatch]:
     try:
         rows = _Rows(part, wanted, folder, steps, counted)
@@ -72,7 +72,7 @@ def _tolerant(
     yield from rows.batches()
 
 
-def _damage(part: DatasetPart, wanted: Wanted, step: Step, error: PbioError) -> pa.RecordBatch:
+def _damage(part: DatasetPart, wanted: Bp5ReadPlan, step: Step, error: PbioError) -> pa.RecordBatch:
     columns = {column.name: pa.nulls(1, wanted.schema.field(column.name).type) for column in wanted.columns}
     columns |= {name: pa.nulls(1, wanted.schema.field(name).type) for name in wanted.index_columns}
     return finish(columns, [step], part, wanted, [error])
@@ -82,7 +82,12 @@ class _Rows:
     """The rows of some steps, whose metadata is held at once."""
 
     def __init__(
-        self, part: DatasetPart, wanted: Wanted, folder: DatasetFolder, steps: Sequence[Step], counted: CountedColumns
+        self,
+        part: DatasetPart,
+        wanted: Bp5ReadPlan,
+        folder: DatasetFolder,
+        steps: Sequence[Step],
+        counted: CountedColumns,
     ) -> None:
         self.part, self.wanted, self.folder, self.steps = part, wanted, folder, steps
         located = part.dataset.locate(folder, steps)

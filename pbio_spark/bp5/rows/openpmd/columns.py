@@ -11,13 +11,13 @@ import numpy as np
 
 from ecode.errors import valid_text
 from pbio_spark.bp5.dataset import Dataset
+from pbio_spark.bp5.errors import warn_once
 from pbio_spark.bp5.meta.attributes import DatasetAttribute
 from pbio_spark.bp5.meta.index import Step
 from pbio_spark.bp5.meta.metadata import Array
 from pbio_spark.bp5.meta.variables import LONG_DOUBLE, NUMBERS
 from pbio_spark.bp5.rows.arrow.leaves import kind_of_scaled, scaled
 from pbio_spark.bp5.rows.openpmd.series import Component, Snapshot, listed
-from pbio_spark.bp5.trouble import warn_once
 from pbio_spark.errors import PbioError
 
 

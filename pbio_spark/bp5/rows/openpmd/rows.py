@@ -19,7 +19,7 @@ from pbio_spark.bp5.rows.elements.boxes import Bools, Box, cut, ranges_may_hold,
 from pbio_spark.bp5.rows.elements.reader import ArrayReader, HeldArray, read_small
 from pbio_spark.bp5.rows.finish import finish
 from pbio_spark.bp5.rows.openpmd.columns import Axis, FromArray, Iteration, Origin, Repeated, Shifted, differing
-from pbio_spark.bp5.rows.wanted import ColumnOf, DatasetPart, Wanted
+from pbio_spark.bp5.rows.plan import Bp5ReadPlan, ColumnOf, DatasetPart
 from pbio_spark.bp5.rows.where import Bounds, Given, numbers_to_column
 from pbio_spark.errors import PbioError
 from pbio_spark.values.lists import bitmap
@@ -28,7 +28,7 @@ Values = tuple[Array, Bools | None]
 """The values of a column in a box, and which of them a block has."""
 
 
-def read_iteration(part: DatasetPart, wanted: Wanted) -> Iterator[pa.RecordBatch]:
+def read_iteration(part: DatasetPart, wanted: Bp5ReadPlan) -> Iterator[pa.RecordBatch]:
     """The rows of a part's iteration, as batches of the wanted schema."""
     assert part.iteration is not None
     with DatasetFolder(part.dataset.path) as folder:
@@ -60,7 +60,7 @@ def may_be_wanted(iteration: Iteration, bounds: Bounds) -> bool:
     return True
 
 
-def _damage(part: DatasetPart, iteration: Iteration, wanted: Wanted, error: PbioError) -> Iterator[pa.RecordBatch]:
+def _damage(part: DatasetPart, iteration: Iteration, wanted: Bp5ReadPlan, error: PbioError) -> Iterator[pa.RecordBatch]:
     """The row of an error, which says what iteration it is in, if `mode` wants one."""
     if wanted.fails(error):
         raise error.at(file=part.dataset.path) from None
@@ -72,7 +72,7 @@ def _damage(part: DatasetPart, iteration: Iteration, wanted: Wanted, error: Pbio
         yield finish(columns, part.steps[-1:], part, wanted, [error])
 
 
-def _array(values: Values, column: ColumnOf, wanted: Wanted) -> pa.Array:
+def _array(values: Values, column: ColumnOf, wanted: Bp5ReadPlan) -> pa.Array:
     try:
         leaf = kind_to_leaf(values[0].dtype, wanted.schema.field(column.name).type, wanted.unsigned_long_as)
         return leaf(np.ascontiguousarray(values[0]), bitmap(values[1]))
@@ -83,7 +83,7 @@ def _array(values: Values, column: ColumnOf, wanted: Wanted) -> pa.Array:
 class _Rows:
     """The rows of one iteration, whose metadata is held."""
 
-    def __init__(self, part: DatasetPart, iteration: Iteration, wanted: Wanted, folder: DatasetFolder) -> None:
+    def __init__(self, part: DatasetPart, iteration: Iteration, wanted: Bp5ReadPlan, folder: DatasetFolder) -> None:
         if iteration.damage is not None:
             raise iteration.damage
         self.part, self.wanted, self.origins = part, wanted, iteration.columns

@@ -15,9 +15,9 @@ from itertools import groupby
 
 from pbio_spark.channels import Batcher, Channel, ChannelSpace, Columns, Submission
 from pbio_spark.errors import PbioError
-from pbio_spark.gateways.grid.bindings.news import News
+from pbio_spark.gateways.grid.bindings.commit_watcher import News
 from pbio_spark.gateways.grid.peers.events import node_to_event
-from pbio_spark.gateways.grid.peers.handed import Handed
+from pbio_spark.gateways.grid.peers.receipt import Handed
 from pbio_spark.gateways.grid.peers.subscriptions import Incoming, Item
 from pbio_spark.gateways.grid.protocol.messages import Event
 from pbio_spark.gateways.grid.protocol.nodes import XmlElement

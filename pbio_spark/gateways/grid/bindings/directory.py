@@ -17,7 +17,7 @@ from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.gateways.grid.bindings.catalog import DIRECTORY, Catalog
-from pbio_spark.gateways.grid.bindings.wishes import unknown
+from pbio_spark.gateways.grid.bindings.requests import unknown
 from pbio_spark.gateways.grid.protocol.messages import EventName
 from pbio_spark.gateways.grid.protocol.nodes import XmlElement, parse
 

@@ -11,15 +11,15 @@ from pbio_spark.channels import Channel, ChannelSpace, Position
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.bindings.archive import Archive, Inflow, is_other, other_to_error
 from pbio_spark.gateways.grid.bindings.catalog import DIRECTORY, Catalog, node_to_record
+from pbio_spark.gateways.grid.bindings.commit_watcher import News
 from pbio_spark.gateways.grid.bindings.directory import DirectoryEntry, query_directory
 from pbio_spark.gateways.grid.bindings.feed import Feed
 from pbio_spark.gateways.grid.bindings.named import NamedSubscribers
-from pbio_spark.gateways.grid.bindings.news import News
 from pbio_spark.gateways.grid.bindings.readings import SharedReadings, open_reading
-from pbio_spark.gateways.grid.bindings.wishes import Wish, node_to_wish
+from pbio_spark.gateways.grid.bindings.requests import SubscriptionRequest, node_to_wish
 from pbio_spark.gateways.grid.peers.answers import Role, none_yet
 from pbio_spark.gateways.grid.peers.connecting import serve_session
-from pbio_spark.gateways.grid.peers.handed import Handed
+from pbio_spark.gateways.grid.peers.receipt import Handed
 from pbio_spark.gateways.grid.peers.session import Session
 from pbio_spark.gateways.grid.peers.subscriptions import Incoming, Item, Outgoing
 from pbio_spark.gateways.grid.protocol.messages import Event, EventName, QueryRequest, SubscribeRequest
@@ -162,7 +162,7 @@ class GridGateway(Role):
             feed = Feed(session, subscription, subscription.context, self._readings)
             subscription.feed = asyncio.create_task(feed.run())
 
-    def _wish(self, name: EventName, parameters: XmlElement) -> tuple[Channel, Wish]:
+    def _wish(self, name: EventName, parameters: XmlElement) -> tuple[Channel, SubscriptionRequest]:
         channel = self._catalog.find(name)
         return channel, node_to_wish(parameters, channel)
 
@@ -231,7 +231,9 @@ class GridGateway(Role):
     async def to_consumer(self, session: Session, incoming: Incoming, since: Position | None) -> None:
         """A peer that has sent nothing is a consumer: it gets the events since its request."""
         channel = await asyncio.to_thread(self._catalog.find, incoming.name)
-        reading = await asyncio.to_thread(open_reading, self._catalog, incoming.name, channel, Wish(), since=since)
+        reading = await asyncio.to_thread(
+            open_reading, self._catalog, incoming.name, channel, SubscriptionRequest(), since=since
+        )
         outgoing = self._outgoing(session, incoming.name, incoming.own)
         outgoing.theirs, outgoing.context = incoming.theirs, reading
         if session.subscriptions.get(incoming.own) is incoming:

@@ -13,8 +13,8 @@ from pbio_spark.channels import Channel, Modulator, Position, Subscription
 from pbio_spark.channels import Event as ChannelEvent
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.bindings.catalog import Catalog
-from pbio_spark.gateways.grid.bindings.news import News
-from pbio_spark.gateways.grid.bindings.wishes import NOW, Wish, check_filter
+from pbio_spark.gateways.grid.bindings.commit_watcher import News
+from pbio_spark.gateways.grid.bindings.requests import NOW, SubscriptionRequest, check_filter
 from pbio_spark.gateways.grid.protocol.messages import EventName
 from pbio_spark.gateways.grid.values.compiled import EventWriter
 from pbio_spark.gateways.grid.values.plan import CHANNELS, POSITION
@@ -52,7 +52,7 @@ class ChannelReading:
 
     subscription: Subscription
     writer: EventWriter
-    wish: Wish
+    wish: SubscriptionRequest
     _events: Iterator[ChannelEvent] | None = None
 
     @property
@@ -138,7 +138,7 @@ def open_reading(
     catalog: Catalog,
     event: EventName,
     channel: Channel,
-    wish: Wish,
+    wish: SubscriptionRequest,
     *,
     since: Position | None = None,
     name: str | None = None,

@@ -2,7 +2,7 @@
 
 session        one connection: requests, answers, subscriptions
 subscriptions  the two ends of a subscription
-asking         parameters of subscriptions and queries
+parameters     parameters of subscriptions and queries
 events         `GridEvent`
 connecting     outgoing connections, and listening
 producer       `GridProducer`

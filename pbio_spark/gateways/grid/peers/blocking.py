@@ -10,9 +10,9 @@ from datetime import datetime
 from typing import Any, Self, TypeVar
 
 from ecode.types import Record
-from pbio_spark.gateways.grid.peers.asking import Asked
 from pbio_spark.gateways.grid.peers.consumer import GridConsumer, GridSubscription, Types
 from pbio_spark.gateways.grid.peers.events import GridEvent
+from pbio_spark.gateways.grid.peers.parameters import Asked
 from pbio_spark.gateways.grid.peers.producer import GridProducer, ProducerConnection, ProducerSubscription
 from pbio_spark.gateways.grid.protocol.messages import EventName
 

@@ -13,10 +13,10 @@ from ecode.suggest import did_you_mean
 from ecode.types import Record
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.peers.answers import Role
-from pbio_spark.gateways.grid.peers.asking import Asked, asked_name, to_parameters
 from pbio_spark.gateways.grid.peers.connecting import Connection, connect, listening
 from pbio_spark.gateways.grid.peers.events import GridEvent, item_to_event, node_to_event, to_name
-from pbio_spark.gateways.grid.peers.handed import Handed
+from pbio_spark.gateways.grid.peers.parameters import Asked, asked_name, to_parameters
+from pbio_spark.gateways.grid.peers.receipt import Handed
 from pbio_spark.gateways.grid.peers.session import REPLY_TIME, Session
 from pbio_spark.gateways.grid.peers.subscriptions import Incoming, Item, Outgoing
 from pbio_spark.gateways.grid.protocol.messages import (

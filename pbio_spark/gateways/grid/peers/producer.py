@@ -16,9 +16,9 @@ from ecode.suggest import did_you_mean
 from ecode.types import Record
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.peers.answers import Role, none_yet
-from pbio_spark.gateways.grid.peers.asking import Asked, asked_name, count_of, seconds_of, single, to_parameters
 from pbio_spark.gateways.grid.peers.connecting import Connection, connect, listening
 from pbio_spark.gateways.grid.peers.events import to_name
+from pbio_spark.gateways.grid.peers.parameters import Asked, asked_name, count_of, seconds_of, single, to_parameters
 from pbio_spark.gateways.grid.peers.session import REPLY_TIME, Session
 from pbio_spark.gateways.grid.peers.subscriptions import Incoming, Outgoing
 from pbio_spark.gateways.grid.protocol.messages import EVENTS, EventName, QueryRequest, SubscribeRequest

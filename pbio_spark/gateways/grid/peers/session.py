@@ -183,7 +183,7 @@ class Session:
         frames = Frames(self.link.limits.frame)
         error: BaseException | None = None
         try:
-            while data := await self.link.read(_CHUNK, self._patience(frames)):
+            while data := await self.link.read(_CHUNK, self._idle_timeout(frames)):
                 for message in frames.feed(data):
                     await self._take(message)
                 await self._hold(frames.claimed(OWN))
@@ -212,7 +212,7 @@ class Session:
             await self.link.room.take(size, self.link.limits.slow)
             self._held = size
 
-    def _patience(self, frames: Frames) -> float | None:
+    def _idle_timeout(self, frames: Frames) -> float | None:
         """The seconds of silence that are allowed: any, for who has subscriptions and no message half sent."""
         is_expected = frames.is_inside or not (self.subscriptions or self._is_client or self._answers.open)
         return None if is_expected else 0

@@ -14,7 +14,7 @@ from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.bindings import archive as module
 from pbio_spark.gateways.grid.bindings.archive import Archive, Inflow
-from pbio_spark.gateways.grid.bindings.news import News
+from pbio_spark.gateways.grid.bindings.commit_watcher import News
 from pbio_spark.gateways.grid.settings import GridSettings
 from pbio_spark.gateways.grid.values.reading import ReceivedEvent
 from tests.channels.spaces import COUNT

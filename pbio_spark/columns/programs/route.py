@@ -1,0 +1,48 @@
+"""`RecordRoute`: the programs that turn records of one format into rows. The read planner finds it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+
+import ecode
+from ecode.types import Default, Record
+from morph import Route
+from pbio_spark.formats.arrow.mapping import ColumnSpec
+
+
+@dataclass(frozen=True, slots=True)
+class RecordRoute:
+    """How records of one format become rows.
+
+    Attributes:
+        text: for the metadata column: `direct`, or `via` and the IDs of the formats on it.
+        target: the name of the wanted type that is reached; None without targets.
+        transforms: programs in a row, each with a name for error messages; `hops` are the same as morph knows them.
+        filter, transform: the caller's programs, which run after them, in this order.
+        filters_first: whether `filter` comes before the transforms instead.
+        seen: the record type that `filter` and `transform` see.
+        defaults: of the fields that may be missing at the end, by path.
+        counts: fields of the wanted type that say how long an array is (see `record_to_counts`).
+        reached: the record type after the transforms; None without any.
+    """
+
+    text: str = "direct"
+    target: str | None = None
+    transforms: tuple[tuple[str, ecode.Program], ...] = ()
+    filter: ecode.Program | None = None
+    transform: ecode.Program | None = None
+    filters_first: bool = False
+    seen: Record | None = None
+    defaults: Mapping[str, Default] = field(default_factory=dict)
+    hops: Route = ()
+    counts: Mapping[str, tuple[tuple[str, int], ...]] = field(default_factory=dict)
+    reached: Record | None = None
+
+    @property
+    def is_direct(self) -> bool:
+        return not (self.transforms or self.transform)
+
+    def fill(self, spec: ColumnSpec) -> ColumnSpec:
+        """Add the target type's defaults and array counts."""
+        return replace(spec, defaults={**self.defaults, **spec.defaults}, counts=self.counts)

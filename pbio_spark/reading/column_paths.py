@@ -1,0 +1,113 @@
+"""Which columns the records of a format can never fill: they would be null without a word."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, Any
+
+import pyarrow as pa
+
+from ecode.suggest import misspelled
+from ecode.types import Record, Struct, references
+from morph.evolution.renames import similar_name
+from pbio_spark.columns import Absent, Converter, Deref, Items, Masked, Node, Structure
+
+if TYPE_CHECKING:
+    from pbio_spark.columns import AnyConverter
+
+NAMES_SHOWN = 8
+"""Names that a message lists."""
+
+
+def converter_to_unfilled(converter: AnyConverter) -> frozenset[str]:
+    """The paths of the columns that a converter always leaves null: no field, no default, no program fills them."""
+    inner: Any = getattr(converter, "inner", converter)  # what a filter passes records to
+    if isinstance(inner, Converter):
+        plan = inner.plan
+        return frozenset(
+            path
+            for column, node in zip(plan.schema, plan.nodes, strict=True)
+            for path in _unfilled(node, column.name, column.type)
+        )
+    return frozenset(inner.output.unfilled)
+
+
+def _unfilled(node: Node, path: str, type_: pa.DataType) -> Iterator[str]:
+    match node:
+        case Absent(value=None):
+            yield path
+        case Deref(target=below) | Items(item=below) | Masked(node=below):
+            yield from _unfilled(below, path, type_)
+        case Structure(type=struct, nodes=nodes):
+            for number, below in enumerate(nodes):
+                yield from _unfilled(below, f"{path}.{struct.field(number).name}", struct.field(number).type)
+
+
+def schema_to_paths(columns: Iterable[pa.Field], path: str = "") -> Iterator[str]:
+    """The paths of all columns, the parts of structures and of arrays of structures after these."""
+    for column in columns:
+        yield path + column.name
+        type_ = column.type
+        while pa.types.is_list(type_):
+            type_ = type_.value_type
+        if pa.types.is_struct(type_):
+            yield from schema_to_paths(type_, f"{path}{column.name}.")
+
+
+def is_below(path: str, paths: Collection[str]) -> bool:
+    """Whether a path is one of some, or a part of one."""
+    parts = path.split(".")
+    return any(".".join(parts[:n]) in paths for n in range(1, len(parts) + 1))
+
+
+def struct_at(record: Record, path: str) -> Struct | None:
+    """The structure that the columns below a path come from."""
+    struct = record.structs[0]
+    for name in path.split(".") if path else ():
+        near = struct.like(name)
+        inner = next(references(near[0].type), None) if near else None
+        if inner is None:
+            return None
+        struct = record.struct(inner)
+    return struct
+
+
+def names_at(records: Iterable[Record], path: str) -> list[str]:
+    """The names of the visible fields that some record types have below a path."""
+    structs = [struct for record in records if (struct := struct_at(record, path)) is not None]
+    return list(dict.fromkeys(f.name for struct in structs for f in struct.fields if not f.notes.hidden))
+
+
+def first_mistake(unfilled: Sequence[str], columns: Collection[str], records: Collection[Record]) -> str | None:
+    """The first unfilled column that is a mistake, rather than a field of senders that are not deployed yet.
+
+    A column is one if it looks like a misspelling of a field that is not read, or if no column at all is filled.
+
+    Args:
+        unfilled, columns: the paths of the columns that no record fills, and of all columns.
+        records: the known record types.
+    """
+    read = {path.lower() for path in columns}
+    for path in unfilled:
+        parent, dot, name = path.rpartition(".")
+        unread = [other for other in names_at(records, parent) if f"{parent}{dot}{other}".lower() not in read]
+        if misspelled(name, unread):
+            return path
+    leaves = set(columns) - {path.rpartition(".")[0] for path in columns}
+    return unfilled[0] if all(is_below(path, unfilled) for path in leaves) else None
+
+
+def suggestion(name: str, known: Sequence[str]) -> str:
+    """What a name may have been meant to be, or what names there are."""
+    near = similar_name(name, known)
+    return f"did you mean {near!r}?" if near is not None else listed(known)
+
+
+def listed(names: Iterable[str]) -> str:
+    """
+    >>> listed("ab"), listed("")
+    ('there are: a, b', '')
+    """
+    names = list(names)
+    more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""
+    return f"there are: {', '.join(names[:NAMES_SHOWN])}{more}" if names else ""

@@ -1,0 +1,282 @@
+"""A selection and formats -> the plan of reading, with the converters of the expected formats."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from itertools import chain
+from typing import TYPE_CHECKING, Any
+
+import pyarrow as pa
+
+import ecode
+from morph import Problem, Rejection, Transform
+from morph.units import Units, has_units, record_to_paths
+from pbio_spark.columns import (
+    NOTHING_EXCLUDED,
+    BlockFilter,
+    Converter,
+    RecordRoute,
+    SharedPlans,
+    format_to_converter,
+    format_to_plan,
+    stored_predicate,
+)
+from pbio_spark.errors import PbioError, path_to_text
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.mapping import ColumnSpec
+from pbio_spark.formats.arrow.metadata import nested_fields, schema_to_units
+from pbio_spark.formats.store import FormatStore
+from pbio_spark.pushdown.predicates import FALSE, TRUE, Predicate, conditions, rewritten
+from pbio_spark.pushdown.pruning import Pushdown, assuming, leaves, pruned
+from pbio_spark.reading.plan import BatchLimits, ErrorPolicy, ReadPlan, Selection
+from pbio_spark.reading.prefilter import Prefilter, split_into_stages
+from pbio_spark.reading.resolve import find_route, rejection_to_error
+from pbio_spark.reading.walk import walk_kernel
+
+if TYPE_CHECKING:
+    from pbio_spark.columns import AnyConverter
+
+log = logging.getLogger("pbio_spark.columns")
+
+
+def plan_read(
+    selection: Selection,
+    formats: Iterable[Format] = (),
+    *,
+    coming: Iterable[Format] = (),
+    store: FormatStore | None = None,
+    errors: ErrorPolicy = ErrorPolicy(),  # noqa: B008 - frozen
+    limits: BatchLimits = BatchLimits(),  # noqa: B008
+) -> ReadPlan:
+    """The plan of reading a selection.
+
+    Args:
+        formats: known beforehand; they may help others to reach what is requested.
+        coming: the expected formats, whose converters are compiled now.
+        store: for formats that files do not describe.
+
+    Raises what `compile_converter` raises.
+    """
+    plan = ReadPlan(selection, errors, limits, tuple(formats), store, walk=walk_kernel())
+    return with_converters(plan, coming, fused=False)
+
+
+def with_converters(plan: ReadPlan, coming: Iterable[Format], *, fused: bool, is_strict: bool = False) -> ReadPlan:
+    """A plan with the converters of more formats.
+
+    Args:
+        is_strict: whether a format that reaches no wanted type is an error, PBIO_REJECTED.
+
+    Raises what `compile_converter` raises.
+    """
+    coming = list(coming)
+    plan = with_units(plan, coming)
+    converters, shared = dict(plan.converters), plan_to_shared(plan)
+    for form in coming:
+        if form.id not in converters:
+            converters[form.id] = found = compile_converter(plan, form, shared, fused=fused)
+            if is_strict and isinstance(found, Rejection):
+                raise rejection_to_error(found)
+    return replace(plan, converters=converters)
+
+
+def with_pushdown(plan: ReadPlan, pushdown: Pushdown, *, fused: bool) -> ReadPlan:
+    """A plan that decodes only what a query needs. Routes and units stay those of the reader's whole type.
+
+    In a lenient mode all fields are decoded, since any of them may make a record bad.
+    """
+    whole, mode = plan.selection, plan.errors.mode
+    data = whole.data_schema
+    lenient = leaves(data) if mode != "FAILFAST" else ()
+    schema = pruned(whole.schema, {*leaves(pushdown.needed(whole.schema)), *lenient})
+    selection = replace(
+        whole,
+        schema=schema,
+        unpruned=data,
+        corrupt_column=whole.corrupt_column if whole.corrupt_column in schema.names else None,
+        metadata_column=whole.metadata_column if whole.metadata_column in schema.names else None,
+        partition_columns=tuple(name for name in whole.partition_columns if name in schema.names),
+    )
+    rejected = {id_: one for id_, one in plan.converters.items() if isinstance(one, Rejection)}
+    formats = [one.format for one in plan.converters.values() if not isinstance(one, Rejection)]
+    plan = replace(plan, selection=selection, pushdown=pushdown, converters=rejected)
+    plan = with_converters(plan, formats, fused=fused)
+    predicate = rewritten(pushdown.predicate, lambda one: one if one.path[0] in data.names else TRUE)
+    nulls = {one.path: pa.scalar(None) for one in conditions(predicate)}
+    if predicate == TRUE or (mode == "PERMISSIVE" and assuming(predicate, nulls) != FALSE):
+        return plan  # the row of a bad record, which has only nulls, may be wanted
+    return _with_predicate(plan, formats, predicate, fused=fused)
+
+
+def _with_predicate(plan: ReadPlan, formats: Iterable[Format], predicate: Predicate, *, fused: bool) -> ReadPlan:
+    """A plan that skips blocks and records which cannot meet a predicate on fields of records."""
+    spec, shared = plan.selection.columns, SharedPlans()
+    tested, stages = _tested_columns(spec, predicate), split_into_stages(predicate, spec.schema)
+    prefilters, stored = {}, {}
+    for form in formats:
+        route, converter = _route(plan, form, {}), plan.converters[form.id]
+        if isinstance(route, Rejection) or isinstance(converter, Rejection) or route.text != converter.route:
+            continue  # the best route could not be compiled
+        stored[form.id] = stored_predicate(predicate, form, route, tested)
+        if isinstance(converter, Converter):
+            plans = (format_to_plan(form, route.fill(_tested_columns(spec, stage))) for stage in stages)
+            compiled = (shared.compiled(own, fused=fused) for own in plans)
+            prefilters[form.id] = tuple(map(Prefilter, stages, compiled))
+    return replace(plan, prefilters=prefilters, stored=stored)
+
+
+def _tested_columns(spec: ColumnSpec, predicate: Predicate) -> ColumnSpec:
+    return replace(spec, schema=pruned(spec.schema, {condition.path for condition in conditions(predicate)}))
+
+
+def with_units(plan: ReadPlan, coming: Iterable[Format]) -> ReadPlan:
+    """A plan in which each column has one unit, which all formats must then reach.
+
+    It is the unit that the reader states, else the one that the column had before, else that of the oldest format that
+    fills it: transforms lead from newer formats to older ones. Raises what `find_route` raises.
+    """
+    selection, request = plan.selection, plan.selection.request
+    columns = pa.schema([]) if request is not None and request.transform is not None else selection.reader_schema
+    targets = [record for _, record in request.targets] if request is not None else []
+    noted, stated = [form for form in coming if has_units(form.record)], schema_to_units(columns)
+    if not (noted or stated.wanted or selection.units.wanted or any(map(has_units, targets))):
+        return plan
+    paths = [path for path, _ in nested_fields(columns)]
+    if request is not None and (request.filter or request.transform):
+        paths += chain.from_iterable(map(record_to_paths, targets))
+    units = Units(stated.wanted, tuple(selection.aliases.items()), is_complete=True)
+    for target in targets:
+        units = units.adopting(target, paths)
+    plan = _in_units(plan, units.adding(one for one in selection.units.wanted if one[0] in paths))
+    priors = {form.id.hex(): [one.prior.hex() for one in form.transforms] for form in (*plan.formats, *noted)}
+    for own in request.transforms if request is not None else ():
+        priors.setdefault(own.source, []).append(own.target)
+    for form in sorted(noted, key=lambda form: _ancestors(form.id.hex(), priors)):
+        route = _route(plan, form, {})
+        if not isinstance(route, Rejection):
+            plan = _in_units(plan, plan.selection.units.adopting(route.reached or form.record, paths))
+    return plan
+
+
+def _in_units(plan: ReadPlan, units: Units) -> ReadPlan:
+    selection = plan.selection
+    request = selection.request
+    if request is not None and request.units != units:  # its programs are cached by its identity
+        request = replace(request, units=units)
+    return replace(plan, selection=replace(selection, units=units, request=request))
+
+
+def _ancestors(key: str, priors: Mapping[str, list[str]]) -> int:
+    """How many formats the transforms of a format lead to, directly or not."""
+    met = [key]
+    for id_ in met:  # grows while it is walked
+        met += [prior for prior in priors.get(id_, ()) if prior not in met]
+    return len(met) - 1
+
+
+def plan_to_shared(plan: ReadPlan) -> SharedPlans:
+    """What the converters of a plan can share with others of the same selection."""
+    inner = (getattr(converter, "inner", converter) for converter in plan.converters.values())
+    known = {id(one.compiled): one.compiled for one in inner if isinstance(one, Converter)}
+    return SharedPlans(known.values())
+
+
+def compile_converter(
+    plan: ReadPlan, form: Format, shared: SharedPlans | None = None, *, fused: bool
+) -> AnyConverter | Rejection:
+    """The converter of a format, or why there is none. Raises what `find_route` and `route_to_converter` raise.
+
+    Args:
+        shared: what it can share with other converters of the plan.
+    """
+    shared = shared or SharedPlans()
+    unusable: dict[Transform, Problem] = {}
+    while True:
+        route = _route(plan, form, unusable)
+        if isinstance(route, Rejection):
+            return route
+        if conflict := plan.selection.units.conflict(route.reached or form.record):
+            raise PbioError(
+                "PBIO_INCOMPATIBLE_TYPE",
+                f"a column cannot hold two units: {conflict}",
+                format=f"{form.name} ({form.id.hex()})",
+                field=path_to_text(conflict.path),
+                hint="name the reader schema with readerFormat and give a transform that converts the unit, read one "
+                "version with formatId, or leave the column out",
+            )
+        try:
+            return _route_to_converter(plan, form, route, shared, fused=fused)
+        except ecode.NotCompilable as error:
+            last = route.hops[-1] if route.hops else None
+            if last is None or last in unusable or last.is_own:
+                raise PbioError(
+                    "PBIO_BAD_PROGRAM",
+                    f"the route {route.text} cannot be compiled: {error.message}",
+                    format=form.name,
+                    hint="make the program smaller, or split what it does",
+                ) from error
+            problem = Problem("MORPH_BAD_TRANSFORM", f"it cannot be compiled: {error.message}", str(last))
+            log.warning("%s %s: %s; taking the next best route", form.name, form.id.hex(), problem)
+            unusable[last] = problem
+
+
+def route_of(plan: ReadPlan, form: Format) -> tuple[Transform, ...]:
+    """The transforms of formats on the route of a format; none if it is rejected."""
+    route = _route(plan, form, {})
+    return () if isinstance(route, Rejection) else route.hops
+
+
+def _route_to_converter(
+    plan: ReadPlan, form: Format, route: RecordRoute, shared: SharedPlans, *, fused: bool
+) -> AnyConverter:
+    if route.is_direct and route.filter is None:
+        return format_to_converter(form, route.fill(plan.selection.columns), shared, target=route.target, fused=fused)
+    # Imported here: loading the compiler of programs takes longer than the rest of reading.
+    from pbio_spark.columns import route_to_converter
+
+    return _sharing(route_to_converter(form, route, plan.selection.columns, shared, fused=fused), shared)
+
+
+_PARTS = ("program", "names", "texts", "blocks", "samples", "excluding")
+
+
+def _sharing(converter: AnyConverter, shared: SharedPlans) -> AnyConverter:
+    """A converter whose parts are also those of others with equal programs, unless they keep state."""
+    if isinstance(converter, Converter):
+        return converter
+    programs, inner = converter.programs, getattr(converter, "inner", None)
+    if programs.initial or programs.blocks:
+        return converter
+    own: Any = {part: shared.same((part, programs.program.kernel.source), getattr(programs, part)) for part in _PARTS}
+    own = {"programs": replace(programs, **own)}
+    if inner is not None:
+        own["inner"] = _sharing(inner, shared)
+    return replace(converter, **own)
+
+
+def _route(plan: ReadPlan, form: Format, unusable: Mapping[Transform, Problem]) -> RecordRoute | Rejection:
+    selection = plan.selection
+    if selection.request is None:
+        return RecordRoute()
+    return find_route(
+        form,
+        selection.request,
+        plan.formats,
+        plan.store,
+        aliases=selection.aliases,
+        defaults=selection.defaults,
+        unusable=unusable,
+    )
+
+
+def plan_to_block_filter(plan: ReadPlan, form: Format) -> BlockFilter | None:
+    """The records of a format that a plan's filter or predicate certainly refuses; None if unknown."""
+    selection, converter = plan.selection, plan.converters.get(form.id)
+    if isinstance(converter, Rejection | None) or (selection.request is not None and selection.request.ordered):
+        return None
+    is_read = selection.only_name in (None, form.name) and selection.has(form) and converter.format == form
+    excluding = NOTHING_EXCLUDED if isinstance(converter, Converter) else converter.programs.excluding
+    excluding = replace(excluding, predicate=plan.stored.get(form.id, TRUE))
+    return excluding if is_read and excluding != NOTHING_EXCLUDED else None

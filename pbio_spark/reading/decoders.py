@@ -1,0 +1,109 @@
+"""`Decoders`: the converter of each format in a file, and one decoder for all formats that are decoded alike."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, TypeAlias
+
+from ecode.outcome import Statics
+from morph import Rejection
+from pbio_spark.columns import Converter, Decoder, Plan, SharedPlans, with_state
+from pbio_spark.formats import Format
+from pbio_spark.reading.compile import compile_converter, plan_to_shared, with_units
+from pbio_spark.reading.names import warn_of_new_columns
+from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.reading.prefilter import PrefilterDecoder
+
+if TYPE_CHECKING:
+    from pbio_spark.columns import AnyConverter, FilterDecoder, ProgramDecoder
+
+AnyDecoder: TypeAlias = "Decoder | PrefilterDecoder | FilterDecoder | ProgramDecoder"
+
+
+class Decoders:
+    """The decoders of one file's records, by the number of their format; made when the first record needs them."""
+
+    def __init__(self, plan: ReadPlan, name: str) -> None:
+        """
+        Args:
+            name: of the file.
+        """
+        self._plan, self._name = plan, name
+        self._converters: dict[int, AnyConverter | Rejection] = {}
+        self._decoders: dict[tuple[int, ...], AnyDecoder] = {}
+        self._shared: SharedPlans | None = None
+        self.is_ordered = plan.selection.request is not None and plan.selection.request.ordered
+        given = (one.programs.statics for one in plan.converters.values() if not isinstance(one, Converter | Rejection))
+        self._state: Statics = next((statics for statics in given if statics is not None), {})
+
+    def find(self, number: int, form: Format) -> AnyDecoder | Rejection:
+        """The decoder of a format, which other formats may share. Raises what `compile_converter` raises."""
+        converter = self._converters.get(number)
+        if converter is None:
+            converter = self._converters[number] = self._converter(form)
+        if isinstance(converter, Rejection):
+            return converter
+        stages = self._plan.prefilters.get(form.id, ()) if converter is self._plan.converters.get(form.id) else ()
+        key = (*_key(converter), *(id(stage.compiled) for stage in stages))
+        decoder = self._decoders.get(key)
+        if decoder is None:
+            if isinstance(converter, Converter):
+                decoder = PrefilterDecoder(stages, converter.decoder()) if stages else converter.decoder()
+            else:
+                decoder = converter.decoder(self._plan.limits.most_bytes)
+            self._decoders[key] = decoder
+        return decoder
+
+    def rejection(self, number: int) -> Rejection | None:
+        """Why records of a format reach no wanted type; None if they do, or none has been met."""
+        converter = self._converters.get(number)
+        return converter if isinstance(converter, Rejection) else None
+
+    def plan(self, number: int) -> Plan | None:
+        """The plan that decodes records of a format; None if programs read them, or none has been met."""
+        converter = self._converters.get(number)
+        return converter.plan if isinstance(converter, Converter) else None
+
+    def route(self, number: int) -> str | None:
+        """How records of a format are read; None if none has been."""
+        converter = self._converters.get(number)
+        return None if converter is None or isinstance(converter, Rejection) else converter.route
+
+    def target(self, number: int) -> str | None:
+        """The wanted type that records of a format reach; None if none has been read, or none is wanted by name."""
+        converter = self._converters.get(number)
+        return None if converter is None or isinstance(converter, Rejection) else converter.target
+
+    def _converter(self, form: Format) -> AnyConverter | Rejection:
+        plan, selection = self._plan, self._plan.selection
+        converter = plan.converters.get(form.id)
+        # Only IDs of version 2 are hashes: other IDs may mean different formats in two files.
+        if converter is None or (not isinstance(converter, Rejection) and converter.format != form):
+            if selection.query:
+                warn_of_new_columns(
+                    selection.query,
+                    self._name,
+                    form,
+                    selection.reader_schema,
+                    selection.presentation,
+                    selection.aliases,
+                )
+            self._shared = self._shared or plan_to_shared(plan)
+            self._plan = plan = with_units(plan, [form])
+            converter = compile_converter(plan, form, self._shared, fused=False)
+        if isinstance(converter, Rejection | Converter):
+            return converter
+        if self.is_ordered and converter.programs.statics is None:
+            # One state for records of all formats.
+            converter = with_state(converter, self._state)
+        return converter
+
+
+def _key(converter: AnyConverter) -> tuple[int, ...]:
+    """The identities of everything that decides how records are decoded: equal for formats that share a decoder."""
+    if isinstance(converter, Converter):
+        return (id(converter.compiled),)
+    programs, inner = converter.programs, getattr(converter, "inner", None)
+    if inner is None or programs.initial or programs.statics is not None:
+        return (id(converter),)
+    parts = programs.program, programs.names, programs.texts, programs.blocks, programs.samples
+    return (*map(id, parts), *_key(inner))

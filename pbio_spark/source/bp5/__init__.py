@@ -1,4 +1,0 @@
-"""The Spark data source "bp5".
-
-datasource  `Bp5DataSource`, which Spark calls
-"""

@@ -1,0 +1,20 @@
+"""The Spark data sources "pbio" and "bp5".
+
+session          a Spark that finds this package
+datasource       `PbioDataSource`, which Spark calls
+compat           everything that differs between the versions of Spark
+doctor           checks of Java, Spark, the workers' Python and the adapter
+table            what it shares with the source "bp5"
+adapter          the optional JVM adapter, for pushdown
+hadoop           Hadoop's settings without the adapter
+reader           reading files, channels or BP5 folders as a batch
+overwrite_guard  the files that a query reads, so that it cannot overwrite them
+stream           reading files, channels or BP5 folders as a stream
+writer           writing a folder
+channel_writer   writing channels
+bp5              the data source "bp5", for ADIOS2's BP5 folders
+arrow            Spark's schemas -> Arrow's
+dispatch         hands rows to the reader that they match best
+gc_freeze        avoids additional garbage collection in Spark's workers
+errors           errors whose text begins with the reason, even through Spark
+"""

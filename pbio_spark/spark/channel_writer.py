@@ -1,0 +1,271 @@
+"""Writing to channels: tasks write data files, and the driver publishes them in one commit.
+
+The driver prepares what tasks need and refuses what can be refused there. It compiles encoders and derivations, so
+tasks neither compile nor open the log. A task that fails removes its files; if its job fails, the abort removes the
+files of the other tasks; `vacuum` finds the rest.
+
+A stream's batch is identified by its query's ID and its number, which come from the checkpoint: a batch that is retried
+after its commit is not published again. If a batch of that number was published with other events, the checkpoint does
+not belong to that batch, and it is unknown which of the events are in the space.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+
+import pyarrow as pa
+from cachetools import LRUCache
+from pyspark import TaskContext
+from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
+
+from pbio_spark.channels import (
+    ChannelInfo,
+    ChannelSpace,
+    Columns,
+    Data,
+    Deriver,
+    Packed,
+    Preparer,
+    Source,
+    State,
+    Submission,
+    TaskWriter,
+    remove_files,
+    seconds_to_wait,
+    stored_format,
+    wait_for_subscribers,
+)
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.written import with_schema
+from pbio_spark.options.options import Options, machine_of, nulls_of, options_to_key
+from pbio_spark.spark.compat import DataSourceStreamArrowWriter
+from pbio_spark.spark.errors import says_reason_first
+from pbio_spark.storage.locations import arguments_of
+from pbio_spark.tables.query.naming import find_format
+
+log = logging.getLogger("pbio_spark.source")
+
+
+_KEPT = 16
+"""How many channel spaces, writers for tasks and refusals a driver's process caches: Spark makes a new writer for
+every micro-batch, and another for its commit."""
+_spaces: LRUCache[tuple[str, str], ChannelSpace] = LRUCache(_KEPT)
+_task_writers: LRUCache[object, TaskWriter] = LRUCache(_KEPT)
+_refusals: LRUCache[tuple[str, int, str], bool] = LRUCache(_KEPT)
+
+
+@dataclass(frozen=True, slots=True)
+class TaskEvents(WriterCommitMessage):
+    """The result of one task.
+
+    Attributes:
+        space: the ID of the channel space that it wrote to.
+        query: the ID of the stream; None in batches.
+        packed: its data files.
+    """
+
+    space: str
+    query: str | None
+    packed: tuple[Packed, ...]
+
+
+class _Writer:
+    """Publishes batches of one schema. Created on the driver; a copy writes in each task."""
+
+    def __init__(self, root: str, options: Options, schema: pa.Schema, overwrite: bool) -> None:
+        """
+        Raises:
+            PbioError: PBIO_NO_SPACE, PBIO_UNKNOWN_CHANNEL, PBIO_REJECTED, and what else `Preparer.prepare` raises that
+                can be known without rows; PBIO_BAD_OPTION for an overwrite, and for contradictory options;
+                PBIO_UNKNOWN_FORMAT and what `evolve` raises for transforms.
+        """
+        if overwrite:
+            raise PbioError(
+                "PBIO_BAD_OPTION",
+                "events of a channel cannot be overwritten: its log only grows",
+                file=root,
+                hint='mode("append"); `keep` and vacuum remove old events',
+            )
+        self.root = root
+        self.schema = schema
+        self._fail_on_loss = options.fail_on_data_loss
+        self._has_number = True
+        self._seconds = seconds_to_wait(options.delivery, options.sync_timeout)
+        space = _opened(root)
+        self._space = space.id
+        self._folder = space.folder
+        try:
+            with space.history.lock:
+                state = space.history.catch_up()
+                named = None if options.channel is None else state.named(options.channel).check_durable()
+                fixed = named if options.channel_column is None else None
+                self._state = state.file_index(None if fixed is None else fixed.id)
+            infos = _channels(self._state) if fixed is None else [fixed]
+            self._tasks = _task_writer(space, options, schema, infos)
+            self._tasks.warm(self._state, infos)
+        except PbioError as error:
+            raise error.at(file=root) from None
+
+    def write(self, iterator: Iterator[pa.RecordBatch]) -> TaskEvents:
+        context = TaskContext.get()
+        assert context is not None
+        batches = (with_schema(batch, self.schema) for batch in iterator)
+        packed = self._tasks.write(batches, self._state, context.partitionId(), is_numbered=self._has_number)
+        return TaskEvents(self._space, context.getLocalProperty("sql.streaming.queryId"), tuple(packed))
+
+    def _publish(self, messages: Sequence[WriterCommitMessage | None], transaction: tuple[str, int] | None) -> None:
+        """Publish what tasks wrote, if anything.
+
+        Raises what `Publisher.publish` and `wait_for_subscribers` raise, and PBIO_NO_SPACE.
+        """
+        packed = _packed(messages)
+        if not packed:
+            return
+        space = _opened(self.root)
+        if {message.space for message in messages if isinstance(message, TaskEvents)} != {space.id}:
+            raise PbioError(
+                "PBIO_NO_SPACE",
+                "the channel space was replaced since the write began",
+                file=self.root,
+                hint="write again: nothing was published",
+            )
+        _check_shared(space, packed)
+        published = replace(space.publisher, deriver=self._tasks.deriver).publish(
+            packed, transaction, fail_on_loss=self._fail_on_loss, is_gapless=isinstance(self, ChannelStreamWriter)
+        )
+        self._warn_of_refusals(space, published.version)
+        if published.known and not published.events:
+            # A retried batch ends here, too; but a producer that restarts at 0 would mistake this for success.
+            reason = "the transaction, or the sequence numbers of the producers, are not above the last ones"
+            log.warning("%s: all %d events had been published before: %s", self.root, published.known, reason)
+        elif published.known:
+            log.info("%s: %d of the events had been published before", self.root, published.known)
+        if self._seconds is not None:
+            channels = {channel for one in packed for channel in one.own.rows["channel"].tolist()}
+            wait_for_subscribers(space.folder, space.history, channels, published.version, self._seconds)
+
+    def _warn_of_refusals(self, space: ChannelSpace, version: int | None) -> None:
+        """Warn which derived channels lack the events of a commit, and why; once for each reason."""
+        entry = None if version is None else space.history.entry(version)
+        refused = entry.change.refused if entry is not None and isinstance(entry.change, Data) else ()
+        for channel, reason in refused:
+            if _refusals.get((self.root, channel, reason)):
+                continue
+            _refusals[self.root, channel, reason] = True
+            info = space.history.state.channels.get(channel)
+            name = channel if info is None else repr(info.name)
+            log.warning("%s: the events of channel %s are not derived: %s", self.root, name, reason)
+
+    def _discard(self, messages: Sequence[WriterCommitMessage | None]) -> None:
+        """Remove the files of a job that failed before its commit; later they may already be published."""
+        if None in messages:
+            remove_files(self._folder, [one.file for one in _packed(messages)])
+
+
+@says_reason_first
+class ChannelWriter(_Writer, DataSourceArrowWriter):
+    """`df.write`: one commit for all rows."""
+
+    def __init__(self, root: str, options: Options, schema: pa.Schema, overwrite: bool) -> None:
+        super().__init__(root, options, schema, overwrite)
+        name, number = options.txn_app_id, options.txn_version
+        self._transaction = None if name is None or number is None else (name, number)
+        self._has_number = self._transaction is not None
+
+    def commit(self, messages: Sequence[WriterCommitMessage | None]) -> None:
+        self._publish(messages, self._transaction)
+
+    def abort(self, messages: Sequence[WriterCommitMessage | None]) -> None:
+        self._discard(messages)
+
+
+@says_reason_first
+class ChannelStreamWriter(_Writer, DataSourceStreamArrowWriter):
+    """`df.writeStream`: one commit for each micro-batch that has rows."""
+
+    def __init__(self, root: str, options: Options, schema: pa.Schema, overwrite: bool) -> None:
+        """Raises what `_Writer` raises; PBIO_BAD_OPTION for outputMode("complete"), an overwrite to Spark."""
+        if overwrite:
+            raise PbioError(
+                "PBIO_BAD_OPTION",
+                'a channel cannot take outputMode("complete"), which replaces all rows: its log only grows',
+                file=root,
+                hint='use outputMode("append"), with withWatermark for an aggregation, or publish in foreachBatch',
+            )
+        super().__init__(root, options, schema, overwrite)
+
+    def commit(self, messages: Sequence[WriterCommitMessage | None], batch_id: int) -> None:
+        queries = [message.query for message in messages if isinstance(message, TaskEvents)]
+        if queries:
+            assert queries[0] is not None
+            self._publish(messages, (queries[0], batch_id))
+
+    def abort(self, messages: Sequence[WriterCommitMessage | None], batch_id: int) -> None:
+        self._discard(messages)
+
+
+def _check_shared(space: ChannelSpace, packed: Iterable[Packed]) -> None:
+    """Raise PBIO_PATH_NOT_FOUND if a task wrote to a disk of its own: a commit of that file would stop readers."""
+    for one in packed if space.folder.is_local else ():
+        if space.folder.size(one.file.path) is None:
+            raise PbioError(
+                "PBIO_PATH_NOT_FOUND",
+                "the driver does not see a file that a task wrote, so nothing was published",
+                file=space.folder.path(one.file.path),
+                hint="mount the space under the same path on the driver and all executors, or keep it in a bucket",
+            )
+
+
+def _packed(messages: Iterable[WriterCommitMessage | None]) -> list[Packed]:
+    return [one for message in messages if isinstance(message, TaskEvents) for one in message.packed]
+
+
+def _opened(root: str) -> ChannelSpace:
+    """A channel space, which this process may already have open. Raises what `ChannelSpace.open` raises."""
+    key = root, repr(arguments_of(root))
+    space = _spaces.get(key)
+    if space is None or not space.is_there:
+        space = _spaces[key] = ChannelSpace.open(root)
+    return space
+
+
+def _channels(state: State) -> list[ChannelInfo]:
+    """One channel of each type, and channels with derived ones, the most recently used first."""
+    latest = sorted(state.channels.values(), key=lambda info: info.last)
+    of_type, parents = {info.format: info for info in latest}, state.parents
+    return [info for info in reversed(latest) if info.id in parents or of_type[info.format] is info]
+
+
+def _task_writer(space: ChannelSpace, options: Options, schema: pa.Schema, infos: Sequence[ChannelInfo]) -> TaskWriter:
+    """The writer for some options and columns, possibly from the cache."""
+    key = space, schema, options_to_key(replace(options, txn_version=None))
+    if key not in _task_writers:
+        transforms = tuple(
+            (find_format(target, options, _targets(target, space, infos)), program)
+            for _, target, program in options.transforms
+        )
+        nulls = None if options.nulls is None else nulls_of(options)
+        preparer = Preparer(
+            space.formats,
+            machine=machine_of(options),
+            transforms=transforms,
+            nulls=nulls,
+            null_value=options.null_value,
+        )
+        deriver = Deriver(space.formats, Source(services=options.services))
+        publisher = replace(space.publisher, deriver=deriver, has_timer=False)  # workers outlive their queries
+        columns = Columns(
+            options.channel_column, options.producer_column, options.sequence_column, options.event_time_column
+        )
+        submission = Submission(options.channel, schema.empty_table(), producer=options.producer, columns=columns)
+        _task_writers[key] = TaskWriter(publisher, preparer, submission)
+    return _task_writers[key]
+
+
+def _targets(said: str, space: ChannelSpace, infos: Sequence[ChannelInfo]) -> Iterable[Format]:
+    """The formats in which a transform's type is searched: first those of the channels, then all."""
+    own = [stored_format(info.format, space.formats) for info in infos]
+    return own if any(said in (form.name, form.id.hex()) for form in own) else space.formats

@@ -1,0 +1,76 @@
+"""Checks of what Spark needs on this machine. Each returns what it found, or raises a PbioError with the remedy."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import zipfile
+
+from pbio_spark.errors import PbioError
+from pbio_spark.extras import require
+
+JAVA = 17
+
+_IN_WORKER = """
+import sys
+print("%d.%d" % sys.version_info[:2], flush=True)
+import numba, pandas, pyarrow, pbio_spark
+"""
+
+
+def check_java() -> str:
+    java = os.path.join(home, "bin", "java") if (home := os.environ.get("JAVA_HOME")) else "java"
+    hint = f"install Java {JAVA} or later, and set JAVA_HOME to its folder"
+    found = re.search(r'version "((?:1\.)?(\d+)[^"]*)"', _run([java, "-version"], hint).stderr)
+    if found is None or int(found[2]) < JAVA:
+        raise _lacks(f"{java} is Java {found[1]}" if found else f"{java} does not say its version", hint)
+    return f"{found[1]}, {java}"
+
+
+def check_spark() -> str:
+    version: str = require("pyspark", "spark").__version__
+    from pbio_spark.spark.compat import LACKING
+
+    return f"{version}, {LACKING}" if LACKING else version
+
+
+def check_workers() -> str:
+    """The Python that Spark starts, unless `spark_session` or `spark.pyspark.python` names another."""
+    python = os.environ.get("PYSPARK_PYTHON", "python3")
+    hint = f"export PYSPARK_PYTHON={sys.executable}, or start the program's session with pbio_spark.spark_session()"
+    ran, own = _run([python, "-c", _IN_WORKER], hint), "{}.{}".format(*sys.version_info)
+    if (version := ran.stdout.strip()) and version != own:
+        raise PbioError("PBIO_OTHER_PYTHON", f"{python} is Python {version}, and this is {own}", hint=hint)
+    if ran.returncode or not version:
+        why = ran.stderr.strip().rpartition("\n")[2]
+        raise PbioError("PBIO_OTHER_PYTHON", f"{python} cannot run the package: {why}", hint=hint)
+    return f"Python {version}, {python}"
+
+
+def check_adapter() -> str:
+    require("pyspark", "spark")
+    from pbio_spark.spark.adapter.jar import adapter_jar, installed_jar
+
+    with zipfile.ZipFile(jar := adapter_jar()) as archive:
+        is_columnar = any(name.endswith("/Columnar.class") for name in archive.namelist())
+    installed = installed_jar()
+    if installed.exists() and installed.read_bytes() != jar.read_bytes():
+        raise _lacks(f"{installed} is for another release of Spark or of this package", "run `pbio jar --install`")
+    place = f"installed as {installed}" if installed.exists() else str(jar)
+    return place if is_columnar else f"{place}, which reads rows instead of columns on this Spark"
+
+
+def _run(command: list[str], hint: str) -> subprocess.CompletedProcess[str]:
+    """Run a program in an empty folder, as executors do."""
+    try:
+        with tempfile.TemporaryDirectory() as folder:
+            return subprocess.run(command, cwd=folder, capture_output=True, text=True, errors="replace", check=False)
+    except OSError as error:
+        raise _lacks(f"cannot run {command[0]}: {error.strerror}", hint) from None
+
+
+def _lacks(reason: str, hint: str) -> PbioError:
+    return PbioError("PBIO_BAD_SETUP", reason, hint=hint)

@@ -1,0 +1,159 @@
+"""A Spark session whose processes run this Python, whether or not its environment is active; and its JVM adapter."""
+
+from __future__ import annotations
+
+import logging
+import os
+import shutil
+import sys
+from pathlib import Path
+from typing import Any
+from weakref import WeakKeyDictionary
+
+import pyspark
+from pyspark import SparkContext
+from pyspark.errors import PySparkException
+from pyspark.sql import SparkSession
+
+from pbio_spark.errors import PbioError
+from pbio_spark.spark.adapter.jar import adapter_jar
+from pbio_spark.spark.hadoop import session_settings
+
+VARIABLE = "PYSPARK_PYTHON"
+ADAPTER = "spark.pbio.adapter.enabled"
+
+LIMIT, NO_LIMIT = "spark.sql.execution.arrow.maxBytesPerBatch", str(2**31 - 1)
+"""Unless this is set, Spark recomputes the size of its batch for every row: up to half the time of a write."""
+
+REDACTED, _STORAGE = "spark.sql.redaction.options.regex", r"(?i)^(option\.)?storage(\.|$)"
+"""The options whose values Spark hides from its plans."""
+
+log = logging.getLogger("pbio_spark.source")
+_registered = WeakKeyDictionary[SparkSession, bool]()
+_settings = WeakKeyDictionary[SparkSession, dict[str, str]]()
+
+
+def spark_session(builder: SparkSession.Builder | None = None) -> SparkSession:
+    """The session of `builder`, by default of `SparkSession.builder`, with Python processes that find this package.
+
+    Spark starts its Python processes with `$PYSPARK_PYTHON`, else the first `python3` on the PATH, which has the
+    package only while its environment is active. This sets the variable to the running Python, unless it is set.
+
+    Unless the session has `spark.sql.execution.arrow.maxBytesPerBatch`, it is set to its greatest value, which makes
+    writes 1.3 to 2.5 times as fast (docs/spark/performance.md). The JVM adapter is switched on, as by `register`.
+
+    Raises PBIO_BAD_OPTION if given anything but a builder; PBIO_OTHER_PYTHON if Spark's JVM is already running and
+    starts another Python.
+    """
+    if builder is not None and not hasattr(builder, "getOrCreate"):
+        reason = f"expected a builder of sessions, not {type(builder).__name__}"
+        raise PbioError("PBIO_BAD_OPTION", reason, hint="spark_session(SparkSession.builder.appName('name'))")
+    if VARIABLE not in os.environ:
+        if SparkContext._gateway is not None:
+            _check(shutil.which("python3"))
+        os.environ[VARIABLE] = sys.executable
+    session = (builder or SparkSession.builder).getOrCreate()
+    if LIMIT not in session.conf.getAll:
+        session.conf.set(LIMIT, NO_LIMIT)
+    register(session)
+    return session
+
+
+def register(spark: SparkSession) -> bool:
+    """Switch the JVM adapter on, through which Spark pushes columns, filters, limits and counts down to the sources.
+
+    Returns whether it is on. It stays off if `spark.pbio.adapter.enabled` is false, and with a warning if it does not
+    fit this Spark. Queries give the same answers without it (docs/spark/pushdown.md).
+    Either way the sources get Hadoop's settings, and plans hide the options `storage.*` (docs/spark/storage.md).
+    It also registers the sources if Spark has not found them, as with `--py-files`.
+
+    Raises PBIO_BAD_OPTION if given anything but a session.
+    """
+    if not hasattr(spark, "readStream"):
+        reason = f"expected a Spark session, not {type(spark).__name__}"
+        raise PbioError("PBIO_BAD_OPTION", reason, hint="register(SparkSession.builder.getOrCreate())")
+    if ".connect." not in type(spark).__module__:
+        _add_sources(spark)
+    if _STORAGE not in (redacted := spark.conf.get(REDACTED)):
+        spark.conf.set(REDACTED, f"{redacted}|{_STORAGE}")
+    is_wanted = spark.conf.get(ADAPTER, "true").lower() != "false"
+    if is_wanted and spark not in _registered:
+        _registered[spark] = _add_jar(spark)
+    if is_wanted and _registered[spark]:
+        return True
+    _register_settings(spark)
+    return False
+
+
+def _register_settings(spark: SparkSession) -> None:
+    """Without the adapter, Hadoop's settings reach the sources only as part of their classes."""
+    settings = session_settings(spark)
+    if settings != _settings.get(spark, {}):
+        from pbio_spark.spark.bp5 import Bp5DataSource
+        from pbio_spark.spark.datasource import PbioDataSource
+
+        try:
+            for source in (PbioDataSource, Bp5DataSource):
+                spark.dataSource.register(type(source.__name__, (source,), {"hadoop": settings}))
+        except PySparkException as error:
+            log.warning("the sources do not see Hadoop's settings of this session; use options storage.*: %s", error)
+        _settings[spark] = settings
+
+
+def _add_sources(spark: SparkSession) -> None:
+    """Register the sources that Spark's own search has missed: it does not look into the files of `--py-files`.
+
+    `spark.dataSource.register` would refuse their names once the JVM has the adapter.
+    """
+    from pyspark.sql.udf import _wrap_function
+
+    from pbio_spark.spark.bp5 import Bp5DataSource
+    from pbio_spark.spark.datasource import PbioDataSource
+
+    # On the driver, a stream's processes look for those files in the wrong folder; a full path leads them to the zip.
+    archive, includes = getattr(sys.modules[__name__].__loader__, "archive", None), spark.sparkContext._python_includes
+    if archive is not None and (full := os.path.abspath(archive)) not in includes:
+        includes.insert(0, full)
+    known = spark._jsparkSession.sessionState().dataSourceManager()
+    in_jvm = spark._jvm.org.apache.spark.sql.execution.datasources.v2.python.UserDefinedPythonDataSource
+    for source in (PbioDataSource, Bp5DataSource):
+        if not known.dataSourceExists(source.name()):
+            known.registerDataSource(source.name(), in_jvm(_wrap_function(spark.sparkContext, source)))
+
+
+def _add_jar(spark: SparkSession) -> bool:
+    try:
+        if spark.version.split(".")[:2] != pyspark.__version__.split(".")[:2]:
+            reason = f"this is PySpark {pyspark.__version__}, but the server runs Spark {spark.version}"
+            raise PbioError("PBIO_NO_ADAPTER", reason, hint="run `pbio jar` there, and add the jar to spark.jars")
+        jar = adapter_jar()
+        if ".connect." in type(spark).__module__:
+            spark.addArtifact(str(jar))
+        else:
+            _add_for_all_threads(spark._jvm, jar)
+            spark.sql(f'ADD JAR "{jar.as_uri()}"')
+    except (PbioError, PySparkException) as error:
+        log.warning("the JVM adapter is off, so Spark pushes nothing down: %s", error)
+        return False
+    return True
+
+
+def _add_for_all_threads(jvm: Any, jar: Path) -> None:
+    """`ADD JAR` changes the class loader of its own thread only; that of `spark-submit` is above all threads'."""
+    mutable = jvm.java.lang.Class.forName("org.apache.spark.util.MutableURLClassLoader")
+    loader, outermost = jvm.java.lang.Thread.currentThread().getContextClassLoader(), None
+    while loader is not None:
+        outermost = loader if mutable.isInstance(loader) else outermost
+        loader = loader.getParent()
+    if outermost is not None:
+        outermost.addURL(jvm.java.net.URL(jar.as_uri()))
+
+
+def _check(python: str | None) -> None:
+    """The JVM keeps the environment that it was started in."""
+    if python is None or Path(python).parent != Path(sys.executable).parent:
+        raise PbioError(
+            "PBIO_OTHER_PYTHON",
+            f"Spark is already running and starts its Python processes as {python or 'python3'}, not {sys.executable}",
+            hint=f"call spark_session() before anything else starts Spark, or set {VARIABLE} before the program starts",
+        )

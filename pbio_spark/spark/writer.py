@@ -1,0 +1,49 @@
+"""Writing a folder of files: the class that Spark calls."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+import pyarrow as pa
+from pyspark import TaskContext
+from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
+
+from pbio_spark.formats.arrow.written import with_schema
+from pbio_spark.options.options import Options
+from pbio_spark.pushdown.predicates import Predicate
+from pbio_spark.spark.errors import says_reason_first
+from pbio_spark.spark.overwrite_guard import files_read
+from pbio_spark.tables.write.job import TaskOutput, WriteJob
+
+OVERWRITES = "spark.sql.sources.partitionOverwriteMode"
+
+
+@dataclass(frozen=True)
+class TaskMessage(TaskOutput, WriterCommitMessage):
+    """The result of one task, in the class that Spark demands."""
+
+
+@says_reason_first
+class PbioWriter(DataSourceArrowWriter):
+    """Created on the driver; a copy writes in each task. Raises what `WriteJob` raises."""
+
+    def __init__(
+        self, path: str, options: Options, schema: pa.Schema, overwrite: bool, replaced: Predicate | None = None
+    ) -> None:
+        self.job = WriteJob(path, options, schema, overwrite, replaced)
+        self._schema = schema
+
+    def write(self, iterator: Iterator[pa.RecordBatch]) -> TaskMessage:
+        context = TaskContext.get()
+        assert context is not None
+        batches = (with_schema(batch, self._schema) for batch in iterator)
+        files = self.job.write(batches, context.partitionId(), context.taskAttemptId())
+        read = files_read(self.job.path) if self.job.overwrite else ()
+        return TaskMessage(files, context.getLocalProperty(OVERWRITES), read)
+
+    def commit(self, messages: Sequence[WriterCommitMessage | None]) -> None:
+        self.job.commit([message for message in messages if isinstance(message, TaskMessage)])
+
+    def abort(self, messages: Sequence[WriterCommitMessage | None]) -> None:
+        self.job.abort()

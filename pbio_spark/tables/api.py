@@ -1,0 +1,143 @@
+"""Files without Spark: their records as rows and tables, with the options of the Spark data source.
+
+    read          files -> rows, one by one
+    read_batches  files -> Arrow batches of one schema
+    read_arrow    files -> one Arrow table
+    read_formats  files -> the formats that they describe
+
+These work like the data source: every version and machine becomes one schema, MaxMatch and E-code included. Options
+have the same names and values as in Spark (docs/reference/options.md). A value may also be an object instead of text: a
+number, a record type, a list, a dict.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, TypeAlias
+
+import pyarrow as pa
+
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.keywords import check_storage_options
+from pbio_spark.options.from_python import options_of, options_to_strings
+from pbio_spark.options.options import Scope
+from pbio_spark.options.parse import locations_of
+from pbio_spark.pushdown.pruning import Pushdown, chosen
+from pbio_spark.storage.settings import with_options
+from pbio_spark.tables.files.indexing import paths_to_formats
+from pbio_spark.tables.files.planning import files_to_read, plan_partitions, scan_files, scan_to_schema
+from pbio_spark.tables.files.splits import read_splits, scan_to_plan
+from pbio_spark.tables.python_rows import batches_to_rows
+
+Path: TypeAlias = "str | os.PathLike[str]"
+_SUBSCRIBE = "pbio_spark.ChannelSpace.open(path).channel(name).subscribe(...) reads the events of a channel"
+
+
+def read(paths: Path | Sequence[Path], **options: Any) -> Iterator[dict[str, Any]]:
+    """The records of files, one by one, as dicts of Python values.
+
+    Args:
+        paths: files, folders or globs, or several of them.
+        options: as for `read_batches`, including `schema` and `columns`.
+
+    Raises what `read_batches` raises; PBIO_BAD_VALUE for a date or a time outside the years 1 to 9999, which Python
+    cannot represent. Under DROPMALFORMED such a record is left out, under PERMISSIVE its column is null; `read_arrow`
+    keeps it.
+
+    >>> import tempfile, pbio_spark as pbio
+    >>> path = tempfile.mkdtemp() + "/loads.ffs"
+    >>> with pbio.open_writer(path, {"Load": {"host": "string", "load": "float64"}}) as loads:
+    ...     loads.write({"host": "a", "load": 0.5})
+    >>> list(pbio.read(path))
+    [{'host': 'a', 'load': 0.5}]
+    """
+    yield from batches_to_rows(lambda **more: read_batches(paths, **{**options, **more}), options)
+
+
+def read_arrow(paths: Path | Sequence[Path], **options: Any) -> pa.Table:
+    """The records of files as one Arrow table. Takes and raises what `read_batches` does."""
+    return read_batches(paths, **options).read_all()
+
+
+def read_batches(
+    paths: Path | Sequence[Path],
+    *,
+    schema: pa.Schema | None = None,
+    columns: Iterable[str] | None = None,
+    **options: Any,
+) -> pa.RecordBatchReader:
+    """The records of files as Arrow batches of one schema. Only one batch at a time is in memory.
+
+    Args:
+        paths: files, folders or globs, or several of them.
+        schema: the wanted columns with their types, as with `.schema(...)` in Spark.
+        columns: the names of the wanted columns, which keep their types; `a.b` is a part of a structure.
+        options: reading options of the data source, such as `predicate`, `filter`, `readerFormat` and `mode`.
+
+    Raises:
+        PbioError: PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNKNOWN_COLUMN, PBIO_PATH_NOT_FOUND, PBIO_SEVERAL_FORMATS,
+            PBIO_UNFILLED and the other planning errors at once; errors of records when their batch is read.
+    """
+    listed = listed_paths(paths)
+    parsed = options_of(options, Scope.READ, ("schema", "columns"), listed[0])
+    listed = locations_of(listed, options_to_strings(options))
+    if parsed.reads_channels:
+        raise PbioError("PBIO_BAD_OPTION", "channels are not files", file=listed[0], hint=_SUBSCRIBE)
+    if schema is not None and columns is not None:
+        raise PbioError("PBIO_BAD_OPTION", "schema and columns exclude each other", hint="give one of them")
+    if schema is not None and not isinstance(schema, pa.Schema):
+        reason = f"schema is a {type(schema).__name__}, not a pyarrow.Schema"
+        raise PbioError("PBIO_BAD_OPTION", reason, hint="name the columns alone with columns=[...]")
+    try:
+        scan = scan_files(files_to_read(listed, parsed), parsed, schema)
+    except PbioError as error:
+        if error.code == "PBIO_CHANNEL_SPACE":
+            error.hint = _SUBSCRIBE
+        raise
+    table = scan_to_schema(scan) if schema is None else schema
+    pushdown = None if columns is None else Pushdown(chosen(table, _names(columns)))
+    plan = scan_to_plan(scan, table, is_projection=schema is not None, pushdown=pushdown)
+    partitions = plan_partitions(scan.files, scan.file_indexes, parsed, plan)
+    batches = read_splits(plan, [split for splits in partitions for split in splits], parsed)
+    return pa.RecordBatchReader.from_batches(plan.schema, batches)
+
+
+def read_formats(paths: Path | Sequence[Path], **storage_options: Any) -> list[Format]:
+    """The formats that files describe, in the order of their appearance.
+
+    Args:
+        storage_options: arguments for fsspec, or options `storage.*`.
+
+    Raises PBIO_PATH_NOT_FOUND, PBIO_NOT_FFS, PBIO_BAD_OPTION.
+    """
+    listed = listed_paths(paths)
+    check_storage_options(storage_options, (), is_local=not any("://" in path for path in listed))
+    return list(paths_to_formats([with_options(path, storage_options) for path in listed]))
+
+
+def _kind(value: object) -> str:
+    return type(value).__name__
+
+
+def listed_paths(paths: Path | Sequence[Path]) -> tuple[str, ...]:
+    """One path or several, as text. Raises PBIO_BAD_PATH, PBIO_NO_PATH."""
+    found: list[Any] = [paths]
+    if isinstance(paths, Iterable) and not isinstance(paths, str | bytes | os.PathLike) and not hasattr(paths, "read"):
+        found = list(paths)
+    for path in found:
+        if not isinstance(path, str | os.PathLike):
+            hint = "give the path of the file: file.name" if hasattr(path, "read") else "give a str or a Path"
+            raise PbioError("PBIO_BAD_PATH", f"a path cannot be of type {type(path).__name__}", hint=hint)
+    if not found:
+        raise PbioError("PBIO_NO_PATH", "no path was given", hint="name a file or a folder")
+    return tuple(os.fspath(path) for path in found)
+
+
+def _names(columns: Iterable[str]) -> list[str]:
+    if isinstance(columns, str):
+        raise PbioError("PBIO_BAD_OPTION", "columns is a string", hint=f"give a list: [{columns!r}]")
+    if not isinstance(columns, Iterable):
+        raise PbioError("PBIO_BAD_OPTION", f"columns cannot be a {_kind(columns)}", hint="give a list of names")
+    return list(map(str, columns))

@@ -1,0 +1,152 @@
+"""Reading channels as a stream."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any
+
+import pyarrow as pa
+
+from pbio_spark.channels import ANONYMOUS, LogOffset, Position, StreamSubscriber, json_to_offset, offset_to_json
+from pbio_spark.errors import PbioError
+from pbio_spark.options.options import Options
+from pbio_spark.storage.backoff import Backoff
+from pbio_spark.tables.base import Follower, Offset, Task, TriggerLimits
+from pbio_spark.tables.channels.log import ChannelLog
+from pbio_spark.tables.channels.plan import ChannelPlanner, read_stretches
+
+LONGEST_PAUSE = 0.5
+"""The longest wait, in seconds, between checks for the next commit, where each takes a request to a server."""
+
+
+READER = "reader"
+"""The key, in an offset, of the name under which sources know a query with code."""
+
+
+class ChannelFollower(Follower):
+    """Plans the batches of a stream of channels; the first call opens the log."""
+
+    def __init__(
+        self, root: str, options: Options, schema: pa.Schema, *, is_projection: bool, attached: Callable[[], None]
+    ) -> None:
+        """
+        Args:
+            is_projection: the user named the columns.
+            attached: called once sources run the code of the stream, from when on `close` matters.
+        """
+        self._root = root
+        self._options = options
+        self.limits = TriggerLimits(options.max_records_per_trigger, options.max_bytes_per_trigger)
+        self._schema = schema
+        self._is_projection = is_projection
+        self._opened: tuple[ChannelLog, ChannelPlanner, StreamSubscriber | None] | None = None
+        self._attached = attached
+        self._is_bounded = False
+        self._end: Position | None = None
+        self._backoff, self._pause = Backoff(0.01, LONGEST_PAUSE), 0.0
+        self._made: Offset | None = None
+        self._has_moved = False
+
+    def _open(
+        self, said: Mapping[str, Any] | None = None
+    ) -> tuple[ChannelLog, ChannelPlanner, StreamSubscriber | None]:
+        """The log; `said` is the offset at which the first batch of a run begins, if the query ran before."""
+        if self._opened is None:
+            reader = said.get(READER) if isinstance(said, Mapping) else None  # it may be of another source
+            if reader is not None and not str(reader).startswith(ANONYMOUS):
+                raise PbioError(
+                    "PBIO_BAD_OFFSET",
+                    f"the checkpoint's offset names the reader {str(reader)[:80]!r}",
+                    hint="the checkpoint belongs to another query; start with a new one",
+                )
+            log, name = ChannelLog(self._root, self._options, reader), self._options.subscriber
+            try:
+                planner = ChannelPlanner(log, self._options, self._schema, is_projection=self._is_projection)
+                planner.check_types()
+            except BaseException:
+                if log.eager is not None and log.eager.is_new:
+                    log.eager.leave()
+                raise
+            self._opened = log, planner, None if name is None else StreamSubscriber(name, log.space.folder, log)
+            if self._is_bounded:
+                self._end = log.now()
+            if log.eager is not None:
+                self._attached()
+        return self._opened
+
+    def _to_json(self, offset: LogOffset) -> Offset:
+        """An offset, with the name under which sources know the query, so that it is recognised by its checkpoint."""
+        log, *_ = self._open()
+        made = offset_to_json(offset, log.space.id)
+        if log.eager is not None and log.eager.is_anonymous:
+            made[READER] = log.eager.name
+        return made
+
+    def _resumed(self, said: Mapping[str, Any]) -> LogOffset:
+        """A stored offset, for the channels that are read now."""
+        log, *_ = self._open(said)
+        offset = json_to_offset(said, log.space.id)
+        return log.resumed(offset if log.eager is None else log.eager.resumed(offset))
+
+    def initial_offset(self) -> Offset:
+        log, _, subscriber = self._open()
+        first = log.first("latest")
+        is_new = log.eager is not None and log.eager.is_new
+        return self._to_json(first if is_new or subscriber is None else subscriber.start(first))
+
+    def stop_growing(self) -> None:
+        self._is_bounded = True
+        if self._options.modulator is None:
+            self._open()
+        if self._opened is not None:
+            self._end = self._opened[0].now()
+
+    def latest_offset(self, start: Offset, limits: TriggerLimits) -> Offset:
+        log, _, subscriber = self._open(start)
+        said = json_to_offset(start, log.space.id)
+        log.checked(max((said.position, *said.starts.values())))
+        place = self._resumed(start)
+        if log.eager is not None:
+            log.eager.stay()
+        if subscriber is not None:
+            subscriber.finish(place)  # the query has durably finished everything before a batch's start
+        time.sleep(self._pause)
+        latest = log.latest(place, self._end, limits.items, limits.size)
+        if log.eager is not None:
+            log.eager.tell()
+        self._has_moved = latest != place
+        is_idle = latest == place and not log.space.folder.is_local
+        if not is_idle:
+            self._backoff.reset()
+        self._pause = self._backoff.pause() if is_idle else 0.0
+        self._made = self._to_json(said if latest == place else latest)
+        return self._made
+
+    def available(self, end: Offset) -> Offset:
+        log, *_ = self._open()
+        if not self._has_moved:
+            return end
+        reached, last = json_to_offset(end, log.space.id), log.now()
+        return self._to_json(reached.at(last)) if reached.position < last else end
+
+    def tasks(self, start: Offset, end: Offset) -> list[Task]:
+        log, planner, _ = self._open(start)
+        first, last = (json_to_offset(said, log.space.id) for said in (start, end))
+        pieces = log.pieces(self._resumed(start), last.position)
+        # A failed batch is planned again without announcing its formats: the user has seen why it failed.
+        known = first.formats if end == self._made else None
+        read = partial(read_stretches, self._root, fail_on_loss=self._options.fail_on_data_loss)
+        return [
+            partial(read, {number: planner.plans[number] for number in reading.numbers}, reading)
+            for reading in planner.partitions(pieces, is_stream=True, known=known)
+        ]
+
+    def close(self, is_final: Callable[[], bool]) -> None:
+        """Sources stop running the code of a query that was ended, unless it has a name.
+
+        A query whose driver has died may be restarted, and then finds its code.
+        """
+        if self._opened is not None and self._opened[0].eager is not None and is_final():
+            self._opened[0].eager.leave()

@@ -1,0 +1,12 @@
+"""Reading a growing folder as a stream.
+
+stat            the identity of a file object, and whether it may have changed
+digest          a digest of what was read of a file
+packed_offsets  many files -> few bytes
+progress        the offsets of a stream
+matching        files that were read <-> existing files
+advance         how far one file can be read now
+folders         the files of a stream's paths at one moment
+follower        from one offset to the next
+stream          the same in JSON, and the tasks that read between two offsets
+"""

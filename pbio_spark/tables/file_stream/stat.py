@@ -1,0 +1,170 @@
+"""The version of a file as offsets store it: which file object it is, and whether it may have changed.
+
+A local file is identified by its inode and time of birth, which survive renaming and are never reused together; an
+object in a store by its ETag. Neither proves that the bytes are those that were read, since a file can be overwritten
+in place. The stamp does, as it also includes size and times. But clocks have a resolution: until a file has been left
+alone for `SETTLED` seconds it counts as fresh, and what was read of it is compared again.
+
+Sizes are those of plain bytes, so a compressed file is read once in each state. In a store, only a file with the suffix
+of a codec is opened for that.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, replace
+from functools import lru_cache
+from threading import Lock
+from typing import BinaryIO
+
+from cachetools import LRUCache, cached
+
+from pbio_spark.errors import PbioError
+from pbio_spark.storage.codecs import codec_of_name
+from pbio_spark.storage.compressed import Decompressed, FrameIndex, decompressed
+from pbio_spark.storage.errors import translated
+from pbio_spark.storage.files import opened, opened_as_stored
+from pbio_spark.storage.locations import locate
+from pbio_spark.storage.version import FileVersion
+from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.wire.hints.sidecar import read_sidecar
+
+SETTLED = 2.0
+"""How long after its last change, in seconds, a file may have changed again without a new time: FAT's resolution."""
+
+ID_DIGITS = 16
+_SHORT_ID = re.compile(r"[0-9a-f]{16}", re.ASCII)
+
+
+@dataclass(frozen=True, slots=True)
+class FileStat:
+    """A file at one moment.
+
+    Attributes:
+        file: with its size and time of modification at that moment.
+        id: of the file object, in 16 digits; empty if the file system has none.
+        is_unique: whether no other file ever has that ID. A bare inode is reused.
+        stamp: differs after every change of the file, including renaming, but not for another spelling of its path.
+        is_fresh: whether the next change might leave the stamp unchanged.
+    """
+
+    file: ListedFile
+    id: str
+    is_unique: bool
+    stamp: str
+    is_fresh: bool
+
+    @property
+    def path(self) -> str:
+        return self.file.path
+
+    @property
+    def key(self) -> str:
+        return key_of(self.file.path)
+
+
+@lru_cache(1 << 16)
+def key_of(path: str) -> str:
+    """A path as 12 digits; for a local file, the same for all spellings of and links to its folder."""
+    if _local_path(path) is not None:
+        folder, slash, name = path.rpartition("/")
+        path = f"{_real(folder)}{slash}{name}"
+    return _short(path, 12)
+
+
+def short_id(text: str) -> str:
+    """The ID of a file object as 16 digits."""
+    return text if not text or _SHORT_ID.fullmatch(text) else _short(text, ID_DIGITS)
+
+
+@lru_cache(1 << 12)
+def _real(folder: str) -> str:
+    """A folder without links and `..`; a link that changes while the program runs keeps its old target."""
+    return os.path.realpath(folder or "/").rstrip("/")
+
+
+def stat_file(file: ListedFile) -> FileStat | None:
+    """The file that now has the name of a listed file; None if there is none.
+
+    Raises PBIO_NO_PERMISSION, PBIO_PATH_NOT_FOUND for a bad link, PBIO_FILE_SYSTEM.
+    """
+    local = _local_path(file.path)
+    if local is not None:
+        with translated(local), suppress(FileNotFoundError, NotADirectoryError):
+            return _with_frames(_from_disk(file, FileVersion.with_birth(local)))
+        return None
+    tag = file.version.identity
+    stamp = _short(f"{tag or file.path}|{file.version.size}|{file.modified!r}", 16)
+    stat = FileStat(file, short_id(tag), bool(tag), stamp, time.time() - file.modified < SETTLED)
+    with suppress(FileNotFoundError):
+        return stat if codec_of_name(file.path) is None else _with_frames(stat)
+    return None
+
+
+def _with_frames(stat: FileStat) -> FileStat:
+    """The stat with the frames, and so the plain size, of a compressed file. Raises FileNotFoundError."""
+    file = stat.file
+    if file.frames is not None:
+        return stat
+    try:
+        frames = (_find_frames if stat.is_fresh else _settled_frames)(file, stat.stamp)
+    except PbioError:
+        if codec_of_name(file.path) is not None:  # with its stored size it would seem to be another file
+            raise
+        return stat  # reading it raises the error again
+    return stat if frames is None else replace(stat, file=replace(file, frames=frames))
+
+
+def _find_frames(file: ListedFile, stamp: str) -> FrameIndex | None:
+    with opened(file.path) as source:
+        if not isinstance(source, Decompressed):
+            return None
+        file_index = read_sidecar(*locate(file.path), file.version) if file.has_sidecar else None
+        known, stored = None if file_index is None else file_index.frames, source.stored
+        if file_index is not None and known is not None and file_index.fits(decompressed(stored, file.path, known), ()):
+            return known
+        try:
+            return source.frames
+        except PbioError:  # it is corrupt, which reading it reports
+            return None
+
+
+_settled_frames = cached(LRUCache(1 << 17), key=lambda file, stamp: stamp, lock=Lock())(_find_frames)
+
+
+def stat_files(files: Iterable[ListedFile]) -> list[FileStat]:
+    """The files that now have the names of listed files."""
+    return [stat for file in files if (stat := stat_file(file)) is not None]
+
+
+@contextmanager
+def open_unchanged(stat: FileStat) -> Iterator[BinaryIO]:
+    """The checked file, open for reading. Raises FileNotFoundError if its name has passed to another one."""
+    file, is_local = stat.file, _local_path(stat.path) is not None
+    with opened_as_stored(stat.path) as stored:
+        if is_local and _from_disk(file, FileVersion.with_birth(stored.fileno())).id != stat.id:
+            raise FileNotFoundError(stat.path)
+        is_plain = file.frames is None and codec_of_name(stat.path) is None
+        yield stored if is_plain else decompressed(stored, stat.path, file.frames)
+
+
+def _local_path(path: str) -> str | None:
+    return None if "://" in path else path
+
+
+def _short(text: str, digits: int) -> str:
+    return hashlib.sha256(text.encode("utf-8", "surrogatepass")).hexdigest()[:digits]
+
+
+def _from_disk(file: ListedFile, found: FileVersion) -> FileStat:
+    file_id = f"{found.inode:x}.{found.born_ns:x}"
+    stamp = _short(f"{file_id}|{found.size}|{found.modified_ns}|{found.changed_ns}", 16)
+    is_fresh = time.time() - found.changed_ns / 1e9 < SETTLED
+    is_same = (file.version, file.version.changed_ns) == (found, found.changed_ns)
+    file = replace(file, version=found, frames=file.frames if is_same else None)
+    return FileStat(file, short_id(file_id), bool(found.born_ns), stamp, is_fresh)

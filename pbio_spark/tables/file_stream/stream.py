@@ -1,0 +1,172 @@
+"""Reading a growing folder as a stream: offsets -> tasks, which find their files wherever these are by then."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import BinaryIO
+
+import pyarrow as pa
+
+from pbio_spark.options.options import Options
+from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.storage.locations import among
+from pbio_spark.storage.version import FileVersion
+from pbio_spark.tables.base import Follower, Offset, Task, TriggerLimits
+from pbio_spark.tables.file_stream.follower import FileFollower, refuse_loss
+from pbio_spark.tables.file_stream.matching import Comparer, match
+from pbio_spark.tables.file_stream.migration import migrate
+from pbio_spark.tables.file_stream.progress import (
+    FileProgress,
+    Progress,
+    progress_from_json,
+    progress_to_json,
+    version_of,
+)
+from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged, stat_file, stat_files
+from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.tables.files.planning import Split, pack
+from pbio_spark.tables.files.raw import list_with_layouts
+from pbio_spark.tables.files.splits import read_splits
+from pbio_spark.tables.query.plan import InputSummary, QueryPlanner
+from pbio_spark.tables.query.schema import is_wanted
+
+ATTEMPTS = 5
+"""How often to search for a file that is repeatedly renamed."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FollowedSplit(Split):
+    """A part of a file that may have another name by the time it is read.
+
+    `file` has the name at planning, which rows show however often they are read.
+
+    Attributes:
+        progress: what identifies the file.
+        stat: the file as it was when the task was planned.
+    """
+
+    progress: FileProgress
+    stat: FileStat
+
+
+class FileStream(Follower):
+    """Plans the batches of a stream of files."""
+
+    def __init__(self, paths: Sequence[str], options: Options, schema: pa.Schema) -> None:
+        self._options = options
+        self._paths = paths
+        self._follower = FileFollower(paths, options)
+        self.limits = TriggerLimits(options.max_files_per_trigger, options.max_bytes_per_trigger, "files")
+        self._planner = QueryPlanner(options, schema, is_projection=True, is_stream=True, is_open=True)
+        self._latest: Offset | None = None
+        """The most recent offset that was planned."""
+        self._migrated: tuple[object, Progress] | None = None
+
+    def initial_offset(self) -> Offset:
+        return progress_to_json(Progress())
+
+    def stop_growing(self) -> None:
+        self._follower.stop_growing()
+
+    def latest_offset(self, start: Offset, limits: TriggerLimits) -> Offset:
+        before = self._progress(start, start)
+        latest = self._follower.latest(before, limits.items, limits.size)
+        if latest is before:
+            return start
+        self._latest = progress_to_json(replace(latest, units=self._planner.units(self._follower.coming)))
+        return self._latest
+
+    def available(self, end: Offset) -> Offset:
+        """An offset has digests of the bytes before it, so the rest is only counted."""
+        files, size = self._follower.unread
+        return {**end, "unread": {"files": files, "bytes": size}} if files else end
+
+    def tasks(self, start: Offset, end: Offset) -> list[Task]:
+        if start == end:
+            return []
+        progress = self._progress(end, start)
+        is_latest = end == self._latest
+        if is_latest:
+            self._follower.refuse_new_formats()
+        splits = [self._split(*place) for place in self._follower.places(progress, is_latest=is_latest)]
+        opener = _Finder(self._paths, self._options).open
+        read = partial(read_splits, options=self._options, opener=opener, is_stream=True)
+        return [partial(read, self._plan_for(group, progress), group) for group in pack(splits, self._options)]
+
+    def _progress(self, offset: Offset, before: Offset) -> Progress:
+        if version_of(offset) > 1:
+            return progress_from_json(offset)
+        if self._migrated is None or self._migrated[0] != (offset, before):  # it reads files, and idle streams ask
+            self._migrated = (offset, before), migrate(offset, before, self._follower.folders)
+        return self._migrated[1]
+
+    def _split(self, file: FileProgress, stat: FileStat) -> FollowedSplit:
+        assert file.start is not None
+        formats = tuple(self._follower.formats_of(file.to, stat).values())
+        is_damaged = file.damaged is not None and self._follower.has_damage(stat, file)
+        stop = file.damaged if is_damaged and file.damaged is not None else file.to.offset
+        return FollowedSplit(
+            ListedFile(
+                among(file.path, self._paths), FileVersion(stop, file.modified), file.folders, raw=stat.file.raw
+            ),
+            file.start.offset,
+            stop,
+            file.start.ordinal,
+            formats,
+            file.to.ordinal - file.start.ordinal,
+            progress=file,
+            stat=stat,
+        )
+
+    def _plan_for(self, splits: Sequence[Split], progress: Progress) -> ReadPlan:
+        """The plan for these splits. A file is never divided, so that its records stay in order."""
+        folders = [name for name, _ in splits[0].file.partition]
+        known = dict.fromkeys(f for split in splits for f in split.formats)
+        formats = [f for f in known if is_wanted(f, self._options)]
+        size = sum(split.end - split.start for split in splits)
+        plan = self._planner.plan(InputSummary(formats, known, size, units=progress.units), folders)
+        if progress.names and plan.selection.request is None:
+            return replace(plan, selection=replace(plan.selection, only_name=progress.names[0]))
+        return plan
+
+
+@dataclass(frozen=True, slots=True)
+class _Finder:
+    """Opens the files of splits in a task."""
+
+    _paths: Sequence[str]
+    _options: Options
+
+    @contextmanager
+    def open(self, split: Split) -> Iterator[BinaryIO]:
+        """The file of a split, wherever it is now. Raises PBIO_ROWS_GONE, or FileNotFoundError if tolerated."""
+        assert isinstance(split, FollowedSplit)
+        with ExitStack() as stack:
+            yield self._found(split, stack)
+
+    def _found(self, split: FollowedSplit, stack: ExitStack) -> BinaryIO:
+        for _ in range(ATTEMPTS):
+            stat = self._find(split)
+            if stat is None:
+                break
+            if stat.file.frames is not None:  # a truncated frame after the split is the concern of later batches
+                stat = replace(stat, file=replace(stat.file, frames=replace(stat.file.frames, is_truncated=False)))
+            with suppress(FileNotFoundError):  # renamed again
+                return stack.enter_context(open_unchanged(stat))
+        refuse_loss(split.progress, self._options)
+        raise FileNotFoundError(split.file.path)
+
+    def _find(self, split: FollowedSplit) -> FileStat | None:
+        file, before = split.progress, split.stat
+        stat = stat_file(before.file)
+        if stat is not None and stat.stamp == before.stamp:
+            return stat
+        comparer = Comparer(lambda mark: split.formats)
+        if stat is not None and comparer.is_same(stat, file, file.to, whole=False):
+            return stat
+        stats = stat_files(list_with_layouts(self._paths, self._options, lambda path: True))
+        origins = match([file], stats, comparer, lambda file: False).origins
+        return next((s for s in stats if s.path in origins and origins[s.path].start is not None), None)

@@ -1,0 +1,12 @@
+"""Files -> splits -> batches, for Spark, `read_arrow` and the command line.
+
+listing        paths -> files
+partitions     `k=v` folders -> columns
+indexing       files -> what is known without decoding: formats, places to split
+raw            the same for files of raw records
+planning       files -> splits and schema
+skipping       blocks that a filter excludes, by file indexes
+splits         splits -> batches
+format_lookup  formats that a file index lacks
+changed        files that are not the planned ones any more
+"""

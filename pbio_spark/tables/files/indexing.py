@@ -1,0 +1,333 @@
+"""Files -> file indexes: what is known without decoding a record, found as cheaply as each file allows.
+
+The sources of a file index, in order: the sidecar of the file, the cached file index of an unchanged file, a walk over
+its items, and, where that would cost too much, only the formats at its head. A file with FFS's own index is walked by
+the heads of its items, whatever its size. A sidecar is compared with the file where it matters, and an index is not
+relied
+upon: neither can hide a record or make one up.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import logging
+import os
+from bisect import bisect_left
+from collections import Counter
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from io import BytesIO
+from pathlib import Path
+from typing import BinaryIO
+
+import numpy as np
+
+from ecode.native.cache import folder, write_whole
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.store import FormatStore
+from pbio_spark.options.options import Options, fails_on_truncation
+from pbio_spark.reading.chunks import Chunker, Resumption
+from pbio_spark.reading.plan import BatchLimits
+from pbio_spark.reading.ranges import RangeFinder
+from pbio_spark.reading.raw import RawChunker
+from pbio_spark.storage.compressed import decompressed, frames_of
+from pbio_spark.storage.files import opened_as_stored
+from pbio_spark.storage.locations import locate
+from pbio_spark.storage.version import FileVersion
+from pbio_spark.tables.files.listing import ListedFile, list_files
+from pbio_spark.tables.files.raw import raw_file_index
+from pbio_spark.tables.query.naming import store_of
+from pbio_spark.versions import LaterVersionError
+from pbio_spark.wire import IndexCheck, ItemKind, Scanner, TruncatedError
+from pbio_spark.wire.hints.sidecar import (
+    STEP,
+    FileIndex,
+    SplitPoint,
+    file_index_from_json,
+    file_index_to_json,
+    read_sidecar,
+)
+
+PARTITION_BYTES = 128 << 20
+"""How many bytes of files one task reads by default, as in Spark."""
+HEAD = 1 << 20
+"""How far into a file its head formats are searched, in bytes."""
+ITEMS, FIRST_ITEMS = 160_000, 1_000
+"""With more items than this, estimated from its first ones, a file is faster to read than to walk by heads."""
+HEADS = 1 << 12
+"""What a walk by heads fetches at once, in bytes."""
+REMEMBERED = 8 << 20
+"""The least bytes of a file whose file index is cached on disk."""
+THREADS = 8
+CHUNKS = BatchLimits(1 << 16, 8 << 20)
+"""What a walk reads at once, in bytes."""
+
+_Found = tuple[FileIndex, PbioError | None]
+
+log = logging.getLogger("pbio_spark.source")
+
+
+def index_files(
+    files: Sequence[ListedFile], options: Options, *, all_formats: bool, unread: Collection[str] = ()
+) -> list[FileIndex]:
+    """The file indexes of files, in their order.
+
+    Args:
+        all_formats: whether every format of a file matters; otherwise, a file that needs no splitting is not walked.
+        unread: files whose rows are not wanted. Their formats still count, so that a predicate changes neither columns
+            nor routes; but a sidecar is taken without opening the file, and errors are tolerated.
+
+    Raises PBIO_NOT_FFS and the other errors of a file as far as it is read, unless `mode` or `ignoreCorruptFiles`
+    tolerates them; PBIO_PATH_NOT_FOUND unless `ignoreMissingFiles` does.
+    """
+    store = store_of(options)
+    files = [replace(file, frames=None) if file.frames else file for file in files]
+    walked: set[str] = set()
+    budget = options.scan_limit
+    for file in sorted(files, key=lambda file: file.size):
+        if all_formats or file.size > (options.max_partition_bytes or PARTITION_BYTES):
+            # A sidecar saves the walk, but it may turn out to be outdated.
+            budget -= 0 if file.has_sidecar else file.size
+            if budget >= 0 and file.size <= options.scan_limit:
+                walked.add(file.path)
+
+    def file_index(file: ListedFile) -> FileIndex:
+        try:
+            found, error = _file_index(file, file.path in walked, options, store, is_read=file.path not in unread)
+        except FileNotFoundError:
+            found = FileIndex(file.size, file.modified, (), (), (), False)
+            error = PbioError(
+                "PBIO_PATH_NOT_FOUND",
+                "the file has vanished since it was listed",
+                file=file.path,
+                hint="read again; write to folders other than those being read",
+            )
+        if isinstance(error, TruncatedError) or error is None or file.path in unread:
+            return found
+        match error.code:
+            case "PBIO_PATH_NOT_FOUND":
+                is_tolerated = options.ignore_missing_files
+            case "PBIO_BAD_ITEM":
+                is_tolerated = options.ignore_corrupt_files or options.mode != "FAILFAST"
+            case _:
+                is_tolerated = options.ignore_corrupt_files
+        if not is_tolerated:
+            raise error
+        log.warning("%s", error)
+        return found
+
+    with ThreadPoolExecutor(min(THREADS, os.cpu_count() or 1)) as pool:
+        file_indexes = list(pool.map(file_index, files))
+    _refuse_truncated(files, file_indexes, options)
+    return file_indexes
+
+
+def _refuse_truncated(files: Sequence[ListedFile], file_indexes: Sequence[FileIndex], options: Options) -> None:
+    """Raise PBIO_TRUNCATED if that is why no format was found: a codec yields nothing of a truncated block."""
+    is_strict = fails_on_truncation(options) and not options.ignore_corrupt_files
+    if is_strict and not any(file_index.formats for file_index in file_indexes):
+        for file, file_index in zip(files, file_indexes, strict=True):
+            if file_index.frames is not None and file_index.frames.is_truncated:
+                reason = "the compressed file is truncated: it ends inside a frame, before its first format"
+                hint = "copy it again, or wait until it is complete"
+                raise TruncatedError("PBIO_TRUNCATED", reason, file=file.path, hint=hint)
+
+
+def indexes_to_formats(file_indexes: Iterable[FileIndex]) -> tuple[Format, ...]:
+    """The formats that files describe, wanted or not, with records or without, in the order of appearance."""
+    return tuple(dict.fromkeys(form for file_index in file_indexes for form in file_index.formats))
+
+
+def paths_to_formats(paths: Sequence[str]) -> tuple[Format, ...]:
+    """The formats that the files at paths describe, in the order of appearance.
+
+    Raises what `list_files` and `index_files` raise.
+    """
+    options = Options()
+    return indexes_to_formats(index_files(list_files(paths, options), options, all_formats=True))
+
+
+def _file_index(
+    file: ListedFile, walk: bool, options: Options, store: FormatStore | None, *, is_read: bool
+) -> tuple[FileIndex, PbioError | None]:
+    """The file index of a file, and why it is not more complete."""
+    if file.raw is not None:
+        return raw_file_index(file, options, walk=walk, is_read=is_read)
+    known = read_sidecar(*locate(file.path), file.version) if file.has_sidecar else None
+    if known is None and file.size >= REMEMBERED:
+        known = _recall(file)
+    if known is not None and not (known.is_whole or not walk):
+        known = None
+    if known is not None and not is_read:
+        return known, None
+    with opened_as_stored(file.path) as stored:
+        if known is not None:
+            source = stored if known.frames is None else decompressed(stored, file.path, known.frames)
+            if known.fits(source, cuts(known.points, known.size, options)):
+                return known, None
+        if known is not None and known.sums and not options.ignore_corrupt_files:
+            reason = "the file has the size and the time that its sidecar index names, but other bytes"
+            hint = "restore the file, or rewrite its sidecar index with `pbio index --checksums`"
+            return known, PbioError("PBIO_CHECKSUM", reason, file=file.path, hint=hint)
+        stored.seek(0)
+        source = decompressed(stored, file.path)
+        walker = partial(index_file, stop=None if walk else HEAD, store=store, resync=options.resync)
+        if source is stored:
+            found, error = _by_heads(file, source) or walker(file, source)
+        else:
+            found, error = _of_compressed(file, source, walker, is_head=not walk)
+    if file.size >= REMEMBERED and error is None and store is None:
+        _remember(file, found)
+    return found, error
+
+
+def _of_compressed(
+    file: ListedFile, source: BinaryIO, walker: Callable[[ListedFile, BinaryIO], _Found], *, is_head: bool
+) -> _Found:
+    """Finding the frames costs a pass over the file. If only its head matters, that is left to the task."""
+    try:
+        if is_head and len(head := source.read(2 * HEAD)) == 2 * HEAD:
+            found, error = walker(replace(file, version=FileVersion(len(head), file.modified)), BytesIO(head))
+            return replace(found, size=file.size), error
+        return walker(replace(file, frames=frames_of(source)), source)
+    except PbioError as corrupt:
+        return FileIndex(file.size, file.modified, (), (), (), False), corrupt
+
+
+def cuts(points: Sequence[SplitPoint], size: int, options: Options) -> Iterator[SplitPoint]:
+    """The points after which a file is cut into about equal parts of at most `maxPartitionBytes`."""
+    parts = -(-size // (options.max_partition_bytes or PARTITION_BYTES))
+    wanted = 1
+    for point in points:
+        if point.offset * parts >= wanted * size:
+            yield point
+            wanted = point.offset * parts // size + 1
+
+
+def index_file(
+    file: ListedFile,
+    source: BinaryIO,
+    stop: int | None = None,
+    store: FormatStore | None = None,
+    *,
+    resync: bool = False,
+    ranged: bool = False,
+    points_of: Sequence[SplitPoint] | None = None,
+) -> tuple[FileIndex, PbioError | None]:
+    """Walk over a file, or over its bytes before `stop`; also return what ended the walk early.
+
+    Args:
+        store: the store for formats that the file does not describe.
+        resync: whether the walk resumes after damage, at the next sound item.
+        ranged: whether to record the ranges of values, which a complete file with sound records allows.
+        points_of: the points to use, which must be item boundaries; by default they are chosen.
+    """
+    counts = Counter[int]()
+    points: list[SplitPoint] = list(points_of or ())
+    error: PbioError | None = None
+    chunker = Chunker(source, file.path, (), store, CHUNKS, resumption=Resumption(search=resync))
+    finder = RangeFinder()
+    try:
+        for chunk in chunker.chunks(0, file.size if stop is None else min(stop, file.size), 0):
+            error = chunk.error or error
+            numbers, records = np.unique(chunk.formats, return_counts=True)
+            counts.update(dict(zip(numbers.tolist(), records.tolist(), strict=True)))
+            while points_of is None:
+                row = int(np.searchsorted(chunk.positions, _next_point(points, file) - chunk.offset))
+                if row == len(chunk.positions):
+                    break
+                ordinal = chunk.ordinal + row if chunk.is_counted else None
+                points.append(SplitPoint(chunk.offset + int(chunk.positions[row]), ordinal))
+            if ranged:
+                finder.add(chunk, chunker.formats, [point.offset for point in points])
+    except PbioError as caught:
+        error = caught
+    formats = tuple(chunker.formats)
+    is_whole = error is None and (stop is None or stop >= file.size)
+    found_of = tuple(counts[number] for number in range(len(formats)))
+    ranges = finder.made(formats, len(points) + 1) if ranged and is_whole else ()
+    file_index = FileIndex(file.size, file.modified, formats, found_of, tuple(points), is_whole, ranges=ranges)
+    return _made(replace(file_index, frames=file.frames), source), error
+
+
+def _next_point(points: Sequence[SplitPoint], file: ListedFile) -> int:
+    """The least offset of the next point: reading a compressed file can start only where a frame does."""
+    least = (points[-1].offset if points else 0) + STEP
+    if file.frames is None:
+        return least
+    starts = file.frames.starts
+    number = bisect_left(starts, (least, 0))
+    return starts[number][0] if number < len(starts) else max(least, file.size + 1)
+
+
+def chunker_of(source: BinaryIO, file: ListedFile, formats: Iterable[Format] = ()) -> Chunker | RawChunker:
+    """What finds the records of an open file, whose formats are known or described in it."""
+    if file.raw is not None:
+        return RawChunker(source, file.path, file.raw, CHUNKS)
+    return Chunker(source, file.path, tuple(formats), limits=CHUNKS)
+
+
+def _made(file_index: FileIndex, source: BinaryIO) -> FileIndex:
+    return file_index.with_samples(source) if file_index.is_whole else file_index
+
+
+def _by_heads(file: ListedFile, source: BinaryIO) -> tuple[FileIndex, PbioError | None] | None:
+    """The file index of a file with FFS's index, found by reading only the heads of its items.
+
+    None without an index, or if reading the file is faster because of its many items.
+    """
+    scanner = Scanner(source, file.path, chunk=HEADS)
+    index = IndexCheck(scanner)
+    lies: PbioError | None = None
+    error: PbioError | None = None
+    counts = Counter[bytes]()
+    points: list[SplitPoint] = []
+    is_indexed = False
+    try:
+        for number, item in enumerate(scanner.items(file.size)):
+            is_indexed |= item.kind is ItemKind.INDEX
+            if not is_indexed and item.kind is not ItemKind.COMMENT:
+                return None
+            if number >= FIRST_ITEMS and number * file.size > ITEMS * item.offset:
+                return None
+            lies = lies or next(index.check(item), None)
+            if item.kind is ItemKind.DATA:
+                counts[item.format_id] += 1
+                if item.offset - (points[-1].offset if points else 0) >= STEP:
+                    points.append(SplitPoint(item.offset, item.ordinal))
+        lies = lies or next(index.end(scanner.offset), None)
+    except PbioError as caught:
+        error = caught
+    if not is_indexed:
+        return None
+    if lies is not None:
+        log.warning("%s", lies)
+    formats = tuple(scanner.formats.values())
+    found_of = tuple(counts[form.id] for form in formats)
+    return _made(FileIndex(file.size, file.modified, formats, found_of, tuple(points), error is None), source), error
+
+
+def _recall(file: ListedFile) -> FileIndex | None:
+    """The cached file index of a file that has not changed since."""
+    try:
+        known = file_index_from_json(_memory(file).read_bytes())
+    except (OSError, LaterVersionError):
+        return None
+    return known if known is not None and known.is_of(file.version) else None
+
+
+def _remember(file: ListedFile, file_index: FileIndex) -> None:
+    with suppress(OSError):
+        write_whole(_memory(file), file_index_to_json(file_index).encode())
+
+
+def _memory(file: ListedFile) -> Path:
+    """The path of a file's index in the private cache. Raises OSError without a cache."""
+    private = folder()
+    if private is None:
+        raise FileNotFoundError("no private cache")
+    return private / f"outline-{hashlib.sha256(file.path.encode('utf-8', 'surrogateescape')).hexdigest()}"

@@ -1,0 +1,124 @@
+"""Files of raw records in a scan: which they are, and their indexes, which are arithmetic."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.options.options import Options, fails_on_truncation
+from pbio_spark.reading.raw import SIZE_HINT, TAIL_HINT, RawLayout, check_raw
+from pbio_spark.storage.compressed import Decompressed, FrameIndex
+from pbio_spark.storage.files import opened
+from pbio_spark.tables.files.listing import ListedFile, list_files
+from pbio_spark.wire.hints.sidecar import STEP, FileIndex, SplitPoint
+
+MOST_POINTS = 4096
+
+
+def list_with_layouts(
+    paths: Sequence[str], options: Options, may_be_gone: Callable[[str], bool] = lambda path: False
+) -> list[ListedFile]:
+    """The files at paths, those of raw records with their layouts. Raises what `list_files` and `version_of` raise."""
+    files, raw = list_files(paths, options, may_be_gone), options.c_header
+    if raw is None:
+        return files
+    layouts = (raw.version_of(file.path).layout for file in files)
+    return [
+        file if layout is None else replace(file, raw=layout, has_sidecar=False)
+        for file, layout in zip(files, layouts, strict=True)
+    ]
+
+
+def raw_file_index(
+    file: ListedFile, options: Options, *, walk: bool, is_read: bool
+) -> tuple[FileIndex, PbioError | None]:
+    """The file index of a file of raw records, and why it is not more complete.
+
+    Args:
+        walk: whether to decompress a compressed file for its length; otherwise that is left to its task.
+        is_read: whether its rows are wanted.
+
+    Raises what `check_raw` and `opened` raise.
+    """
+    layout, frames = file.raw, None
+    assert layout is not None
+    unknown = FileIndex(file.size, file.modified, (layout.format,), (0,), (), False)
+    if not is_read:
+        return unknown, None
+    with opened(file.path) as source:
+        if not isinstance(source, Decompressed):
+            check_raw(source, file.path)
+        elif not walk:
+            return unknown, None
+        else:
+            try:
+                check_raw(source, file.path)
+                frames = source.frames
+            except PbioError as error:
+                return unknown, error
+    size = file.size if frames is None else frames.size
+    points = _points(layout, size, frames, min(options.max_partition_bytes or STEP, STEP))
+    return FileIndex(size, file.modified, (layout.format,), (layout.count(size),), points, True, frames=frames), None
+
+
+def _points(layout: RawLayout, size: int, frames: FrameIndex | None, step: int) -> tuple[SplitPoint, ...]:
+    """Records about a step apart; in a compressed file, the first ones of frames."""
+    step = max(step, size // MOST_POINTS)
+    offsets: Sequence[int] = range(step, size, step)
+    if frames is not None:
+        starts = [start for start, _ in frames.starts]
+        offsets = [starts[at] for offset in offsets if (at := bisect_left(starts, offset)) < len(starts)]
+    ordinals = dict.fromkeys(layout.count(offset + layout.size - 1) for offset in offsets)
+    return tuple(
+        SplitPoint(layout.offset(ordinal), ordinal) for ordinal in ordinals if 0 < ordinal < layout.count(size)
+    )
+
+
+def check_lengths(files: Sequence[ListedFile], file_indexes: Sequence[FileIndex], options: Options) -> None:
+    """Raise PBIO_TRUNCATED for a file whose length does not fit its records, unless the options tolerate that.
+
+    Tasks would find that too, but only the driver can ask the compiler what would fit.
+    """
+    for file, file_index in zip(files, file_indexes, strict=True):
+        if file_index.is_whole and (error := _misfit(file, file_index.size, file_index.frames, options)) is not None:
+            raise _with_fitting(error, file, file_index.size, options)
+
+
+def check_finished(files: Sequence[ListedFile], options: Options) -> None:
+    """The same for the files that a new stream finds finished, which would otherwise wait for the rest of a record.
+
+    One such file may be torn; a second one of the same struct says that the layout is wrong.
+    """
+    torn: set[Format] = set()
+    for file in files:
+        if file.raw is not None and (error := _misfit(file, file.size, file.frames, options)) is not None:
+            if file.raw.format in torn:
+                raise _with_fitting(error, file, file.size, options)
+            torn.add(file.raw.format)
+
+
+def _misfit(file: ListedFile, size: int, frames: FrameIndex | None, options: Options) -> PbioError | None:
+    is_tolerated = not fails_on_truncation(options)
+    is_cut = frames is not None and frames.is_truncated
+    return None if file.raw is None or is_tolerated or is_cut else file.raw.misfit(size, file.path)
+
+
+def _with_fitting(error: PbioError, file: ListedFile, plain: int, options: Options) -> PbioError:
+    """The error with the packing and the machines whose records would fit the plain size of the file."""
+    from pbio_spark.formats.c.structs import other_sizes
+
+    assert options.c_header is not None
+    assert file.raw is not None
+    header, length = options.c_header.version_of(file.path).header, plain - file.raw.skip
+    assert header is not None
+    fitting: dict[int, list[str]] = {}
+    for words, size in other_sizes(header) if length > 0 else ():
+        if size and length % size == 0:
+            fitting.setdefault(size, []).append(words)
+    if fitting:
+        would = " or ".join(f"{size} bytes ({', '.join(ways)})" for size, ways in fitting.items())
+        error.hint = f"{SIZE_HINT}: the length fits records of {would}; {TAIL_HINT}"
+    return error

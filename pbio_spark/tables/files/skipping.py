@@ -1,0 +1,202 @@
+"""Skips blocks in which, by the file index of a file, no record passes the filter or the predicate; and counts.
+
+Outlines are believed as far as docs/decisions/statistics.md says: a task skips only what the driver planned, and only
+if the file is still the one that the file index describes.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
+from functools import cache, partial
+from typing import TYPE_CHECKING, BinaryIO
+
+import numpy as np
+import numpy.typing as npt
+
+from morph import Rejection
+from pbio_spark.reading.compile import plan_to_block_filter
+from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.reading.raw import RawLayout
+from pbio_spark.storage.listing import find_entry
+from pbio_spark.storage.locations import locate
+from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.wire.hints.ranges import runs_of
+from pbio_spark.wire.hints.sidecar import FileIndex, SplitPoint, sample_of
+from pbio_spark.wire.resync import numbered
+
+if TYPE_CHECKING:
+    from pbio_spark.tables.files.planning import Split
+
+log = logging.getLogger("pbio_spark.source")
+
+
+@dataclass(frozen=True, slots=True)
+class Skip:
+    """Consecutive blocks of a file that are skipped.
+
+    Attributes:
+        start, end: offsets of item boundaries.
+        blocks, records: their numbers.
+        next: the ordinal of the first record after them.
+    """
+
+    start: int
+    end: int
+    blocks: int
+    records: int
+    next: int
+
+
+class Pruner:
+    """Finds the blocks of files that yield no rows under a plan."""
+
+    def __init__(self, plan: ReadPlan) -> None:
+        self._selection = plan.selection
+        self._excluding = cache(partial(plan_to_block_filter, plan))
+        request = plan.selection.request
+        self._selects = bool(plan.stored) or (request is not None and not request.ordered)
+
+    def excluded_blocks(self, file_index: FileIndex) -> npt.NDArray[np.bool_]:
+        """The blocks of a file that yield no rows, as far as a file index can tell."""
+        out = np.ones(len(file_index.points) + 1, np.bool_)
+        if not self._selects or not _is_trusted(file_index):
+            return ~out
+        for form, ranges in zip(file_index.formats, file_index.ranges, strict=True):
+            has_some = ranges.records > 0
+            if self._selection.only_name not in (None, form.name):
+                out &= ~has_some  # the presence of such records is an error
+            elif self._selection.has(form):
+                excluding = self._excluding(form)
+                out &= ~has_some if excluding is None else ~has_some | excluding.excluded(ranges)
+        return out
+
+
+def counted_rows(plan: ReadPlan, file_index: FileIndex, raw: RawLayout | None = None) -> int | None:
+    """The number of rows that a file yields, if its index tells; one with checksums is to be compared."""
+    is_whole = (
+        raw is not None and file_index.is_whole and file_index.frames is None and not raw.misfit(file_index.size, "")
+    )
+    if not (is_whole or _is_trusted(file_index)) or file_index.sums:
+        return None
+    rows = 0
+    for form, count in zip(file_index.formats, file_index.counts, strict=True):
+        if count and plan.selection.only_name not in (None, form.name):
+            return None
+        if count and plan.selection.has(form):
+            converter = plan.converters.get(form.id)
+            if isinstance(converter, Rejection | None) or converter.format != form:
+                return None
+            rows += count
+    return rows
+
+
+def _is_trusted(file_index: FileIndex) -> bool:
+    """Whether a file index covers all records, all of which are valid.
+
+    If the file system does not tell when a file was modified, only checksums can confirm the file index.
+    """
+    is_known = file_index.is_whole and file_index.ranges and (file_index.modified or file_index.sums)
+    return bool(is_known) and all(point.ordinal is not None for point in file_index.points)
+
+
+def with_skips(split: Split, file_index: FileIndex, excluded: npt.NDArray[np.bool_]) -> Split:
+    """A split that skips its excluded blocks."""
+    places = (SplitPoint(0, 0), *file_index.points, SplitPoint(file_index.size, sum(file_index.counts)))
+    inside = np.array([split.start <= place.offset < split.end for place in places[:-1]])
+    skips = tuple(_skip(places[first], places[stop], stop - first) for first, stop in runs_of(excluded & inside))
+    if not skips:
+        return split
+    edges = {0, file_index.size, *(edge for skip in skips for edge in (skip.start, skip.end))}
+    sample_at = file_index.sample_at
+    samples = {*split.samples, *((edge, sample_at[edge]) for edge in edges)}
+    return replace(split, formats=file_index.formats, skips=skips, samples=tuple(sorted(samples)))
+
+
+def _skip(start: SplitPoint, end: SplitPoint, blocks: int) -> Skip:
+    assert start.ordinal is not None
+    assert end.ordinal is not None
+    return Skip(start.offset, end.offset, blocks, end.ordinal - start.ordinal, end.ordinal)
+
+
+def joined(splits: Iterable[Split], most: int) -> Iterator[Split]:
+    """Joins neighbouring splits of a file that skip, as long as at most `most` bytes are read.
+
+    Of a file with nothing to read, a task only checks that it is still as listed.
+    """
+    waiting: Split | None = None
+    for split in splits:
+        if waiting is not None and _is_next(waiting, split, most):
+            waiting = _with_next(waiting, split)
+            continue
+        if waiting is not None:
+            yield _count_if_excluded(waiting)
+        waiting = split
+    if waiting is not None:
+        yield _count_if_excluded(waiting)
+
+
+def _is_next(split: Split, after: Split, most: int) -> bool:
+    is_small = split.bytes + after.bytes <= most or 0 in (split.bytes, after.bytes)
+    return is_small and split.file == after.file and split.end == after.start and bool(split.skips or after.skips)
+
+
+def _count_if_excluded(split: Split) -> Split:
+    # If a task reads a part of a file, it compares skipped parts with the index, and may read all of it.
+    is_whole = split.start == 0 and split.end == split.file.size
+    is_excluded = is_whole and bool(split.skips) and split.bytes == 0 and not split.blocks
+    return replace(split, counted=0, formats=(), anchors=(), samples=()) if is_excluded else split
+
+
+def _with_next(split: Split, after: Split) -> Split:
+    skips = [*split.skips, *after.skips]
+    at = len(split.skips)
+    if 0 < at < len(skips) and skips[at - 1].end == skips[at].start:
+        one, other = skips[at - 1], skips.pop(at)
+        skips[at - 1] = Skip(one.start, other.end, one.blocks + other.blocks, one.records + other.records, other.next)
+    return replace(
+        split,
+        end=after.end,
+        formats=after.formats,  # `split` may start with the file, and need none
+        anchors=(*split.anchors, *after.anchors),
+        blocks=(*split.blocks, *after.blocks),
+        skips=tuple(skips),
+        samples=tuple(sorted({*split.samples, *after.samples})),
+    )
+
+
+def is_as_listed(file: ListedFile) -> bool:
+    """Whether a file has the size and the time that it had."""
+    entry = find_entry(*locate(file.path))
+    return entry is not None and (entry.version.size, entry.version.modified) == (file.version.size, file.modified)
+
+
+def is_as_planned(split: Split, source: BinaryIO) -> bool:
+    """Whether a file is as listed, and has the file index's bytes where blocks are skipped."""
+    size = split.file.size
+    return is_as_listed(split.file) and all(sample_of(source, place, size) == sample for place, sample in split.samples)
+
+
+def kept_parts(split: Split) -> Iterator[tuple[int, int, int | None]]:
+    """The parts of a split to read: start, end and ordinal of the first record."""
+    start, ordinal = split.start, split.ordinal
+    for skip in split.skips:
+        if start < skip.start:
+            yield start, skip.start, ordinal
+        start, ordinal = skip.end, skip.next
+    if start < split.end or not split.skips:
+        yield start, split.end, ordinal
+
+
+def log_skips(splits: Iterable[Split]) -> None:
+    """Log how much a query skips."""
+    skips = [(split, skip) for split in splits for skip in split.skips]
+    if skips:
+        log.info(
+            "the filter skips %s of %s with %s, %d bytes",
+            numbered(sum(skip.blocks for _, skip in skips), "block"),
+            numbered(len({split.file.path for split, _ in skips}), "file"),
+            numbered(sum(skip.records for _, skip in skips), "record"),
+            sum(skip.end - skip.start for _, skip in skips),
+        )

@@ -1,0 +1,209 @@
+"""The compiled plan of reading files, and splits -> batches, for Spark's reader and `read_arrow`."""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import replace
+from typing import BinaryIO
+
+import pyarrow as pa
+
+from pbio_spark.errors import PbioError
+from pbio_spark.options.options import Options
+from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.reading.parts import read_batches
+from pbio_spark.reading.plan import BatchLimits, FilePart, ReadPlan
+from pbio_spark.storage.compressed import frames_of
+from pbio_spark.storage.files import opened, opened_as_stored
+from pbio_spark.storage.version import FileVersion
+from pbio_spark.tables.files.changed import check_planned, check_size, check_sums, check_unchanged
+from pbio_spark.tables.files.format_lookup import EarlierFormats
+from pbio_spark.tables.files.partitions import folder_names, partition_values, with_tested_folders
+from pbio_spark.tables.files.planning import FileScan, Split
+from pbio_spark.tables.files.skipping import is_as_listed, is_as_planned, kept_parts
+from pbio_spark.tables.query.plan import InputSummary, QueryPlanner
+
+log = logging.getLogger("pbio_spark.source")
+
+HASHED = 12
+"""The length of an ID that is a hash of its body."""
+
+FILE_ERRORS = frozenset(
+    {"PBIO_NOT_FFS", "PBIO_BAD_BODY", "PBIO_BAD_LAYOUT", "PBIO_BAD_TYPE_STRING", "PBIO_BAD_OPT_INFO", "PBIO_BAD_ID"}
+    | {"PBIO_FORMAT_CONFLICT", "PBIO_CHECKSUM", "PBIO_BAD_COMPRESSION"}
+)
+"""The errors that `ignoreCorruptFiles` tolerates: not an FFS file, broken formats, wrong checksums, corrupt frames."""
+
+
+def scan_to_plan(
+    scan: FileScan, schema: pa.Schema, *, is_projection: bool, pushdown: Pushdown | None = None
+) -> ReadPlan:
+    """The plan of reading the files of a scan, compiled and checked.
+
+    Args:
+        is_projection: the user named the columns.
+        pushdown: what the query needs of them.
+
+    Raises what `QueryPlanner.plan` raises.
+    """
+    pushdown = pushdown or Pushdown(schema)
+    schema = with_tested_folders(schema, scan.files, scan.options.predicate)
+    planner = QueryPlanner(scan.options, schema, is_projection, pushdown=pushdown)
+    try:
+        return _plan(scan, planner)
+    except PbioError as error:
+        needed = schema if planner.pushdown is None else planner.pushdown.needed(schema)
+        if error.code in ("PBIO_INCOMPATIBLE_TYPE", "PBIO_REJECTED") and not is_projection and needed != schema:
+            # The whole table has no answer, for example because of the units of a column that the query leaves out.
+            return scan_to_plan(scan, needed, is_projection=False, pushdown=pushdown)
+        if error.code != "PBIO_UNFILLED" or scan.is_whole:
+            raise
+        scan = scan.walked()  # expensive, but it may find a format that fills the column
+        return _plan(
+            scan, QueryPlanner(scan.options, schema, is_projection, is_open=not scan.is_whole, pushdown=pushdown)
+        )
+
+
+def _plan(scan: FileScan, planner: QueryPlanner) -> ReadPlan:
+    size = sum(file.size for file in scan.files)
+    counts = scan.counts if scan.is_whole else None
+    return planner.plan(InputSummary(scan.formats, scan.described, size, counts), folder_names(scan.files))
+
+
+def open_split(split: Split) -> AbstractContextManager[BinaryIO]:
+    """The file of a split. Raises what `opened` raises."""
+    file = split.file
+    is_plain = file.frames is None and bool(split.start or split.skips)  # and a store need not send its start
+    return opened_as_stored(file.path) if is_plain else opened(file.path, file.frames)
+
+
+def read_splits(
+    plan: ReadPlan,
+    splits: Sequence[Split],
+    options: Options,
+    opener: Callable[[Split], AbstractContextManager[BinaryIO]] = open_split,
+    *,
+    is_stream: bool = False,
+) -> Iterator[pa.RecordBatch]:
+    """The records of splits, in order, as batches of the plan's schema and of a size that suits Spark.
+
+    Args:
+        is_stream: whether `opener` itself sees that a file is the planned one, as a stream's does, and file indexes are
+            not used.
+
+    Raises what `read_batches` raises; PBIO_PATH_NOT_FOUND for a file that has vanished, PBIO_ROWS_GONE and
+    PBIO_FILE_CHANGED for one that is not the planned one any more; PBIO_CHECKSUM; PBIO_UNEXPECTED_NULL.
+    """
+    began, rows = time.monotonic(), 0
+    found = (batch for split in splits for batch in _read_split(plan, split, options, opener, is_stream))
+    for batch in gather(found, plan.limits):
+        rows += batch.num_rows
+        yield batch
+    log.info(
+        "read %d records, %d bytes, %d files in %d ms",
+        rows,
+        sum(split.bytes for split in splits),
+        len({split.file.path for split in splits}),
+        1000 * (time.monotonic() - began),
+    )
+
+
+def _read_split(
+    plan: ReadPlan,
+    split: Split,
+    options: Options,
+    opener: Callable[[Split], AbstractContextManager[BinaryIO]],
+    is_stream: bool,
+) -> Iterator[pa.RecordBatch]:
+    path = split.file.path
+    partition = partition_values(split.file, plan.selection.partition_columns, plan.selection.schema)
+    if split.counted is not None and is_as_listed(split.file):
+        yield from plan.counted(split.counted, partition)
+        return
+    # A split that ends inside its file must end at an item boundary, or records would be lost or repeated.
+    within = replace(plan.errors, tail="planned")
+    # Formats of other files help to find a route for an unplanned one, if their IDs are hashes.
+    formats = tuple(dict.fromkeys((*split.formats, *(form for form in plan.formats if len(form.id) == HASHED))))
+    try:
+        with opener(split) as source:
+            before = FileVersion.of_open(source)
+            if not is_stream:
+                check_planned(split, source, before)
+                split = _with_frames(split, source)
+            if split.blocks:
+                check_size(split, source, before)  # or a truncated file would be a corrupt one, which may be tolerated
+            check_sums(split, source, before)
+            parts: Iterable[tuple[int, int, int | None]] = kept_parts(split)
+            if split.skips and not is_as_planned(split, source):
+                log.warning("%s has changed since its sidecar index was made, or meanwhile: nothing is skipped", path)
+                parts = [(split.start, split.end, split.ordinal)]
+            has_file_index = split.file.has_sidecar and not is_stream
+            earlier = EarlierFormats(source, split.file, plan, formats) if has_file_index else None
+            for start, end, ordinal in parts:
+                anchors = tuple(anchor for anchor in split.anchors if start < anchor.offset <= end)
+                part = FilePart(path, start, end, ordinal, partition, split.records, anchors, split.file.raw)
+                errors = plan.errors if end == split.file.size else within
+                finder = None if earlier is None else earlier.before(start)
+                yield from read_batches(replace(plan, formats=formats, errors=errors), part, source, finder)
+            after = FileVersion.of_open(source)
+            check_size(split, source, after)
+            if not is_stream:
+                check_unchanged(split, source, before, after)
+    except FileNotFoundError:
+        if not options.ignore_missing_files:
+            raise PbioError(
+                "PBIO_PATH_NOT_FOUND",
+                "the file has vanished since it was listed",
+                file=path,
+                hint="read again; write to folders other than those being read",
+            ) from None
+        log.warning("%s has vanished since it was listed", path)
+    except PbioError as error:
+        # Damage between records is handled elsewhere; this file is not an FFS file, or a format body is broken.
+        is_tolerated = options.ignore_corrupt_files and error.code in FILE_ERRORS
+        if not (is_tolerated or (options.ignore_missing_files and error.code == "PBIO_ROWS_GONE")):
+            raise
+        log.warning("%s", error)
+
+
+def _with_frames(split: Split, source: BinaryIO) -> Split:
+    """The split of a whole compressed file whose plain size planning has not found."""
+    if split.file.frames is not None or (frames := frames_of(source)) is None:
+        return split
+    return Split(replace(split.file, frames=frames), 0, frames.size, 0)
+
+
+def gather(batches: Iterable[pa.RecordBatch], limits: BatchLimits) -> Iterator[pa.RecordBatch]:
+    """Concatenates small batches, which many small files produce. Raises PBIO_UNEXPECTED_NULL."""
+    waiting: list[pa.RecordBatch] = []
+    rows = size = 0
+    for batch in batches:
+        _check_nulls(batch)
+        more = batch.nbytes
+        if waiting and (rows + batch.num_rows > limits.most_records or size + more > limits.most_bytes):
+            yield _concat(waiting)
+            waiting, rows, size = [], 0, 0
+        waiting.append(batch)
+        rows += batch.num_rows
+        size += more
+    if waiting:
+        yield _concat(waiting)
+
+
+def _concat(batches: list[pa.RecordBatch]) -> pa.RecordBatch:
+    return batches[0] if len(batches) == 1 else pa.concat_batches(batches)
+
+
+def _check_nulls(batch: pa.RecordBatch) -> None:
+    """Refuse a null in a column that is NOT NULL in .schema(), which would break the query elsewhere."""
+    for field, column in zip(batch.schema, batch.columns, strict=True):
+        if not field.nullable and column.null_count:
+            raise PbioError(
+                "PBIO_UNEXPECTED_NULL",
+                "the column is NOT NULL in .schema(), but some records have no value for it",
+                field=f"$.{field.name}",
+                hint="leave NOT NULL out, or give the column a value with the option defaults",
+            )

@@ -1,0 +1,54 @@
+"""The number of tasks of a scan, and the work of each."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable, Sequence
+from typing import TypeVar
+
+from pbio_spark.reading.plan import ReadPlan
+
+T = TypeVar("T")
+
+LEAST_BYTES = 16 << 20
+"""A task that reads fewer bytes costs more to start than it saves."""
+NARROW = 4
+"""A task that decodes a share of the columns reads more bytes in proportion, up to so many times as many."""
+
+
+def count_tasks(size: int, most: int, parallelism: int, plan: ReadPlan) -> int:
+    """The number of tasks for so many bytes: whole rounds of those that can run at once, of `most` bytes or fewer."""
+    share = (len(plan.selection.data_schema) + 1) / (len(plan.selection.reader_schema) + 1)
+    rounds = math.ceil(size * max(share, 1 / NARROW) / (most * parallelism))
+    return max(1, min(rounds * parallelism, size // LEAST_BYTES))
+
+
+def distribute(items: Sequence[T], sizes: Sequence[int], tasks: int) -> list[list[T]]:
+    """Items in their order, in at most so many groups of about equal size.
+
+    >>> distribute("abcd", [5, 1, 2, 2], 2)
+    [['a'], ['b', 'c', 'd']]
+    """
+    total, start = max(sum(sizes), 1), 0
+    groups: dict[int, list[T]] = {}
+    for item, size in zip(items, sizes, strict=True):
+        groups.setdefault(min((start + size // 2) * tasks // total, tasks - 1), []).append(item)
+        start += size
+    return list(groups.values())
+
+
+def pack_in_order(items: Iterable[T], size_of: Callable[[T], int], most: int) -> list[tuple[T, ...]]:
+    """Items in their order, in groups of at most that size, or of one item.
+
+    >>> pack_in_order([9, 1, 2, 2], int, 4)
+    [(9,), (1, 2), (2,)]
+    """
+    groups: list[list[T]] = []
+    room = 0
+    for item in items:
+        if (size := size_of(item)) > room or not groups:
+            groups.append([])
+            room = most
+        groups[-1].append(item)
+        room -= size
+    return list(map(tuple, groups))

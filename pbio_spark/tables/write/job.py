@@ -1,0 +1,374 @@
+"""Writing a folder of files: complete files or none.
+
+Tasks write to a hidden staging folder, under names that no other attempt uses. The commit moves the files of successful
+attempts into place, removes what an overwrite replaces, and creates `_SUCCESS`; an abort removes only the staging
+folder. A task that outlives its failed job may leave a staging folder; no reader sees it.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import uuid
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+import pyarrow as pa
+
+from pbio_spark.columns import Encoder, RecordBuffer, format_to_encoder
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.options.options import Options
+from pbio_spark.pushdown.predicates import TRUE, Predicate
+from pbio_spark.reading.ranges import RangeMaker, limited, ranges_kernel
+from pbio_spark.storage.errors import into_what_is_there, translated
+from pbio_spark.storage.files import make_folder, move_file, opened, remove_folder
+from pbio_spark.storage.listing import find_entry, space_above
+from pbio_spark.storage.locations import full_path, is_local, locate
+from pbio_spark.tables.write.file import OutputFile, WrittenFile
+from pbio_spark.tables.write.folders import FolderColumns
+from pbio_spark.tables.write.overwrite import (
+    matching_folders,
+    refuse_other_columns,
+    refuse_read_files,
+    refuse_row_condition,
+    replaced_files,
+)
+from pbio_spark.tables.write.write_format import (
+    files_there,
+    formats_of,
+    formats_to_write,
+    name_there,
+    refuse_other_types,
+    several_there,
+)
+from pbio_spark.wire.hints.ranges import Ranges
+from pbio_spark.wire.hints.sidecar import FileIndex, write_sidecar
+from pbio_spark.wire.writer import codec_to_write
+
+if TYPE_CHECKING:
+    from fsspec import AbstractFileSystem
+
+OPEN_FILES = 64
+"""How many files of different folders a task keeps open; beyond that it finishes the least recently used one."""
+OUTLINED = 256 << 10
+"""A file of at least this many bytes gets a file index, even with one block. Measured: planning takes 0.5 ms with it
+instead of 1 (of 500 kB) or 2.3 (3 MB), and a file excluded by a filter is not read, which saves 2 to 4 ms more. Smaller
+files are read as fast as file indexes."""
+
+log = logging.getLogger("pbio_spark.source")
+
+
+@dataclass(frozen=True, slots=True)
+class TaskOutput:
+    """The result of one task.
+
+    Attributes:
+        files: with their paths below the staging folder, which are also their places in the target.
+        overwrites: `partitionOverwriteMode` of the session, which only tasks get.
+        read: what the query itself reads in the folder, as `real_path`.
+    """
+
+    files: tuple[WrittenFile, ...]
+    overwrites: str | None = None
+    read: tuple[str, ...] = ()
+
+
+def refuse_space(path: str) -> None:
+    """Raise PBIO_CHANNEL_SPACE if files would be written to or inside a channel space."""
+    fs, root = locate(path)
+    _refuse_spaces(fs, root)
+
+
+def _refuse_spaces(fs: AbstractFileSystem, *folders: str) -> None:
+    fs.invalidate_cache()
+    space = space_above(fs, *folders)
+    if space is not None:
+        raise PbioError(
+            "PBIO_CHANNEL_SPACE",
+            "cannot write files into a channel space",
+            file=space,
+            hint="choose another folder, or publish: save to the space, and name a channel of it with the option "
+            "channel, or for each row with channelColumn; `pbio space ls` lists them",
+        )
+
+
+class WriteJob:
+    """Writes record batches of one schema to a folder. Created on the driver; a copy writes in each task."""
+
+    def __init__(
+        self, path: str, options: Options, schema: pa.Schema, overwrite: bool, replaced: Predicate | None = None
+    ) -> None:
+        """
+        Args:
+            replaced: on partition columns, selects the folders that an overwrite replaces, unless the option
+                `partitionOverwriteMode` is dynamic. With None, the session's setting counts too.
+
+        Raises:
+            PbioError: PBIO_CHANNEL_SPACE; what `formats_to_write`, `name_there` and both of `refuse_other_types` raise;
+                PBIO_BAD_OPTION and what `format_to_encoder` raises for a schema that cannot be written.
+        """
+        if options.checksums and options.index != "sidecar":
+            reason = f"checksums are in the small file beside each file, which index={options.index} does not write"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint="leave out index, or checksums")
+        codec = codec_to_write(options.compression, indexed=options.index == "ffs")
+        self.suffix = ".ffs" if codec is None else f".ffs{codec.suffixes[0]}"
+        self.path = path
+        self.options = options
+        self.overwrite = overwrite
+        self.folders = FolderColumns.of(schema, options.partition_columns)
+        self.replaced = replaced
+        refuse_row_condition(replaced or TRUE, self.folders)
+        refuse_space(path)
+        fs, root = locate(path)
+        place = find_entry(fs, root)
+        there: Sequence[Format] = ()
+        self._is_new = place is None
+        if place is None and is_local(fs) and os.path.islink(root):
+            raise PbioError(
+                "PBIO_PATH_NOT_FOUND",
+                "the path is a broken link",
+                file=path,
+                hint="remove the link, or make the folder that it leads to",
+            )
+        if place is not None and place.kind != "folder":
+            reason = "the path is a file, but must be a folder"
+            raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=path, hint="choose another path, or remove the file")
+        if overwrite and options.partition_overwrite_mode != "dynamic" and replaced in (None, TRUE):
+            replaced_files(fs, root)
+        else:
+            refuse_other_columns(fs, root, self.folders.names)
+            files = files_there(path)
+            if not overwrite:
+                self.folders.refuse_other_types(files, path)
+            there = formats_of(files, options) if options.write_format is None else ()
+            if not options.format_name and (own := name_there(path, there)):
+                options = replace(options, format_name=(own,))
+        self.format, *priors = formats_to_write(options, self.folders.rest, path)
+        if not overwrite and not priors:
+            refuse_other_types(path, self.format, there)
+        self.priors = tuple(priors)
+        self.encoder = self._encoder(self.format)
+        is_open = (options.nulls, options.null_value, options.write_format) == (None, None, None)
+        self._for_masks = replace(options, nulls="mask") if is_open else None
+        self.ranges = ranges_kernel() if options.index == "sidecar" else None
+        self.id = uuid.uuid4().hex
+        self.staging = f"_staging-{self.id}"
+
+    def _encoder(self, form: Format) -> Encoder:
+        return format_to_encoder(
+            form,
+            self.folders.rest,
+            null_value=self.options.null_value,
+            wrap=self.options.index != "ffs",
+            is_complete=self.options.write_format is not None,
+        ).checked()
+
+    def masked_encoder(self) -> Encoder | None:
+        """The encoder with which a task continues after a null; None if the options say what becomes of nulls."""
+        if self._for_masks is None:
+            return None
+        return self._encoder(formats_to_write(self._for_masks, self.folders.rest, self.path)[0])
+
+    def write(self, batches: Iterable[pa.RecordBatch], partition: int, attempt: int) -> tuple[WrittenFile, ...]:
+        """Write the rows of one attempt of a task to the staging folder."""
+        task = _Task(self, partition, attempt)
+        try:
+            with into_what_is_there(self.path):
+                for batch in batches:
+                    task.add(batch)
+                return task.close()
+        except BaseException:
+            task.discard()
+            raise
+
+    def commit(self, outputs: Sequence[TaskOutput]) -> None:
+        """Make the written files visible, then remove what they replace: after a crash in between rows may be
+        duplicated, without `_SUCCESS`, but none is lost."""
+        fs, root = locate(self.path)
+        with translated(root, fs):
+            self._commit(fs, root, outputs)
+        if any(file.format != self.format for output in outputs for file in output.files):
+            log.warning(
+                "%s: some rows have nulls, so their files mark them in hidden fields, and readers in C see zeros; "
+                "choose with the option nulls: mask, pointer (which C sees) or refuse",
+                self.path,
+            )
+
+    def _commit(self, fs: AbstractFileSystem, root: str, outputs: Sequence[TaskOutput]) -> None:
+        written = [file for output in outputs for file in output.files]
+        _refuse_spaces(fs, root, *dict.fromkeys(f"{root}/{file.path}".rpartition("/")[0] for file in written))
+        replaced = self._replaced(fs, root, outputs) if self.overwrite else []
+        make_folder(fs, root)
+        if not written:
+            written = [self._empty(fs, root)]
+        with suppress(FileNotFoundError):
+            fs.rm_file(f"{root}/_SUCCESS")
+        for file in written:
+            target = f"{root}/{file.path}"
+            make_folder(fs, target.rpartition("/")[0])
+            move_file(fs, f"{root}/{self.staging}/{file.path}", target)
+            if (file.points or file.sums or file.size >= OUTLINED) and self.options.index == "sidecar":
+                placed = find_entry(fs, target)
+                counts = (file.records, *(0 for _ in self.priors))
+                modified = placed.version.modified if placed is not None else 0
+                file_index = FileIndex(
+                    file.size,
+                    modified,
+                    (file.format, *self.priors),
+                    counts,
+                    file.points,
+                    True,
+                    sums=file.sums,
+                    ranges=self._ranges(file),
+                    frames=file.frames,
+                )
+                with opened(full_path(fs, target), file.frames) as source:
+                    write_sidecar(fs, target, file_index.with_samples(source))
+        kept = {f"{root}/{file.path}" for file in written}
+        for path in replaced:
+            if path not in kept:
+                with suppress(FileNotFoundError):  # another overwrite may have removed it
+                    fs.rm_file(path)
+        remove_folder(fs, f"{root}/{self.staging}")
+        fs.pipe_file(f"{root}/_SUCCESS", b"")  # `touch` also sets times, which mounted buckets refuse
+
+    def abort(self) -> None:
+        """Remove what tasks have written."""
+        fs, root = locate(self.path)
+        with suppress(FileNotFoundError), translated(root, fs):
+            remove_folder(fs, f"{root}/{self.staging}")
+        if self._is_new and is_local(fs):
+            with suppress(OSError):  # it is not empty, or no task has created it
+                os.rmdir(root)
+
+    def _replaced(self, fs: AbstractFileSystem, root: str, outputs: Sequence[TaskOutput]) -> list[str]:
+        """The files that an overwrite removes: all data files, or those in some folders.
+
+        As in Spark, a query may read the partitions that it replaces, but not all that it replaces.
+        """
+        folders = self._replaced_folders(outputs)
+        if folders is None:
+            replaced = replaced_files(fs, root)
+            read = [path for output in outputs for path in output.read]
+            refuse_read_files(self.path, (full_path(fs, path) for path in replaced), read)
+            return replaced
+        refuse_other_columns(fs, root, self.folders.names)
+        replaced = replaced_files(fs, root, folders)
+        # Planning did not know which files remain.
+        files = files_there(self.path, {full_path(fs, path) for path in replaced})
+        self.folders.refuse_other_types(files, self.path)
+        if self.options.write_format is None:
+            there = formats_of(files, self.options)
+            names = sorted({form.name for form in there})
+            if names and self.format.name not in names and not self.options.format_name:
+                raise several_there(self.path, (*names, self.format.name))
+            if not self.priors:
+                refuse_other_types(self.path, self.format, there)
+        return replaced
+
+    def _replaced_folders(self, outputs: Sequence[TaskOutput]) -> set[str] | None:
+        """The `k=v` folders that an overwrite replaces; None for everything."""
+        modes: set[str | None] = {self.options.partition_overwrite_mode}
+        if modes == {None} and self.replaced is None:
+            modes = {output.overwrites and output.overwrites.lower() for output in outputs}
+        if "dynamic" in modes and self.folders.names:
+            return {file.path.rpartition("/")[0] for output in outputs for file in output.files}
+        if self.replaced is None or self.replaced == TRUE:
+            return None
+        return matching_folders(self.path, self.replaced, self.folders)
+
+    def _empty(self, fs: AbstractFileSystem, root: str) -> WrittenFile:
+        """A file without records, so that a folder without rows has a schema.
+
+        It is in the folder of rows with null partition columns, since all files must be partitioned alike.
+        """
+        path = f"{self.folders.of_nulls()}part-00000-{self.id[:8]}{self.suffix}"
+        return self.output(fs, f"{root}/{self.staging}", path, self.format).close()
+
+    def _ranges(self, file: WrittenFile) -> tuple[Ranges, ...]:
+        """The ranges for the file index of a file, empty for formats without records."""
+        if file.ranges is None:
+            return ()
+        blocks = len(file.points) + 1
+        return limited([file.ranges, *(RangeMaker(form).made(blocks) for form in self.priors)])
+
+    def output(self, fs: AbstractFileSystem, folder: str, path: str, form: Format) -> OutputFile:
+        """A new file for records of a format; it also describes the targets of its transforms."""
+        indexed, summed = self.options.index == "ffs", self.options.checksums
+        return OutputFile(fs, folder, path, (form, *self.priors), indexed=indexed, summed=summed, ranged=self.ranges)
+
+
+class _Task:
+    """Writes for one attempt of a task."""
+
+    def __init__(self, job: WriteJob, partition: int, attempt: int) -> None:
+        self._job = job
+        self._encoder = job.encoder
+        self._partition = partition
+        self._name = f"part-{partition:05}-{job.id[:8]}-{attempt}"
+        self._rows = 0
+        self._room = RecordBuffer()
+        self._fs, root = locate(job.path)
+        self._staging = f"{root}/{job.staging}"
+        self._open: dict[str, OutputFile] = {}
+        self._done: list[WrittenFile] = []
+        self._made = 0
+
+    def add(self, batch: pa.RecordBatch) -> None:
+        end = self._rows + batch.num_rows
+        try:
+            self._add(batch)
+        except PbioError as error:
+            raise error.at(file=f"rows {self._rows} to {end - 1} of partition {self._partition}") from None
+        self._rows = end
+
+    def _add(self, batch: pa.RecordBatch) -> None:
+        most = self._job.options.max_records_per_file
+        for folder, rows in self._job.folders.divide(batch):
+            start = 0
+            while start < rows.num_rows:
+                records = self._open[folder].records if folder in self._open else 0
+                part = rows.slice(start, None if most is None else min(most - records, rows.num_rows))
+                self._encode(part)
+                file = self._file(folder)
+                file.add(self._room.encoded())
+                start += part.num_rows
+                if file.records == most:
+                    self._done.append(self._open.pop(folder).close())
+
+    def _encode(self, rows: pa.RecordBatch) -> None:
+        """Fill the buffer. From the first batch with a null on, rows go to new files, in the format with masks."""
+        self._room.clear()
+        try:
+            self._encoder.encode_into(rows, self._room)
+        except PbioError as error:
+            is_first = error.code == "PBIO_CANNOT_BE_NULL" and self._encoder is self._job.encoder
+            masked = self._job.masked_encoder() if is_first else None
+            if masked is None:
+                raise
+            self._encoder = masked
+            while self._open:
+                self._done.append(self._open.popitem()[1].close())
+            self._encode(rows)
+
+    def _file(self, folder: str) -> OutputFile:
+        """The open file of a folder; the most recently used one is last."""
+        file = self._open.pop(folder, None)
+        if file is None:
+            if len(self._open) == OPEN_FILES:
+                self._done.append(self._open.pop(next(iter(self._open))).close())
+            path = f"{folder}{self._name}-{self._made:04}{self._job.suffix}"
+            file = self._job.output(self._fs, self._staging, path, self._encoder.plan.format)
+            self._made += 1
+        self._open[folder] = file
+        return file
+
+    def close(self) -> tuple[WrittenFile, ...]:
+        return (*self._done, *(file.close() for file in self._open.values()))
+
+    def discard(self) -> None:
+        for file in self._open.values():
+            file.discard()

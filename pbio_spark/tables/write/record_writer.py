@@ -1,0 +1,280 @@
+"""`open_writer`: rows and tables -> one file, without Spark."""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from types import TracebackType
+from typing import Any, Self, TypeAlias
+
+import numpy as np
+import pyarrow as pa
+
+from ecode.types import Record
+from pbio_spark.columns import Rows, RowWriter, check_rows, with_row
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.format import check_format
+from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.python_types import is_python_type, python_to_format
+from pbio_spark.formats.record_json import json_to_record
+from pbio_spark.options.from_python import options_of, options_to_strings
+from pbio_spark.options.options import Options, Scope, machine_of, option_name
+from pbio_spark.options.parse import locations_of
+from pbio_spark.storage.errors import into_what_is_there, translated
+from pbio_spark.storage.files import open_to_write
+from pbio_spark.storage.locations import is_local, locate
+from pbio_spark.tables.query.naming import store_of
+from pbio_spark.tables.write.write_format import formats_to_write
+from pbio_spark.values.frames import as_batches
+from pbio_spark.values.objects import as_mapping, of_ctypes
+from pbio_spark.wire import FileWriter
+from pbio_spark.wire.writer import codec_to_write
+
+log = logging.getLogger("pbio_spark")
+
+Path: TypeAlias = "str | os.PathLike[str]"
+RecordType: TypeAlias = "Format | Record | pa.Schema | Mapping[str, Any] | str | type | np.dtype[Any]"
+"""How the records of a file may be described; a string or a mapping is the JSON of a record type."""
+
+_PENDING = 1000
+"""How many rows are collected before encoding: encoding one costs as much as hundreds."""
+
+_FIXED = frozenset({bool, int, float, str, bytes, type(None)})
+
+
+_DECIDED_BY_A_FORMAT = ("machine", "byte_order", "pointer_size", "nulls", "format_name", "transforms", "write_format")
+_OF_ONE_FILE = (*_DECIDED_BY_A_FORMAT, "null_value", "compression", "format_store", "kafka", "storage")
+
+
+def open_writer(
+    path: Path,
+    type: RecordType,  # noqa: A002
+    *,
+    append: bool = False,
+    indexed: bool = False,
+    beside: Iterable[Format] = (),
+    **options: Any,
+) -> RecordWriter:
+    """A file to write records to; a context manager.
+
+    Rows have the form that `read` returns: times are datetimes, nulls are None. An encoder is compiled for each new
+    type, which takes some seconds; `FileWriter` needs none, and takes values as `decode` returns them.
+
+    Args:
+        path: of the file, which is created or, without `append`, replaced.
+        type: of the records: a record type or its JSON, an Arrow schema, a format, or what `Format.of` takes.
+        append: continue an existing file; only on the local disk.
+        indexed: interleave FFS's index blocks.
+        beside: more formats for the file to describe, such as the targets of a format's transforms.
+        options: writing options of the data source that apply to a single file: `machine`, `nullValue`, `formatStore`,
+            `compression` (by default that of the suffix: .zst, .lz4, .gz, .bz2); for an Arrow schema also
+            `nulls`, `formatName`, `transforms`, `writeFormat`.
+
+    Raises:
+        PbioError: PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNSUPPORTED_TYPE, PBIO_BAD_TYPE, PBIO_BAD_NAME,
+            PBIO_BAD_PATH, PBIO_CANNOT_APPEND, and what the file system refuses.
+    """
+    if not isinstance(path, str | os.PathLike):
+        hint = "the path comes first, and then the type of the records"
+        raise PbioError("PBIO_BAD_PATH", f"a path cannot be of type {path.__class__.__name__}", hint=hint)
+    given = options_to_strings(options)
+    parsed = options_of(options, Scope.WRITE, ("type", "append", "indexed", "beside"), os.fsdecode(path))
+    (path,) = locations_of([os.fsdecode(path)], given)
+    allowed = [option_name(name) for name in _OF_ONE_FILE]
+    for name in given:
+        if name.lower().partition(".")[0] not in (one.lower() for one in allowed):
+            reason = f"option {name!r} does not apply to a single file"
+            raise PbioError(
+                "PBIO_BAD_OPTION", reason, file=os.fspath(path), hint=f"options that apply: {', '.join(allowed)}"
+            )
+    if isinstance(type, pa.Schema):
+        form, *priors = formats_to_write(parsed, type, None)
+    else:
+        form, priors = _format_of(type, parsed, given), []
+    if (store := store_of(parsed)) is not None:
+        store.put(form)
+    formats = list(beside) if isinstance(beside, Iterable) else [beside]
+    for one in formats:
+        check_format(one)
+    file = _open(path, parsed.compression, append=append, indexed=indexed)
+    for one in (form, *priors, *formats):
+        file.describe(one)
+    file.flush()
+    return RecordWriter(path, form, file, parsed)
+
+
+@dataclass(slots=True)
+class _Pending:
+    """Rows to be encoded, and the number of rows before them."""
+
+    rows: list[Mapping[str, Any]]
+    before: int = 0
+
+
+class RecordWriter:
+    """A file of records of one format that is being written. `open_writer` creates it.
+
+    Attributes:
+        format: of its records.
+    """
+
+    def __init__(self, path: Path, format: Format, file: FileWriter, options: Options) -> None:  # noqa: A002
+        self.format = format
+        self._path = os.fsdecode(path)
+        self._file = file
+        self._writer = RowWriter(format, options.null_value)
+        self._pending = _Pending([])
+        self._fields = frozenset(field.name for field in format.record.fields)
+
+    def write(self, rows: Any) -> None:
+        """Write a row, several rows, or the rows of a table. A field that a row leaves out is null.
+
+        A row is a mapping, or an instance of a dataclass, a ctypes structure or a structured dtype. A table is Arrow's,
+        a pandas frame, a structured array, or anything with `__arrow_c_stream__`, which is read batch by batch.
+
+        Raises PBIO_UNKNOWN_COLUMN, PBIO_BAD_VALUE, PBIO_CANNOT_BE_NULL, with the number of the row since the writer was
+        opened. They may come from `flush` or `close`, since some hundreds of rows are collected and encoded together.
+        """
+        if isinstance(rows, pa.Table | pa.RecordBatch):
+            self.flush()
+            try:
+                self._encode(rows)
+            except PbioError as error:
+                raise with_row(error, rows) from None
+            self._pending.before += rows.num_rows
+            return
+        rows = of_ctypes(as_mapping(rows))
+        if not isinstance(rows, Mapping):
+            if (batches := as_batches(rows, lambda: self.format)) is not None:
+                for batch in batches:
+                    self.write(batch)
+                return
+            check_rows(rows)
+        given: Iterable[Any] = (rows,) if isinstance(rows, Mapping) else rows
+        for row in map(as_mapping, given):
+            self._pending.rows.append(_copied(row))
+            is_odd = not isinstance(row, Mapping) or not self._fields.issuperset(row)  # reported at once
+            if is_odd or len(self._pending.rows) >= _PENDING:
+                self._encode_pending()
+
+    def comment(self, text: str) -> None:
+        """Write a comment, after the rows so far. Raises PBIO_BAD_VALUE."""
+        self._encode_pending()
+        self._file.comment(text)
+
+    def flush(self) -> None:
+        """Write collected rows, and hand everything to the file system. Raises what `write` raises."""
+        self._encode_pending()
+        self._file.flush()
+
+    def close(self) -> None:
+        """Write collected rows, and close the file. Raises what `write` raises, after closing."""
+        try:
+            self._encode_pending()
+        finally:
+            with into_what_is_there(self._path):
+                self._file.close()
+
+    def __del__(self) -> None:
+        if getattr(self, "_pending", None) and self._pending.rows:  # none are left after closing
+            count = len(self._pending.rows)
+            log.warning("%s: the writer was never closed: %d rows are lost; use `with`, or close()", self._path, count)
+            with suppress(Exception):
+                self._file.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        self.close()
+
+    def _encode_pending(self) -> None:
+        pending, self._pending = self._pending, _Pending([], self._pending.before + len(self._pending.rows))
+        if not pending.rows:
+            return
+        try:
+            self._encode(pending.rows)
+        except PbioError:
+            # Find the bad row, and write those before it.
+            for number, row in enumerate(pending.rows, pending.before):
+                try:
+                    self._encode([row])
+                except PbioError as refused:
+                    error = with_row(refused, [row])
+                    own = error.reason.removeprefix("row 0")
+                    error.reason = f"row {number}{own}" if own != error.reason else f"row {number}: {own}"
+                    raise error from None
+            raise
+
+    def _encode(self, rows: Rows) -> None:
+        for record in self._writer.records(rows):
+            self._file.data(self.format, record)
+
+
+def _copied(value: Any) -> Any:
+    """A row that may wait while its caller reuses the object and its arrays."""
+    if type(value) in _FIXED:
+        return value
+    if isinstance(value := of_ctypes(as_mapping(value)), dict):
+        return (
+            dict(value) if _FIXED.issuperset(map(type, value.values())) else {k: _copied(v) for k, v in value.items()}
+        )
+    if isinstance(value, list):
+        return list(value) if _FIXED.issuperset(map(type, value)) else list(map(_copied, value))
+    if type(value) is tuple:
+        return tuple(map(_copied, value))
+    return value.copy() if isinstance(value, np.ndarray | bytearray) else value
+
+
+def _format_of(type_: RecordType, options: Options, given: Mapping[str, str]) -> Format:
+    decided = _DECIDED_BY_A_FORMAT if isinstance(type_, Format) else _DECIDED_BY_A_FORMAT[3:]
+    for name in decided:
+        if name == "format_name" and isinstance(type_, np.dtype):  # which has no name
+            continue
+        if option_name(name).lower() in (one.lower() for one in given):
+            reason = f"option {option_name(name)!r} has no effect with a {type(type_).__name__}, which decides that"
+            hint = "leave it out, or give an Arrow schema"
+            if name == "nulls":
+                hint = "a field can be null if it is a pointer, such as '*float64' in JSON or Pointer(FLOAT64); or "
+                hint += "give an Arrow schema, to which the option applies"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint=hint)
+    if isinstance(type_, Format):
+        return type_
+    if is_python_type(type_):
+        is_native = not {"machine", "byteorder", "pointersize"} & {name.lower() for name in given}
+        machine = "native" if is_native else machine_of(options)
+        return python_to_format(type_, machine, *options.format_name[:1])
+    if isinstance(type_, str | Mapping):
+        type_ = json_to_record(type_)
+    if not isinstance(type_, Record):
+        hint = "give a Record, a Format, an Arrow schema, a dataclass, or JSON such as {'Load': {'load': 'float64'}}"
+        if isinstance(getattr(type_, "schema", None), pa.Schema):
+            hint = "give its schema: table.schema"
+        elif hasattr(type_, "columns"):
+            hint = "give the schema that it gets in Arrow: pyarrow.Schema.from_pandas(frame)"
+        raise PbioError("PBIO_BAD_TYPE", f"{str(type_)[:80]!r} is not a type of records", hint=hint)
+    return record_to_format(type_, machine_of(options))
+
+
+def _open(path: Path, compression: str | None, *, append: bool, indexed: bool) -> FileWriter:
+    fs, target = locate(path)
+    if append and not is_local(fs):
+        hint = "write another file beside it: readers take a folder"
+        raise PbioError("PBIO_CANNOT_APPEND", "only files on the local disk can grow", file=os.fspath(path), hint=hint)
+    try:
+        with translated(target, fs):
+            if is_local(fs):
+                append = append and os.path.exists(target)
+                return FileWriter(target, indexed=indexed, append=append, compression=compression)
+            codec = codec_to_write(compression, target, indexed=indexed)
+            name = None if codec is None else codec.name
+            return FileWriter(open_to_write(fs, target), indexed=indexed, owned=True, compression=name)
+    except FileNotFoundError:
+        reason, hint = "the folder of the file does not exist", "make it first"
+        raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=os.fspath(path), hint=hint) from None

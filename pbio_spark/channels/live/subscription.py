@@ -25,7 +25,7 @@ from pbio_spark.channels.presence.watch import PRESENCE, watch
 from pbio_spark.channels.subscribe.delivered import Delivery, Event, new_event, new_position
 from pbio_spark.channels.subscribe.eager import Demodulator, EagerSubscription
 from pbio_spark.channels.subscribe.options import Start, SubscriptionOptions, seconds_of
-from pbio_spark.channels.subscribe.plan import PLACE, split_place
+from pbio_spark.channels.subscribe.plan import split_place
 from pbio_spark.channels.subscribe.subscription import Handler, Handlers
 from pbio_spark.channels.times import to_datetime
 from pbio_spark.channels.types import stored_format
@@ -107,8 +107,6 @@ class LiveSubscription(EagerSubscription):
         lost: how many events it has not got, as far as it has read.
         gaps: the last thousand `Gap`s.
     """
-
-    _place = PLACE
 
     def __init__(
         self,
@@ -452,7 +450,7 @@ class LiveSubscription(EagerSubscription):
         """Decode records of the wanted type itself without columns, if that is possible."""
         if events.format not in self._decoders:
             form = stored_format(events.format_id(), self._formats)
-            name = next((name for name, type_ in self._types.items() if type_ == form.record), None)
+            name = next((name for name, type_ in self._planner.types.items() if type_ == form.record), None)
             decoder = None if name is None or self._filter is not None else format_to_row_decoder(form)
             self._decoders[events.format] = None if name is None or decoder is None else (decoder, name)
         if (known := self._decoders[events.format]) is None or events.sequences or events.event_times:
@@ -471,7 +469,7 @@ class LiveSubscription(EagerSubscription):
         return True
 
     def _to_deliveries(self, events: Events) -> Iterator[Delivery]:
-        answer, group = self._plan_of(events.format_id()), events.group()
+        answer, group = self._planner.plan_of(events.format_id()), events.group()
         if answer is not None:
             # A part never begins at offset 0, where a file has its magic.
             data, published = b"".join((b"\0", events.items)), to_datetime(events.time)

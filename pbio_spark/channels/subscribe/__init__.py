@@ -6,7 +6,7 @@ data_files    opens a file where it is now, or explains its loss
 reading       a stretch of a file -> batches of events
 skipping      footers and a filter -> what is left to read
 coalesce      many small pieces -> batches, in one read
-plan          a format and a request -> a compiled reader
+plan          `SubscriberPlanner`: a subscriber's types and a format -> a compiled reader
 unfilled      fields of a wanted type that no event can fill
 options       the options of a subscriber
 delivered     events as subscribers get them

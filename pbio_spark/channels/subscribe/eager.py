@@ -17,7 +17,6 @@ from pbio_spark.channels.subscribe.options import SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Handler, Handlers, Subscription
 from pbio_spark.formats import Format
 from pbio_spark.quantities import Duration
-from pbio_spark.reading.resolve import records_to_targets
 
 if TYPE_CHECKING:
     from pbio_spark.channels.space import ChannelSpace
@@ -108,7 +107,7 @@ class EagerSubscription(Subscription):
     def _move_on(self) -> None:
         while self._stop <= self.position.version and self.position == Position(self.position.version):
             left = self._turns.pop(0).channel
-            self.channel = self._turns[0].channel
+            self.channel = self._planner.channel = self._turns[0].channel
             self._stop = self._turns[1].first if len(self._turns) > 1 else math.inf
             self._follow()
             self._known = self._known and subscribers.read(self._folder, self.channel.id, self._presence)
@@ -164,9 +163,7 @@ class EagerSubscription(Subscription):
     def _also_take(self, form: Format) -> None:
         """Accept events of another type, too, with the handler of the first type."""
         known = next(iter(self._handlers.values()), None)
-        if form.record not in self._types.values():
-            types = dict(records_to_targets([*self._types.values(), form.record]))
-            if known is not None:
-                self._handlers |= {name: known for name in types if name not in self._types}
-            self._types = types
-        self._plans.clear()
+        before = set(self._planner.types)
+        self._planner.also_take(form)
+        if known is not None:
+            self._handlers |= {name: known for name in self._planner.types if name not in before}

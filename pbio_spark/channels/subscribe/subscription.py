@@ -6,16 +6,11 @@ import logging
 import math
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from itertools import pairwise
 from typing import Any, Self, TypeAlias
 
 import numpy as np
 
-from ecode.errors import valid_text
-from ecode.types import Record
-from morph import Policy, Rejection
-from morph.units import NO_UNITS, Units, has_units, record_to_paths
 from pbio_spark.channels.commits.commit import Create
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History, has_events
@@ -28,22 +23,18 @@ from pbio_spark.channels.subscribe.delivered import Delivery, Event
 from pbio_spark.channels.subscribe.follower import LogFollower
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.options import Start, SubscriptionOptions, check_handlers, checked_start, seconds_of
-from pbio_spark.channels.subscribe.plan import PLACES, format_to_plan, split_place
+from pbio_spark.channels.subscribe.plan import SubscriberPlanner, split_place
 from pbio_spark.channels.subscribe.reading import EventRange, FileRange
 from pbio_spark.channels.subscribe.refusals import CodeRefusals
 from pbio_spark.channels.subscribe.skipping import Footers
-from pbio_spark.channels.subscribe.unfilled import refuse_unfilled
 from pbio_spark.channels.times import to_datetime
-from pbio_spark.channels.types import channel_format, stored_format
+from pbio_spark.channels.types import stored_format
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.quantities import Duration
-from pbio_spark.reading.column_paths import converter_to_unfilled
 from pbio_spark.reading.compile import plan_to_block_filter
 from pbio_spark.reading.plan import ReadPlan
-from pbio_spark.reading.resolve import Request, check_filter, find_route, records_to_targets, rejection_to_error
 from pbio_spark.storage.backoff import Backoff
 
 log = logging.getLogger("pbio_spark.channels")
@@ -51,9 +42,6 @@ log = logging.getLogger("pbio_spark.channels")
 Handler: TypeAlias = "Callable[[Event], object]"
 Handlers: TypeAlias = "Handler | Mapping[Any, Handler | None]"
 """A handler, or one for each `Record` or `Format`, and under None one for the rest; None only asks for the type."""
-
-NEAREST = Policy(same_name=False)
-"""How events match a subscriber's types: as in the paper, but ignoring names, since a channel has one."""
 
 _PAUSE = 0.001
 _LONGEST_PAUSE = {True: 0.005, False: 0.5}
@@ -73,7 +61,6 @@ class Subscription:
     """
 
     position: Position
-    _place = PLACES
 
     def __init__(
         self,
@@ -93,16 +80,9 @@ class Subscription:
         self._formats = formats
         self._filter = options.filter
         self._mode = options.mode
-        self._on_reject = options.on_reject
-        self._on_unfilled = options.on_unfilled
         self._fail_on_loss = options.fail_on_loss
         self._expire_after = options.expire_after
-        self._types: dict[str, Record]
-        self._handlers: dict[str | None, Handler]
-        self._set_handlers(handlers)
-        self._plans: dict[str, tuple[ReadPlan, str | None] | None] = {}
-        self._units: dict[str | None, Units] = {}
-        """For each type, the units of its events so far; at first those of the channel's own events."""
+        self._set_handlers(handlers, options)
         self._refusals = CodeRefusals(info.name.partition(subscribers.ANONYMOUS)[0])
         self._stop = math.inf
         """The version of the first commit that is not read from this channel."""
@@ -279,32 +259,14 @@ class Subscription:
                 )
             subscribers.forget(self._folder, former.channel, name)
 
-    def _set_handlers(self, handlers: Handlers | None) -> None:
+    def _set_handlers(self, handlers: Handlers | None, options: SubscriptionOptions) -> None:
         by_type = handlers if isinstance(handlers, Mapping) else {} if handlers is None else {None: handlers}
         check_handlers(by_type)
         types = [type_ for type_ in by_type if type_ is not None]
-        self._types = dict(records_to_targets(type_.record if isinstance(type_, Format) else type_ for type_ in types))
-        named = zip([*self._types, None], [*types, None], strict=True)
+        records = [type_.record if isinstance(type_, Format) else type_ for type_ in types]
+        self._planner = SubscriberPlanner(self.channel, self._formats, records, options, takes_rest=None in by_type)
+        named = zip([*self._planner.types, None], [*(types or [None]), None], strict=True)
         self._handlers = {name: handler for name, type_ in named if (handler := by_type.get(type_)) is not None}
-        self._takes_rest = None in by_type and bool(self._types)
-        own = channel_format(self.channel, self._formats)
-        if self._on_unfilled in (None, "fail"):
-            is_strict = self._on_unfilled == "fail"
-            unreached = [
-                refuse_unfilled(*type_, own, self._formats, NEAREST, is_strict=is_strict)
-                for type_ in self._types.items()
-            ]
-            if unreached and all(unreached) and unreached[0] and self._on_reject == "fail" and not self._takes_rest:
-                raise unreached[0]
-        if not self._types:
-            self._types[own.name] = own.record
-            if None in self._handlers:
-                self._handlers[own.name] = self._handlers[None]
-        if self._filter is not None and len(self._types) > 1:
-            hint = "subscribe once for each type, each with its filter"
-            raise PbioError("PBIO_BAD_OPTION", "a filter needs one type, but the handlers have several", hint=hint)
-        if self._filter is not None:
-            check_filter(self._filter, *self._types.values())
 
     def _find(self, start: Start) -> Position:
         """The first position for a new subscriber."""
@@ -354,7 +316,7 @@ class Subscription:
     def _deliver_pieces(self, pieces: Sequence[EventRange]) -> Iterator[Delivery]:
         """The events of groups of one format."""
         self._stay()
-        answer = self._plan_of(pieces[0].group.format) if pieces else None
+        answer = self._planner.plan_of(pieces[0].group.format) if pieces else None
         if answer is None:
             self._passed = max([self._passed, *(piece.group.end_in(piece.version) for piece in pieces)])
             return
@@ -394,43 +356,3 @@ class Subscription:
             delivery = Delivery(data, type_, piece.version, ordinals, group, published, name, self._mode)
             self.position = self._given = delivery.end
             yield delivery
-
-    def _plan_of(self, format_id: str) -> tuple[ReadPlan, str | None] | None:
-        """The plan and the type for events of a format; None if they are dropped. Raises PBIO_REJECTED."""
-        if format_id not in self._plans:
-            self._plans[format_id] = self._find_plan(stored_format(format_id, self._formats))
-        return self._plans[format_id]
-
-    def _find_plan(self, form: Format) -> tuple[ReadPlan, str | None] | None:
-        own = channel_format(self.channel, self._formats)
-        # What a channel took reaches its own type.
-        policy = replace(NEAREST, unwritten_is_missing=list(self._types.values()) != [own.record])
-        any_type = Request(tuple(self._types.items()), policy=policy)
-        if has_units(own.record) and not self._units:
-            first = find_route(own, any_type, (), self._formats)
-            if not isinstance(first, Rejection) and first.target is not None:
-                paths = record_to_paths(self._types[first.target])
-                self._units[first.target] = NO_UNITS.adopting(first.reached or own.record, paths)
-        route = find_route(form, any_type, (), self._formats)
-        type_, record, request = None, form.record, None
-        if not isinstance(route, Rejection):
-            assert route.target is not None
-            type_, record = route.target, self._types[route.target]
-            request = Request(
-                ((type_, record),), policy=policy, filter=self._filter, units=self._units.get(type_, NO_UNITS)
-            )
-        elif not self._takes_rest:
-            if self._on_reject == "drop":
-                return None
-            raise rejection_to_error(route)
-        schema = record_to_arrow(record).append(self._place)
-        plan = format_to_plan(form, schema, self._formats, request, mode=self._mode)
-        converter, self._units[type_] = plan.converters[form.id], plan.selection.units
-        lacking = sorted(() if isinstance(converter, Rejection) else converter_to_unfilled(converter))
-        if lacking and type_ is not None and self._on_unfilled != "ignore":
-            log.warning(
-                "channel %s: events of the format %s (%s) lack %s of the type %s, which are null there",
-                self.channel.name,
-                *map(valid_text, (form.name, form.id.hex(), ", ".join(lacking), type_)),
-            )
-        return plan, type_

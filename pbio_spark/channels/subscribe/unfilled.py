@@ -2,36 +2,41 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import NoReturn
 
 from ecode.types import Record
-from morph import Policy, Rejection
-from pbio_spark.channels.subscribe.plan import format_to_plan
+from morph import Rejection
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.column_paths import (
     NAMES_SHOWN,
-    converter_to_unfilled,
     first_mistake,
     is_below,
     names_at,
     schema_to_paths,
     suggestion,
 )
-from pbio_spark.reading.resolve import Request, rejection_to_error
+from pbio_spark.reading.resolve import rejection_to_error
 
 
 def refuse_unfilled(
-    name: str, type_: Record, own: Format, formats: FormatStore, policy: Policy, *, is_strict: bool
+    name: str,
+    type_: Record,
+    own: Format,
+    formats: FormatStore,
+    unfilled_by: Callable[[Format], frozenset[str] | Rejection],
+    *,
+    is_strict: bool,
 ) -> PbioError | None:
     """Raise PBIO_UNFILLED if a type has fields that events of no format can fill; returns the error if none reaches it.
 
     Args:
         own: the format of the channel's type.
         formats: of the space; an event may have more fields than its channel's type.
+        unfilled_by: the fields that events of a format leave null; or why they do not reach the type.
         is_strict: whether every such field is refused, or only one that looks like a mistake.
     """
     columns = list(schema_to_paths(record_to_arrow(type_)))
@@ -40,7 +45,7 @@ def refuse_unfilled(
     rejection: Rejection | None = None
     for form in _known(own, formats):
         try:
-            unfilled = _unfilled(form, name, type_, formats, policy)
+            unfilled = unfilled_by(form)
         except PbioError:
             if form is own:
                 raise
@@ -67,15 +72,6 @@ def refuse_unfilled(
 def _known(own: Format, formats: FormatStore) -> Iterator[Format]:
     yield own
     yield from (form for form in formats if form.id != own.id)
-
-
-def _unfilled(
-    form: Format, name: str, type_: Record, formats: FormatStore, policy: Policy
-) -> frozenset[str] | Rejection:
-    """The fields that events of a format leave null; or why they do not reach the type."""
-    request = Request(((name, type_),), policy=policy)
-    converter = format_to_plan(form, record_to_arrow(type_), formats, request).converters[form.id]
-    return converter if isinstance(converter, Rejection) else converter_to_unfilled(converter)
 
 
 def _raise(name: str, paths: list[str], records: list[Record]) -> NoReturn:

@@ -233,7 +233,7 @@ def _failing(name: str) -> Iterator[None]:
 
 def _part(chunk: Chunk, kept: Int64s | slice) -> Chunk:
     """Some entries of a chunk."""
-    columns = ("positions", "starts", "ends", "formats", "rights")
+    columns = ("positions", "starts", "ends", "formats", "is_valid")
     return replace(chunk, **{name: getattr(chunk, name)[kept] for name in columns})
 
 

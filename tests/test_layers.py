@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -98,6 +99,13 @@ def test_record_types_and_kernels_know_nothing_of_the_language(room: str) -> Non
     modules = [module for module in SOURCES if is_in(module, room)]
     wrong = {(module, name) for module in modules for name in imports(module) if is_in(name, "ecode")}
     assert {(module, name) for module, name in wrong if not is_in(name, room)} == set()
+
+
+def test_only_channels_takes_the_lock_of_the_log() -> None:
+    """Other packages ask `History` or `ChannelSpace`, whose queries lock inside."""
+    holders = {module for module, path in SOURCES.items() if re.search(r"history\.lock\b", path.read_text("utf-8"))}
+    assert "pbio_spark.channels.space" in holders
+    assert {module for module in holders if not is_in(module, "pbio_spark.channels")} == set()
 
 
 MOST_FUNCTION_LINES, MOST_PARAMETERS = 60, 7

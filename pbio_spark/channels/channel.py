@@ -304,8 +304,7 @@ class Channel:
         All code that it gave to the sources of this channel is removed, unless other subscribers share it.
         """
         space = self.space
-        with space.history.lock:
-            children = space.history.catch_up().children(self.id)
+        children = space.history.children(self.id)
         own = [child.id for child in children if child.derivation is not None and child.derivation.is_temporary]
         codes = [id_ for id_ in own if subscribers.read(space.folder, id_, name) is not None]
         for id_ in (self.id, *codes):

@@ -444,7 +444,7 @@ class ChannelSpace:
         with self.history.lock:
             state = self.history.catch_up()
             if len(first) > 1:
-                state = state.file_index()  # which other threads do not change
+                state = state.copy_channels()  # which other threads do not change
         channels: set[int] = set()
 
         def prepared(piece: list[Submission]) -> list[Prepared]:

@@ -60,7 +60,7 @@ def channel_flow(
     infos = known[:MAX_CHANNELS] if channels is None else [space.channel(name).info for name in channels]
     infos.sort(key=lambda info: info.id)
     lines = {info.id: y for y, info in enumerate(infos)}
-    last = space.history.catch_up().version
+    last = space.history.last_version()
     first = max(1, last - MAX_COMMITS + 1)
     flows = flows_of(space, lines, first, last)
     counts = counts_of(space, infos)

@@ -150,7 +150,7 @@ def _add_space(found: Inventory, space: ChannelSpace, advance: Advance | None) -
 
     channels = {info.id: info for info in space.channels()}
     met = {info.format: None for _, info in sorted(channels.items())}
-    last = space.history.catch_up().version
+    last = space.history.last_version()
     first = min((max(info.id, info.first) for info in channels.values()), default=last + 1)
     for version, entry in space.history.commits(range(first, last + 1)):
         if advance is not None:

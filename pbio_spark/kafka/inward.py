@@ -165,13 +165,12 @@ class RelayIn:
         found = self._client.topic(topic)
         if found is None:
             raise self._client.missing(topic)
-        with self._channel.space.history.lock:
-            known = self._channel.space.history.catch_up().transactions
+        published = self._channel.space.history.last_transactions()
         parts = {}
         for number in found.partitions:
             # A topic that is created again starts from 0; so does the same topic in another channel.
             application = f"kafka {topic} {found.id}/{number} to {self._channel.id}"
-            parts[number] = _Partition(application, known.get(application, (-1, 0))[0])
+            parts[number] = _Partition(application, published.get(application, -1))
         return parts
 
     def _look_for_partitions(self) -> None:

@@ -98,11 +98,10 @@ class _Writer:
         self._space = space.id
         self._folder = space.folder
         try:
-            with space.history.lock:
-                state = space.history.catch_up()
-                named = None if options.channel is None else state.named(options.channel).check_durable()
-                fixed = named if options.channel_column is None else None
-                self._state = state.file_index(None if fixed is None else fixed.id)
+            state = space.history.snapshot()
+            named = None if options.channel is None else state.named(options.channel).check_durable()
+            fixed = named if options.channel_column is None else None
+            self._state = state.copy_channels(None if fixed is None else fixed.id)
             infos = _channels(self._state) if fixed is None else [fixed]
             self._tasks = _task_writer(space, options, schema, infos)
             self._tasks.warm(self._state, infos)

@@ -228,8 +228,7 @@ class Control:
 
         while True:
             self.history.commit(create)
-            with self.history.lock:
-                info = self.history.catch_up().channels.get(self.history.state.names.get(name, 0))
+            info = self.history.channel_named(name)
             is_new = info is not None and subscribers.read(folder, info.id, presence) is None
             if info is not None and watch(self.history, folder, info, presence, expire_after):
                 if not is_new and self._derivation(info).parameters != derivation.parameters:
@@ -246,15 +245,13 @@ class Control:
 
     def _is_replaced(self, folder: Folder, name: str, wanted: Derivation, presence: str) -> bool:
         """Whether another subscriber has replaced the code of the channel that would be shared."""
-        with self.history.lock:
-            info = self.history.catch_up().channels.get(self.history.state.names.get(name, 0))
+        info = self.history.channel_named(name)
         is_other = info is not None and making(info.derivation) != making(wanted)
         return info is not None and is_other and subscribers.read(folder, info.id, presence) is None
 
     def _has_other_code(self, folder: Folder, parent: ChannelInfo, own: ChannelInfo, subscriber: str) -> bool:
         """Whether a subscriber has already given code to a channel's sources under the same name."""
-        with self.history.lock:
-            children = self.history.catch_up().children(parent.id)
+        children = self.history.children(parent.id)
         others = {child.id for child in children if self._derivation(child).is_temporary} - {own.id}
         return any(one.channel in others for one in subscribers.of_name(folder, subscriber))
 

@@ -92,8 +92,7 @@ def versions_of(history: History, info: ChannelInfo) -> list[DerivationVersion]:
     made: list[DerivationVersion] = []
     events: Counter[int] = Counter()
     how: Derivation | None = None
-    with history.lock:
-        last = history.catch_up().version
+    last = history.last_version()
     for version, entry in history.commits(range(info.id, last + 1)):
         match entry.change:
             case Create(derivation=Derivation() as begun) if version == info.id:

@@ -16,7 +16,7 @@ from pbio_spark.channels.commits.groups import groups_to_json, set_aside
 from pbio_spark.channels.layout import commit_path, new_beside_path
 from pbio_spark.channels.log.log import SAFE_TO_RETRY, FolderLog
 from pbio_spark.channels.log.reader import LogReader
-from pbio_spark.channels.log.state import State
+from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.log.state_json import json_to_state, state_to_json
 from pbio_spark.channels.position import Position
 from pbio_spark.errors import PbioError
@@ -64,7 +64,7 @@ class History(LogReader):
     """The commits of one space, and the state that the known ones add up to.
 
     Attributes:
-        state: after the last commit that was read; hold `lock` to use it over several steps.
+        state: after the last commit that was read; only `channels` holds `lock` to use it over several steps.
     """
 
     def __init__(self, log: FolderLog, space: str) -> None:
@@ -113,6 +113,37 @@ class History(LogReader):
                     raise error.at(file=commit_path(self.state.version + 1)) from None
                 self._seen = max(self._seen, self.state.version)
             return self.state
+
+    def last_version(self) -> int:
+        """The version of the last existing commit. Like the queries below, it catches up and takes `lock`."""
+        with self.lock:
+            return self.catch_up().version
+
+    def channel(self, channel: int) -> ChannelInfo | None:
+        """The channel of an ID; None if it has been dropped."""
+        with self.lock:
+            return self.catch_up().channels.get(channel)
+
+    def channel_named(self, name: str) -> ChannelInfo | None:
+        """The channel that has a name now, if there is one."""
+        with self.lock:
+            state = self.catch_up()
+            return state.channels.get(state.names.get(name, 0))
+
+    def children(self, channel: int) -> list[ChannelInfo]:
+        """The channels that are derived from one, the older ones first."""
+        with self.lock:
+            return self.catch_up().children(channel)
+
+    def last_transactions(self) -> dict[str, int]:
+        """The number of the last batch that each application has published."""
+        with self.lock:
+            return {application: number for application, (number, _) in self.catch_up().transactions.items()}
+
+    def snapshot(self) -> State:
+        """The channels after the last commit, with its version, as a copy that later commits do not change."""
+        with self.lock:
+            return self.catch_up().copy_channels()
 
     def told(self, version: int) -> None:
         """Note that, according to another program, the log has a version that was not read here yet."""

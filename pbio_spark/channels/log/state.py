@@ -172,7 +172,7 @@ class State:
                 return False
         return True
 
-    def file_index(self, channel: int | None = None) -> State:
+    def copy_channels(self, channel: int | None = None) -> State:
         """A copy with only the channels, as needed for preparing events.
 
         Args:

@@ -161,8 +161,7 @@ def backlog(history: History, subscriber: Subscriber) -> tuple[int, int]:
 
     It reads every commit after the subscriber's position.
     """
-    with history.lock:
-        info = history.catch_up().channels.get(subscriber.channel)
+    info = history.channel(subscriber.channel)
     first, end = (0, 0) if info is None else (max(info.first, subscriber.position.version), info.last + 1)
     left: Counter[int] = Counter()
     for version, group in history.groups_of(subscriber.channel, range(first, end)):

@@ -22,15 +22,13 @@ def watch(history: History, folder: Folder, info: ChannelInfo, name: str, expire
     known = subscribers.read(folder, info.id, name)
     if known is not None and not subscribers.is_due(known, time.time_ns() // 1000):
         # Its presence was noted recently, so no program takes it for gone.
-        with history.lock:
-            now = history.catch_up().channels.get(info.id)
+        now = history.channel(info.id)
         if now is not None and now.is_watched:
             return True
     subscribers.acknowledge(folder, info.id, name, Position(info.id), expire_after)
     # A leaving subscriber drops the channel only if this commit and the file of this subscriber do not exist.
     history.commit(lambda state: Watch(info.id, True) if info.id in state.channels else None)
-    with history.lock:
-        is_there = info.id in history.catch_up().channels
+    is_there = history.channel(info.id) is not None
     if not is_there:
         subscribers.forget(folder, info.id, name)
     return is_there

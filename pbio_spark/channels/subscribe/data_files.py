@@ -95,8 +95,7 @@ def _open_history(folder: Folder) -> History:
 
 def loss_to_error(history: History, channel: int, name: str, version: int, path: str) -> PbioError:
     """Why a data file of a channel is lost: PBIO_EVENTS_GONE, PBIO_UNKNOWN_CHANNEL or PBIO_BAD_LOG."""
-    with history.lock:
-        info = history.catch_up().channels.get(channel)
+    info = history.channel(channel)
     if info is None:
         return dropped_to_error(name)
     if version >= info.first:

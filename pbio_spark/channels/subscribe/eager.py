@@ -96,8 +96,7 @@ class EagerSubscription(Subscription):
             parent = self._history.catch_up().channels[how.parent]
         expiry = self._expire_after if self.name else PRESENCE
         info, _, _ = self._space.attach(parent, modulator, self._presence, expiry, is_moving=True)
-        with self._history.lock:
-            first = self._history.catch_up().version + 1
+        first = self._history.last_version() + 1
         if all(turn.channel.id != info.id for turn in self._turns):
             subscribers.acknowledge(self._folder, info.id, self._presence, Position(first), expiry)
         self._turns.append(_Turn(info, first, [(0, demodulator)]))

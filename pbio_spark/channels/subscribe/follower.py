@@ -66,8 +66,7 @@ class LogFollower:
         """
         self._folder = folder
         self._history = history
-        with history.lock:
-            self._version = history.catch_up().version
+        self._version = history.last_version()
         self.end = Position(self._version + 1)
         self.infos = {info.id: info.check_durable() if pattern is None else info for info in infos}
         self.ids = set(self.infos)

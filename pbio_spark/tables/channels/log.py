@@ -44,22 +44,20 @@ class ChannelLog(LogFollower):
         self.space = ChannelSpace.open(root)
         self.eager: EagerStream | None = None
         self._options = options
-        with self.space.history.lock:
-            state = self.space.history.catch_up()
-            infos = _chosen(state.channels, options, root)
+        state = self.space.history.snapshot()
+        infos = _chosen(state.channels, options, root)
         if options.modulator is not None:
             (parent,), name, fail = infos, options.subscriber or reader, options.fail_on_data_loss
             self.eager = EagerStream(self.space, parent, options_to_modulator(options), name, fail_on_loss=fail)
             infos = [self.eager.info]
-        with self.space.history.lock:
-            super().__init__(
-                self.space.folder,
-                self.space.history,
-                infos,
-                pattern=options.channel_pattern,
-                fail_on_loss=options.fail_on_data_loss,
-                known=state.version if self.eager is None else self.eager.info.id,
-            )
+        super().__init__(
+            self.space.folder,
+            self.space.history,
+            infos,
+            pattern=options.channel_pattern,
+            fail_on_loss=options.fail_on_data_loss,
+            known=state.version if self.eager is None else self.eager.info.id,
+        )
 
     def first(self, default: Literal["earliest", "latest"]) -> LogOffset:
         """Where reading begins, by the options."""
@@ -83,8 +81,7 @@ def read_formats(root: str, options: Options) -> tuple[ChannelSpace, list[Format
     Raises PBIO_UNKNOWN_CHANNEL, what `ChannelSpace.open` raises, and for code what `ChannelSpace.attach` raises.
     """
     space = ChannelSpace.open(root)
-    with space.history.lock:
-        infos = _chosen(space.history.catch_up().channels, options, root)
+    infos = _chosen(space.history.snapshot().channels, options, root)
     if options.modulator is not None:
         return space, [space.derived_format(infos[0], options_to_modulator(options))]
     return space, [channel_format(info, space.formats) for info in infos]

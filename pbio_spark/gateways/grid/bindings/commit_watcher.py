@@ -89,5 +89,4 @@ class News:
 
     def look(self) -> int:
         """The version of the last existing commit. Blocks."""
-        with self._space.history.lock:
-            return self._space.history.catch_up().version
+        return self._space.history.last_version()

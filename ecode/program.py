@@ -12,7 +12,7 @@ from ecode.errors import CompileError, ParameterError
 from ecode.interpreter import Interpreter
 from ecode.limits import Limits
 from ecode.outcome import Keep, Outcome, Statics, initial_statics
-from ecode.passes import CHECKS, REWRITES
+from ecode.passes import CHECKS, lowered
 from ecode.syntax.text_to_syntax import text_to_syntax
 from ecode.syntax_to_typed import syntax_to_typed
 from ecode.typed import TypedProgram
@@ -20,6 +20,7 @@ from ecode.types import INT32, Basic, Record
 
 if TYPE_CHECKING:
     from ecode.analysis.analyse import Analysis
+    from ecode.analysis.slices import Slices
     from ecode.columns import BatchProgram
 
 
@@ -64,7 +65,7 @@ class Program:
     Attributes:
         source: the text.
         params: the parameters.
-        typed: the typed tree.
+        checked, typed: the typed tree as it is written, and as the engines run it.
         type_names: the words that name types in it.
     """
 
@@ -98,9 +99,8 @@ class Program:
             mistakes += check(typed)
         if mistakes:
             raise CompileError(mistakes)
-        for rewrite in REWRITES:
-            typed = rewrite(typed)
-        self.typed: TypedProgram = typed
+        self.checked: TypedProgram = typed
+        self.typed: TypedProgram = lowered(typed)
 
     def __reduce__(self) -> tuple[Any, ...]:
         return Program, self._made_from
@@ -116,6 +116,13 @@ class Program:
         from ecode.analysis.analyse import analysed
 
         return analysed(self.typed)
+
+    @cached_property
+    def slices(self) -> Slices:
+        """Which statements each field of the output needs."""
+        from ecode.analysis.slices import Slices
+
+        return Slices(self.checked)
 
     @cached_property
     def _interpreter(self) -> Interpreter:

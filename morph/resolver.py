@@ -22,6 +22,7 @@ from types import MappingProxyType
 from ecode.suggest import did_you_mean
 from ecode.types import Record
 from morph.comparison.ffs_rule import ffs_match
+from morph.effects import unwritten_paths
 from morph.errors import MorphError, Problem
 from morph.explain import FIELDS_SHOWN, describe
 from morph.field_map import StructMap, map_fields
@@ -30,7 +31,7 @@ from morph.policy import PAPER, Policy, Rule
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
 from morph.transforms import Key, Route, Transform, TransformGraph, nominal_cost, record_to_meaning
 from morph.units import NO_UNITS, Path, Units, has_units, record_to_paths
-from morph.written import unwritten_fields, without_fields
+from morph.written import without_fields
 
 NO_PROBLEMS: Mapping[Transform, Problem] = MappingProxyType({})
 
@@ -218,7 +219,7 @@ class Resolver:
         return map_fields(self.graph.known(reached), self._matcher.wanted[wanted], self.policy.convertible)
 
     def _unwritten(self, route: Route) -> tuple[Path, ...]:
-        return unwritten_fields((self.graph.program(hop), self.graph.known(hop.target)) for hop in route)
+        return unwritten_paths(self.graph.effects(route), self.graph.known(route[-1].target))
 
     def _wanted(self, paths: tuple[Path, ...], candidate: Candidate) -> tuple[str, ...]:
         """The paths that are fields of a candidate's wanted type, as text."""

@@ -20,7 +20,7 @@ from __future__ import annotations
 import math
 import re
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import TypeAlias
@@ -29,9 +29,11 @@ import ecode
 from ecode.suggest import did_you_mean
 from ecode.types import INT32, Record, Struct
 from morph.deprecated import networkx_graph
+from morph.effects import Effects, can_trap, programs_to_effects
 from morph.errors import MorphError, Problem
 from morph.in_place import in_place
 from morph.policy import NOMINAL_SIZE, PAPER
+from morph.units import Path
 
 Key: TypeAlias = str
 """The name of a format, e.g. its ID in hexadecimal. Keys break ties, so use the same keys everywhere."""
@@ -341,6 +343,19 @@ class TransformGraph:
         if isinstance(found, MorphError):
             raise found
         return found
+
+    def effects(self, route: Route) -> Effects:
+        """What a route does to each field of its last format, in terms of the fields of its first; nothing for an empty
+        route.
+
+        Raises MORPH_UNKNOWN_FORMAT, MORPH_BAD_TRANSFORM, MORPH_TOO_COMPLEX.
+        """
+        return programs_to_effects([self.program(hop) for hop in route]) if route else {}
+
+    def can_trap(self, route: Route, paths: Iterable[Path]) -> bool:
+        """Whether a route may end in a trap while it fills some fields of its last format. Raises what `effects`
+        raises."""
+        return can_trap([self.program(hop) for hop in route], paths)
 
 
 def _preference(transform: Transform, key: Key) -> tuple[bool, bool, Key, Key]:

@@ -32,3 +32,10 @@ REWRITES: tuple[Callable[[TypedProgram], TypedProgram], ...] = (
     count_loops,
     weigh,
 )
+
+
+def lowered(program: TypedProgram) -> TypedProgram:
+    """A checked program after all rewrites."""
+    for rewrite in REWRITES:
+        program = rewrite(program)
+    return program

@@ -56,7 +56,7 @@ def _counted(statement: Statement, pointed: set[Variable]) -> Statement:
             parts = [_counted(part, pointed) for part in statement.statements]
             for i, part in enumerate(parts):
                 if i and isinstance(part, Loop) and part.counted is not None:
-                    start = _assigned(parts[i - 1], part.counted.variable)
+                    start = value_left_in(parts[i - 1], part.counted.variable)
                     parts[i] = replace(part, counted=replace(part.counted, start=start))
             return replace(statement, statements=tuple(parts))
         case If():
@@ -73,7 +73,7 @@ def _counted(statement: Statement, pointed: set[Variable]) -> Statement:
     return statement
 
 
-def _assigned(before: Statement, variable: Variable) -> Expression | None:
+def value_left_in(before: Statement, variable: Variable) -> Expression | None:
     """The value that a statement leaves in a variable."""
     match before:
         case Evaluate(expression=Assign(place=Local(variable=written), value=value)) if written is variable:
@@ -128,10 +128,11 @@ def _step(loop: Loop, variable: Variable) -> int | None:
         node = last.expression if isinstance(last, Evaluate) else None
         if _continues(loop.body):
             return None
-    return None if node is None else _stride(node, variable)
+    return None if node is None else stride(node, variable)
 
 
-def _stride(node: Typed, variable: Variable) -> int | None:
+def stride(node: Typed, variable: Variable) -> int | None:
+    """The constant by which an expression changes a variable; None if it does something else."""
     match node:
         case CompoundAssign(place=Local(variable=moved), op="+" | "-" as op, value=Constant(value=int(by))) if (
             moved is variable

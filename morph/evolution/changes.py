@@ -13,20 +13,23 @@ rh: added
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from enum import StrEnum
+from types import MappingProxyType
+from typing import Any
 
 from ecode.semantics.arithmetic import limits
 from ecode.types import CHAR, Basic, Field, Kind, Record, Struct, references
 from morph.comparison.convertible import DECIMAL, field_to_look, shape
 from morph.errors import check_pairs
-from morph.evolution.renames import renamed_fields
+from morph.evolution.renames import Renames, renamed_fields
 from morph.field_map import can_fill
 from morph.units import Path
 
 NO_VALUE = "old readers get no value"
 TOO_WIDE = "narrowed for old readers, for whom not every value fits"
+NO_RENAMES: Mapping[Any, str | None] = MappingProxyType({})
 _DIGITS = {4: 24, 8: 53}
 
 
@@ -67,10 +70,11 @@ class FieldChange:
         return f"{'.'.join(self.path)}: {what}{'; ' * bool(self.loss)}{self.loss}"
 
 
-def field_changes(old: Record, new: Record) -> tuple[FieldChange, ...]:
-    """The changes, in the order of the old fields and then of the added ones. Transforms are not considered.
+def field_changes(old: Record, new: Record, renames: Renames = NO_RENAMES) -> tuple[FieldChange, ...]:
+    """The changes, in the order of the old fields and then of the added ones.
 
-    The order of fields, their layout and hidden fields do not count. A rename is a guess. Raises MORPH_TOO_COMPLEX.
+    The order of fields, their layout and hidden fields do not count. A rename is a guess, unless `renames` has the
+    field. Raises MORPH_TOO_COMPLEX.
     """
     changes: list[FieldChange] = []
     waiting: list[tuple[Struct, Struct, Path, frozenset[tuple[str, str]]]] = [
@@ -78,7 +82,8 @@ def field_changes(old: Record, new: Record) -> tuple[FieldChange, ...]:
     ]
     for before, after, above, around in waiting:  # grows while it is walked
         check_pairs(len(waiting))
-        partners = partners_of(before, after)
+        known = {f.name: renames[*above, f.name] for f in before.fields if (*above, f.name) in renames}
+        partners = partners_of(before, after, known)
         for field in (field for field in before.fields if not field.notes.hidden):
             path, partner = (*above, field.name), partners.get(field.name)
             if partner is None:
@@ -90,25 +95,40 @@ def field_changes(old: Record, new: Record) -> tuple[FieldChange, ...]:
             changes += value_changes(path, field, partner)
             for pair in set(zip(references(field.type), references(partner.type), strict=False)) - around:
                 waiting.append((old.struct(pair[0]), new.struct(pair[1]), path, around | {pair}))
-        added = (field for field in after.fields if not field.notes.hidden and field not in partners.values())
+        taken = {partner.name for partner in partners.values()}
+        added = (field for field in after.fields if not field.notes.hidden and field.name not in taken)
         changes += (FieldChange(ChangeKind.ADDED, (*above, field.name), None, field) for field in added)
     return tuple(changes)
 
 
-def partners_of(old: Struct, new: Struct) -> dict[str, Field]:
-    """By the name of an old field, the new field of that name, or the one that it seems to be renamed to."""
-    by_name = {field.name: field for field in new.fields}
-    renamed = dict(renamed_fields(new, old, _is_alike))
+def partners_of(old: Struct, new: Struct, known: Mapping[str, str | None] = NO_RENAMES) -> dict[str, Field]:
+    """By the name of an old field, the new field of that name, or the one that it is or seems to be renamed to.
+
+    Args:
+        known: the new names of some old fields; None for a field that has none.
+    """
+    by_name, old_names = {field.name: field for field in new.fields}, {field.name for field in old.fields}
+    free = {name: field for name, field in by_name.items() if name not in old_names}
+    missing = {field.name: field for field in old.fields if field.name not in by_name}
+    renamed: dict[str, str] = {}
+
+    def pair(name: str, later: str | None) -> None:
+        if name in missing and later in free and later is not None:
+            renamed[missing.pop(name).name] = free.pop(later).name
+
+    for name, later in known.items():
+        pair(name, later)
+        missing.pop(name, None)
+    for name, later in renamed_fields(new, old, _is_alike).items() if missing else ():
+        pair(name, later)
     visible = ([field for field in struct.fields if not field.notes.hidden] for struct in (old, new))
-    for one, other in zip(*visible, strict=False):  # in the same place, although its neighbours are renamed too
-        is_free = one.name not in by_name and old.find(other.name) is None and other.name not in renamed.values()
-        if is_free and _is_alike(one, other):
-            renamed.setdefault(one.name, other.name)
-    for one in (field for field in old.fields if field.notes.units and field.name not in {*by_name, *renamed}):
-        free = (field for field in new.fields if old.find(field.name) is None and field.name not in renamed.values())
-        same = [other.name for other in free if other.notes.units == one.notes.units and _is_alike(one, other)]
-        if len(same) == 1:  # moved too, but the only one with that unit
-            renamed[one.name] = same[0]
+    for before, after in zip(*visible, strict=False):  # in the same place, although its neighbours are renamed too
+        if before.name in missing and _is_alike(before, after):
+            pair(before.name, after.name)
+    for before in [field for field in missing.values() if field.notes.units]:
+        same = [name for name, after in free.items() if after.notes.units == before.notes.units]
+        if len(same := [name for name in same if _is_alike(before, free[name])]) == 1:
+            pair(before.name, same[0])  # moved too, but the only one with that unit
     return {f.name: by_name[name] for f in old.fields if (name := renamed.get(f.name, f.name)) in by_name}
 
 

@@ -14,14 +14,16 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from ecode.types import Field, Record, references
+from morph.effects import Computed, Copy, Linear, unwritten_paths
 from morph.errors import Problem
 from morph.evolution.changes import TOO_WIDE, ChangeKind, FieldChange, field_changes, value_changes
+from morph.evolution.renames import known_renames
+from morph.linear import narrowest
 from morph.policy import Policy
 from morph.resolution import Rejection, Resolution
 from morph.resolver import Resolver
 from morph.transforms import Key, Route, TransformGraph
 from morph.units import Path
-from morph.written import assigned_fields, unwritten_fields
 
 _ANY = Policy(mismatch_threshold=1, same_name=False, unwritten_is_missing=False)
 """Finds the best route even if a reader would reject its result."""
@@ -54,15 +56,16 @@ def compatibilities(old: Key, news: Iterable[Key], graph: TransformGraph) -> Ite
     """`compatibility` for each of many formats; no comparison is made twice."""
     wanted = graph.known(old)
     strict, lenient = Resolver({old: wanted}, graph), Resolver({old: wanted}, graph, _ANY)
-    return (_compatibility(wanted, strict.resolve(new), lenient) for new in news)
+    return (_compatibility(old, strict.resolve(new), lenient) for new in news)
 
 
-def _compatibility(wanted: Record, real: Resolution | Rejection, lenient: Resolver) -> Compatibility:
+def _compatibility(old: Key, real: Resolution | Rejection, lenient: Resolver) -> Compatibility:
     graph, new = lenient.graph, real.incoming
     best = real if isinstance(real, Resolution) else lenient.resolve(new)
     route = best.route if isinstance(best, Resolution) else ()
-    reached = graph.known(route[-1].target if route else new)
-    changes = [*field_changes(wanted, reached), *_of_route(route, wanted, graph)]
+    last = route[-1].target if route else new
+    wanted, reached = graph.known(old), graph.known(last)
+    changes = [*field_changes(wanted, reached, known_renames(graph, old, last)), *_of_route(route, wanted, graph)]
     rejection = real.reason if isinstance(real, Rejection) else ""
     if reached.name != wanted.name:
         rejection = f"the record is called {reached.name}, not {wanted.name}"
@@ -70,21 +73,37 @@ def _compatibility(wanted: Record, real: Resolution | Rejection, lenient: Resolv
 
 
 def _of_route(route: Route, wanted: Record, graph: TransformGraph) -> Iterator[FieldChange]:
-    """The fields that transforms never write, or copy although they need converting."""
+    """The fields that transforms never write, copy although they need converting, or pass through too narrow a type."""
     if not route:
         return
-    for path in unwritten_fields((graph.program(hop), graph.known(hop.target)) for hop in route):
+    effects = graph.effects(route)
+    for path in unwritten_paths(effects, graph.known(route[-1].target)):
         if (field := _field_at(wanted, path)) is not None:
             yield FieldChange(ChangeKind.UNWRITTEN, path, field, None, "the transform gives it no value")
-    copies = assigned_fields(graph.program(route[0]))
-    for hop in route[1:]:
-        later = assigned_fields(graph.program(hop))
-        copies = {to: copies[source] for to, source in later.items() if source in copies}
-    for path, source in copies.items():
-        old, new = _field_at(wanted, path), _field_at(graph.known(route[0].source), source)
-        for change in value_changes(path, old, new) if old is not None and new is not None else ():
-            if change.loss == TOO_WIDE or (change.loss and change.kind is ChangeKind.UNIT):
-                yield replace(change, loss=f"{change.loss}: the transform only copies it")
+    for path, effect in effects.items():
+        assigned = effect.assigned if isinstance(effect, Computed) else effect
+        if isinstance(assigned, Copy | Linear):
+            old, new = _field_at(wanted, path), _field_at(graph.known(route[0].source), assigned.source)
+            if old is not None and new is not None and not old.notes.hidden:
+                yield from _of_assignment(path, assigned, old, new)
+
+
+def _of_assignment(path: Path, assigned: Copy | Linear, old: Field, new: Field) -> Iterator[FieldChange]:
+    changes = list(value_changes(path, old, new)) if isinstance(assigned, Copy) else []
+    for change in changes:
+        if change.loss == TOO_WIDE or (change.loss and change.kind is ChangeKind.UNIT):
+            yield replace(change, loss=f"{change.loss}: the transform only copies it")
+    narrow = narrowest(assigned.operations[:-1])
+    is_reported = any(change.loss == TOO_WIDE for change in changes)
+    # Scaling is taken to make values fit the reader's type, but not a narrower one on the way to it.
+    if narrow is not None and not is_reported and narrow != assigned.operations[-1].type:
+        yield FieldChange(
+            ChangeKind.RETYPED,
+            path,
+            replace(old, type=narrow),
+            new,
+            f"{TOO_WIDE}: a transform passes it through {narrow}",
+        )
 
 
 def _field_at(record: Record, path: Path) -> Field | None:

@@ -54,15 +54,23 @@ class Relative:
 
 @dataclass(frozen=True, slots=True)
 class Lineage:
-    """All record types, oldest first."""
+    """All record types, oldest first, and the graph of their transforms if it is known."""
 
     types: tuple[Relative, ...]
+    graph: TransformGraph | None = field(default=None, compare=False, repr=False)
     formats = property(lineage_formats)
 
-    def __init__(self, types: tuple[Relative, ...] = (), *, formats: tuple[Relative, ...] | None = None) -> None:
+    def __init__(
+        self,
+        types: tuple[Relative, ...] = (),
+        *,
+        formats: tuple[Relative, ...] | None = None,
+        graph: TransformGraph | None = None,
+    ) -> None:
         if formats is not None:
             warn("Lineage(formats=...)", "Lineage(types=...)")
         object.__setattr__(self, "types", types if formats is None else formats)
+        object.__setattr__(self, "graph", graph)
 
     def __str__(self) -> str:
         """A tree: each record type, and below it the types that it can become. A repeated type ends in dots."""
@@ -139,4 +147,4 @@ def lineage(graph: TransformGraph) -> Lineage:
             versions[name] = versions.get(name, 0) + 1
             others = tuple(other for other in graph.formats_of(key) if other != key)
             relatives.append(Relative(key, name, versions[name], older[key], others, record))
-    return Lineage(tuple(relatives))
+    return Lineage(tuple(relatives), graph=graph)

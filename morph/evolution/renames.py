@@ -1,6 +1,7 @@
 """`suspected_renames`: fields that may have been renamed between two versions of a record type.
 
-MaxMatch never guesses: a renamed field is missing. This module suggests the earlier name to people.
+MaxMatch never guesses: a renamed field is missing. This module suggests the earlier name to people; where
+transforms link two versions, `known_renames` overrules it.
 
 >>> from ecode.types import FLOAT64, INT64, Field, record
 >>> old = record("sensor", [Field("id", INT64), Field("temp", FLOAT64)])
@@ -12,14 +13,26 @@ MaxMatch never guesses: a renamed field is missing. This module suggests the ear
 from __future__ import annotations
 
 import difflib
-from collections.abc import Callable, Collection, Mapping
+from bisect import bisect
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from typing import TypeAlias
 
 from ecode.types import Field, Record, Struct
 from morph.comparison.convertible import shape
+from morph.effects import Computed, Copy, Effects, Linear, Unwritten
+from morph.errors import MorphError
 from morph.field_map import can_fill
+from morph.transforms import Key, TransformGraph
+from morph.units import Path
 
 SIMILAR = 0.6
 """The least ratio of similar names."""
+
+NEAREST = 32
+"""With how many unmatched fields around its place a name is compared."""
+
+Renames: TypeAlias = Mapping[Path, str | None]
+"""For fields of an old record type that transforms use, their name in the new one; None if they have none there."""
 
 
 def suspected_renames(source: Record, wanted: Record) -> dict[str, str]:
@@ -70,20 +83,65 @@ def _similarity(one: str, other: str) -> float:
 def renamed_fields(mine: Struct, theirs: Struct, fits: Callable[[Field, Field], bool] = can_fill) -> Mapping[str, str]:
     """`suspected_renames` for the fields of one pair of structures."""
     names, wanted = {f.name for f in mine.fields}, {f.name for f in theirs.fields}
-    free = {f.name: f for f in mine.fields if f.name not in wanted and not f.notes.hidden}
+    free = {number: f for number, f in enumerate(mine.fields) if f.name not in wanted and not f.notes.hidden}
+    missing = {number: f for number, f in enumerate(theirs.fields) if f.name not in names and not f.notes.hidden}
+    by_letters = {_letters(have.name): number for number, have in free.items()}
     pairs: dict[str, str] = {}
-    for number, want in enumerate(theirs.fields):
-        if want.name in names or want.notes.hidden:
-            continue
-        fitting = [name for name, have in free.items() if name not in pairs.values() and fits(have, want)]
+    for number, want in list(missing.items()):
+        place = by_letters.get(_letters(want.name))
+        if place is not None and place in free and fits(free[place], want):
+            pairs[missing.pop(number).name] = free.pop(place).name
+    places = list(free)
+    for number, want in missing.items():
+        first = max(min(bisect(places, number) - NEAREST // 2, len(places) - NEAREST), 0)
+        fitting = {free[place].name: place for place in places[first : first + NEAREST] if fits(free[place], want)}
         likely = similar_name(want.name, fitting)
-        if likely is None and number < len(mine.fields) and mine.fields[number].name in fitting:
-            likely = mine.fields[number].name if _neighbours(mine, number) == _neighbours(theirs, number) else None
+        if likely is None and number in fitting.values() and _neighbours(mine, number) == _neighbours(theirs, number):
+            likely = mine.fields[number].name
         if likely is not None:
             pairs[want.name] = likely
+            places.remove(fitting[likely])
     return pairs
 
 
-def _neighbours(struct: Struct, number: int) -> tuple[str | None, str | None]:
-    names = [None, *(f.name for f in struct.fields), None]
-    return names[number], names[number + 2]
+def _letters(name: str) -> str:
+    """What `max_load` and `maxLoad` have in common."""
+    return "".join(filter(str.isalnum, name.casefold()))
+
+
+def _neighbours(struct: Struct, number: int) -> list[str | None]:
+    return [struct.fields[at].name if 0 <= at < len(struct.fields) else None for at in (number - 1, number + 1)]
+
+
+def known_renames(graph: TransformGraph, old: Key, new: Key) -> Renames:
+    """What the transforms between two formats, in either direction, show of renames. Raises MORPH_TOO_COMPLEX."""
+    if effects := _effects_between(graph, new, old):
+        written = (path for path, effect in effects.items() if not isinstance(effect, Unwritten))
+        return _renames(written, _assigned(effects))
+    effects = _effects_between(graph, old, new)
+    read = (source for effect in effects.values() for source in effect.sources)
+    return _renames(read, ((source, path) for path, source in _assigned(effects)))
+
+
+def _effects_between(graph: TransformGraph, source: Key, target: Key) -> Effects:
+    """Empty if no route leads from one format to the other, or if a program on it is wrong."""
+    routes = (route for key, route in graph.routes(source).items() if graph.type_of(key) == graph.type_of(target))
+    try:
+        return graph.effects(next(routes, ()))
+    except MorphError:
+        return {}
+
+
+def _assigned(effects: Effects) -> Iterator[tuple[Path, Path]]:
+    for path, effect in effects.items():
+        assigned = effect.assigned if isinstance(effect, Computed) else effect
+        if isinstance(assigned, Copy | Linear):
+            yield path, assigned.source
+
+
+def _renames(used: Iterable[Path], pairs: Iterable[tuple[Path, Path]]) -> Renames:
+    names: dict[Path, set[str]] = {path: set() for path in used}
+    for old, new in pairs:
+        for depth in range(len(old) if len(old) == len(new) else 0):
+            names.setdefault(old[: depth + 1], set()).add(new[depth])
+    return {path: min(later) if len(later) == 1 else None for path, later in names.items()}

@@ -9,6 +9,7 @@ from ecode.types import Field
 from morph import Lineage
 from morph.evolution.changes import ChangeKind, FieldChange, field_changes, type_text
 from morph.evolution.lineages import Relative
+from morph.evolution.renames import known_renames
 
 SIGNS = {
     ChangeKind.ADDED: "+",
@@ -36,7 +37,8 @@ def steps_of(lineage: Lineage) -> Iterator[VersionStep]:
         olds = [by_key[key] for key in new.older if key != new.key and by_key[key].name]
         for old in olds or ([latest[new.name]] if new.name in latest else []):
             if old.record is not None and new.record is not None:
-                yield VersionStep(old, new, field_changes(old.record, new.record))
+                renames = {} if lineage.graph is None else known_renames(lineage.graph, old.key, new.key)
+                yield VersionStep(old, new, field_changes(old.record, new.record, renames))
         latest[new.name] = new
 
 

@@ -18,7 +18,7 @@ from ecode.native.table import address_of
 from pbio_spark.columns import Plan, beyond_to_text, explain
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.c.unpacking import BitField, Copy, Nested, Unpacking
+from pbio_spark.formats.c.unpacking import BitField, ByteCopy, Nested, Unpacking
 from pbio_spark.formats.machine import ByteOrder
 from pbio_spark.reading.chunks import DAMAGE, Chunk, read_into
 from pbio_spark.reading.plan import BatchLimits
@@ -185,7 +185,7 @@ def _unpack(unpacking: Unpacking, structs: Bytes, records: Bytes, order: ByteOrd
     """Fill records from structs; the last axis of both has their bytes."""
     for step in unpacking.steps:
         match step:
-            case Copy(source, target, size):
+            case ByteCopy(source, target, size):
                 _at(records, target, f"V{size}")[...] = _at(structs, source, f"V{size}")
             case BitField(target=target, size=size):
                 value = _bits(structs, step, order)

@@ -20,8 +20,8 @@ from ecode.analysis.bounds import Bound, program_to_bounds
 from ecode.semantics.arithmetic import limits
 from ecode.typed import FieldOf, Read, TypedProgram, static_path, walk
 from ecode.types import FLOAT32, Array, Basic, Kind, Record
+from morph.effects import Copy, parameter_type, programs_to_effects
 from morph.transforms import record_to_meaning
-from morph.written import copied_fields
 from pbio_spark.columns.defaults import default_of
 from pbio_spark.columns.numbers import field_to_conversion
 from pbio_spark.columns.programs.route import RecordRoute
@@ -127,7 +127,12 @@ def stored_predicate(predicate: Predicate, form: Format, route: RecordRoute, spe
         return TRUE
     spec = route.fill(spec)
     columns = map_columns(route.reached.flattened() if route.hops and route.reached else form.record, spec)
-    copies = [copied_fields(program) for _, program in route.transforms]
+    programs = [program for _, program in route.transforms]
+    # The first transform's fields may be others than the format's.
+    is_own = bool(programs) and record_to_meaning(parameter_type(programs[0], ecode.Mode.IN)) == record_to_meaning(
+        form.record
+    )
+    effects = programs_to_effects(programs) if is_own else {}
 
     def stored(condition: Condition) -> Predicate:
         nodes = _nodes(columns, condition.path)
@@ -142,20 +147,12 @@ def stored_predicate(predicate: Predicate, form: Format, route: RecordRoute, spe
             return TRUE
         if "null" in condition.op:
             return FALSE if condition.op == "is null" and not (is_masked or route.hops) else TRUE
-        path: Path | None = tuple(node.field.name for node in nodes if node.field is not None)
-        for copied in reversed(copies):
-            path = copied.get(path or ())
-        return TRUE if path is None else replace(condition, path=path)
+        path = tuple(node.field.name for node in nodes if node.field is not None)
+        effect = effects.get(path) if programs else Copy(path)
+        is_unchanged = isinstance(effect, Copy) and len({step.type for step in effect.operations}) <= 1
+        return replace(condition, path=effect.source) if isinstance(effect, Copy) and is_unchanged else TRUE
 
-    if route.hops and record_to_meaning(_input(route.transforms[0][1])) != record_to_meaning(form.record):
-        copies.append({})  # the first transform's fields may be others than the format's
     return rewritten(predicate, stored)
-
-
-def _input(program: ecode.Program) -> Record:
-    (record,) = (param.type for param in program.params if param.mode is ecode.Mode.IN)
-    assert isinstance(record, Record)
-    return record
 
 
 def _nodes(columns: Sequence[Mapped], path: Path) -> list[Mapped]:

@@ -21,7 +21,7 @@ from pbio_spark.formats.body.struct_layout import FieldLayout, StructLayout
 from pbio_spark.formats.body.type_string import BASE_TYPES, type_to_type_string
 from pbio_spark.formats.c.front_end import CType, check_portable, find_struct, kind_of, place_of, unit_of
 from pbio_spark.formats.c.header import CHeader, CStruct
-from pbio_spark.formats.c.unpacking import BitField, Copy, Nested, Step, Unpacking
+from pbio_spark.formats.c.unpacking import BitField, ByteCopy, Nested, Step, Unpacking
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.layout import LARGEST_STRUCT, unused_name
 from pbio_spark.formats.machine import MACHINES
@@ -286,8 +286,8 @@ def _steps(members: Sequence[_Member], offsets: Sequence[int]) -> tuple[Step, ..
             steps.append(BitField(member.bit, member.width, target, size, is_signed))
         elif member.unpacking is not None:
             steps.append(Nested(source, target, member.count, member.unpacking))
-        elif steps and isinstance(last := steps[-1], Copy) and source - last.source == target - last.target:
+        elif steps and isinstance(last := steps[-1], ByteCopy) and source - last.source == target - last.target:
             steps[-1] = replace(last, size=target + size - last.target)
         else:
-            steps.append(Copy(source, target, size))
+            steps.append(ByteCopy(source, target, size))
     return tuple(steps)

@@ -11,7 +11,7 @@ from typing import TypeAlias
 
 
 @dataclass(frozen=True, slots=True)
-class Copy:
+class ByteCopy:
     """Bytes that stay as they are."""
 
     source: int
@@ -43,7 +43,7 @@ class Nested:
     unpacking: Unpacking
 
 
-Step: TypeAlias = Copy | BitField | Nested
+Step: TypeAlias = ByteCopy | BitField | Nested
 
 
 @dataclass(frozen=True, slots=True)

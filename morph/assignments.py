@@ -1,0 +1,337 @@
+"""The writes of a transform to its output, and which of them give a whole field the values of a field of the input.
+
+Such a write runs once for every value of the field: it is in no loops but those over the whole arrays around the field,
+under no conditions but that its source is present, and after no `return`.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from typing import TypeAlias
+
+from ecode import Mode
+from ecode.analysis.slices import written_paths
+from ecode.passes.count_loops import stride, value_left_in, writes
+from ecode.passes.fold_constants import fold_constants
+from ecode.passes.written_fields import field_path
+from ecode.semantics.arithmetic import is_floating, plain
+from ecode.typed import (
+    AddressOf,
+    Arithmetic,
+    Assign,
+    Block,
+    Break,
+    Compare,
+    CompoundAssign,
+    Constant,
+    Continue,
+    Convert,
+    CopyRecord,
+    Element,
+    Evaluate,
+    Expression,
+    FieldOf,
+    Goto,
+    If,
+    Local,
+    Loop,
+    Negate,
+    Not,
+    Parameter,
+    Place,
+    Present,
+    Read,
+    Return,
+    Statement,
+    Target,
+    Typed,
+    TypedProgram,
+    Unset,
+    Variable,
+    pointed_variables,
+    walk,
+)
+from ecode.types import STRING, Array, Basic, Kind, Pointer
+from morph.linear import Operation, Operations
+from morph.units import Path
+
+_Key: TypeAlias = tuple[str | Variable, ...]
+"""A place in a parameter: names of fields, and the variables that are indexes."""
+_Extent: TypeAlias = int | _Key
+"""A constant, or a field of the input."""
+
+
+@dataclass(frozen=True, slots=True)
+class Write:
+    """A part of a program that may change a field of the output.
+
+    Attributes:
+        source: the field of the input whose values it assigns, if it does nothing else but `operations`.
+        is_whole: whether it does so for all values of both fields.
+        is_resize: whether it only sets the length of the field.
+        marks: it only writes this hidden field, which marks the nulls of the field.
+        null_with: it only makes the field null, and only where this field of the input is null.
+    """
+
+    path: Path
+    source: Path | None = None
+    operations: Operations = ()
+    is_whole: bool = False
+    is_resize: bool = False
+    marks: Path | None = None
+    null_with: Path | None = None
+
+
+def program_to_writes(checked: TypedProgram) -> list[Write]:
+    """All writes of a program whose nulls and jumps are not lowered."""
+    program = fold_constants(checked)
+    has_jumps = any(isinstance(node, Goto) for node in walk(program.body))
+    return list(_Writes(program).of_statement(program.body, _Scope(is_certain=not has_jumps)))
+
+
+@dataclass(slots=True)
+class _Scope:
+    """What is known where a statement runs.
+
+    Attributes:
+        is_certain: whether it runs whenever the conditions below hold.
+        present, absent: the places of the input that conditions around it have tested.
+        loops: the variables that count from zero around it, and their bounds.
+        sizes: the counts of the output that have been set, by their only assignment.
+    """
+
+    is_certain: bool
+    present: tuple[_Key, ...] = ()
+    absent: _Key | None = None
+    loops: Mapping[Variable, _Extent] = field(default_factory=dict)
+    sizes: dict[_Key, _Extent] = field(default_factory=dict)
+
+    def inner(self) -> _Scope:
+        return replace(self, sizes=dict(self.sizes))
+
+
+class _Writes:
+    def __init__(self, program: TypedProgram) -> None:
+        self._structs = program.structs
+        self._pointed = pointed_variables(program.body)
+        values = (node for node in walk(program.body) if not isinstance(node, Unset))
+        self._times = Counter(next(written_paths(node, program.structs), None) for node in values)
+
+    def of_statement(self, statement: Statement, scope: _Scope, before: Statement | None = None) -> Iterator[Write]:
+        match statement:
+            case Block():
+                for earlier, part in zip((None, *statement.statements), statement.statements, strict=False):
+                    yield from self.of_statement(part, scope, earlier)
+                return
+            case If() if (test := _presence(statement.condition)) is not None:
+                key, is_present = test
+                for branch, holds in ((statement.then, is_present), (statement.otherwise, not is_present)):
+                    known = replace(scope, present=(*scope.present, key)) if holds else replace(scope, absent=key)
+                    yield from () if branch is None else self.of_statement(branch, known.inner())
+            case Loop() if (counter := self._counter(before, statement, scope)) is not None:
+                yield from self.of_statement(statement.body, replace(scope, loops={**scope.loops, **counter}).inner())
+            case Evaluate(expression=Assign() | CopyRecord() | Unset() as node) if (
+                _key(node.place, Mode.OUT) is not None
+            ):
+                yield from self._of_assignment(node, scope)
+            case _:
+                yield from self._doubtful(statement)
+        if any(isinstance(node, Return) for node in walk(statement)):
+            scope.is_certain = False
+
+    def _doubtful(self, tree: Typed) -> Iterator[Write]:
+        for node in walk(tree):
+            yield from self._of_node(node)
+
+    def _of_node(self, node: Typed) -> Iterator[Write]:
+        """The writes of a node itself, wherever it stands."""
+        paths = list(written_paths(node, self._structs))
+        if not paths:
+            return
+        place, operations = _assigned(node) or (None, ())
+        yield Write(paths[0], None if place is None else _input_path(place), operations)
+        resized = node.resizes if isinstance(node, Assign | CompoundAssign) else ()
+        for path in paths[1:]:
+            yield Write(path, is_resize=path[-1] in resized, marks=None if path[-1] in resized else paths[0])
+
+    def _of_assignment(self, node: Assign | CopyRecord | Unset, scope: _Scope) -> Iterator[Write]:
+        key = _key(node.place, Mode.OUT)
+        assert key is not None
+        is_null = isinstance(node, Unset) or (isinstance(node, Assign) and _is_null(node.value))
+        if is_null and scope.absent is not None and _indexes(key) == _indexes(scope.absent):
+            yield Write(field_path(node.place), null_with=_names(scope.absent))
+            return
+        write, *others = self._doubtful(node)
+        source, _ = _assigned(node) or (None, ())
+        yield replace(write, is_whole=source is not None and self._is_whole(node.place, source, scope))
+        yield from others
+        if isinstance(node, Assign) and node.resizes:
+            extent = _extent(node.value, scope)
+            is_final = sum(self._times[write.path[:depth]] for depth in range(len(write.path) + 1)) == 1
+            if extent is not None and is_final:
+                scope.sizes[key] = extent
+
+    def _is_whole(self, place: Place, source: Place, scope: _Scope) -> bool:
+        to, from_ = _key(place, Mode.OUT), _key(source, Mode.IN)
+        if to is None or from_ is None or not scope.is_certain or scope.absent is not None:
+            return False
+        followed = (node.pointer for node in walk(source) if isinstance(node, Target))
+        if not all(isinstance(read, Read) and _key(read.place, Mode.IN) in scope.present for read in followed):
+            return False  # a null pointer traps
+        indexes = _indexes(to)
+        if indexes != _indexes(from_) or len(indexes) != len(scope.loops) or set(indexes) != set(scope.loops):
+            return False
+        bounds = [scope.loops[index] for index in indexes]
+        sizes = [size if isinstance(size, int) else scope.sizes.get(size) for size in _extents(place, Mode.OUT)]
+        is_guarded = all(from_[: len(key)] == key for key in scope.present)
+        return is_guarded and bounds == sizes == _extents(source, Mode.IN)
+
+    def _counter(self, before: Statement | None, loop: Loop, scope: _Scope) -> dict[Variable, _Extent] | None:
+        """The variable and the bound of a loop that runs its whole body for 0, 1, ... up to the bound."""
+        test = loop.condition
+        if before is None or loop.step is None or not isinstance(test, Compare) or test.op != "<":
+            return None
+        variable, bound = _variable(test.left), _extent(test.right, scope)
+        if variable is None or bound is None or variable in self._pointed or writes([loop.body], variable):
+            return None
+        start = value_left_in(before, variable)
+        counts = isinstance(start, Constant) and start.value == 0 and stride(loop.step, variable) == 1
+        leaves = any(isinstance(node, Break | Continue | Return) for node in walk(loop.body))
+        return {variable: bound} if counts and not leaves else None
+
+
+def _variable(value: Expression) -> Variable | None:
+    """The variable that an index is, if it can count the elements of any array."""
+    match _unwidened(value):
+        case Read(type=Basic(Kind.INTEGER | Kind.UNSIGNED, 4 | 8), place=Local(variable=variable)):
+            return variable
+    return None
+
+
+def _key(place: Place, mode: Mode) -> _Key | None:
+    """None for a place outside the parameter of a mode, or with other indexes than variables."""
+    step: _Key = ()
+    match place:
+        case Parameter():
+            return () if place.param.mode is mode else None
+        case FieldOf(record=outer):
+            step = (place.name,)
+        case Element(array=outer) if (variable := _variable(place.index)) is not None:
+            step = (variable,)
+        case Target(pointer=Read(place=outer)) if mode is Mode.IN:
+            pass
+        case _:
+            return None
+    above = _key(outer, mode)
+    return None if above is None else above + step
+
+
+def _names(key: _Key) -> Path:
+    return tuple(step for step in key if isinstance(step, str))
+
+
+def _indexes(key: _Key) -> list[Variable]:
+    return [step for step in key if isinstance(step, Variable)]
+
+
+def _input_path(place: Place) -> Path | None:
+    """The path of a place in the input, whatever its indexes are."""
+    match place:
+        case Parameter() if place.param.mode is Mode.IN:
+            return ()
+        case FieldOf():
+            above = _input_path(place.record)
+            return None if above is None else (*above, place.name)
+        case Element(array=outer) | Target(pointer=Read(place=outer)):
+            return _input_path(outer)
+    return None
+
+
+def _extents(place: Place, mode: Mode) -> list[_Extent]:
+    """For each index of a place that has a key, the extent of its dimension: a constant, or the key of the count."""
+    match place:
+        case FieldOf(record=outer) | Target(pointer=Read(place=outer)):
+            return _extents(outer, mode)
+        case Element(array=array):
+            assert isinstance(array.type, Array)
+            dim, key = array.type.dims[0], _key(array, mode) or ()
+            while key and not isinstance(key[-1], str):
+                key = key[:-1]
+            return [*_extents(array, mode), dim if isinstance(dim, int) else (*key[:-1], dim)]
+    return []
+
+
+def _unwidened(value: Expression) -> Expression:
+    """An integer without the conversions that change no length of an array."""
+    while isinstance(value, Convert) and value.type.size >= 4 and not is_floating(value.type):
+        value = value.value
+    return value
+
+
+def _extent(value: Expression, scope: _Scope) -> _Extent | None:
+    match _unwidened(value):
+        case Constant(value=int(number)):
+            return number
+        case Read(place=place):
+            return _key(place, Mode.IN) or scope.sizes.get(_key(place, Mode.OUT) or ())
+    return None
+
+
+def _is_null(value: Expression) -> bool:
+    return isinstance(value, Constant) and value.value is None
+
+
+def _presence(condition: Expression) -> tuple[_Key, bool] | None:
+    """The place of the input that a condition tests for null, and whether it is true if the place is present."""
+    match condition:
+        case Not(value=value):
+            test = _presence(value)
+            return test and (test[0], not test[1])
+        case Compare(op="==" | "!=", left=value, right=null) if _is_null(null):
+            test = _presence(value)
+            return test and (test[0], test[1] == (condition.op == "!="))
+        case Present(place=place) | Read(type=Pointer(), place=place) | Read(type=Basic(size=0), place=place):
+            key = _key(place, Mode.IN)
+            return (key, True) if key else None
+    return None
+
+
+def _assigned(node: Typed) -> tuple[Place, Operations] | None:
+    """The place whose value an assignment stores, and what it does to a number on the way."""
+    match node:
+        case CopyRecord():
+            return node.source, ()
+        case Assign(value=AddressOf(place=place, is_decay=False)):
+            return place, ()
+        case Assign(value=Read(type=type_, place=place)) if type_ == STRING or isinstance(type_, Pointer):
+            return place, ()
+        case Assign(place=to) if isinstance(to.type, Basic) and (linear := _linear(node.value)) is not None:
+            place, (first, *rest) = linear
+            if rest and rest[-1].op == "as":
+                rest.pop()
+            return place, (first, *rest, Operation("as", to.type))
+    return None
+
+
+def _linear(value: Expression) -> tuple[Place, Operations] | None:
+    """The one place that an expression reads, if the expression is a linear function of it."""
+    match value:
+        case Read(place=place) if isinstance(place.type, Basic) and plain(place.type) is not None:
+            return place, (Operation("as", place.type),)
+        case Convert(value=inner):
+            operation = Operation("as", value.type)
+        case Negate(value=inner):
+            operation = Operation("*", value.type, -1.0) if is_floating(value.type) else Operation("from", value.type)
+        case Arithmetic(op="+" | "-" | "*" | "/" as op, left=inner, right=Constant(value=int(by) | float(by))):
+            operation = Operation(op, value.type, by)
+        case Arithmetic(op="+" | "-" | "*" as op, left=Constant(value=int(by) | float(by)), right=inner):
+            operation = Operation("from" if op == "-" else op, value.type, by)
+        case _:
+            return None
+    if not math.isfinite(operation.constant) or (operation.op in "*/" and not operation.constant):
+        return None
+    linear = _linear(inner)
+    return linear and (linear[0], (*linear[1], operation))

@@ -1,0 +1,295 @@
+"""What transforms do to each field of their output: copy a field, scale one, compute it, or never write it.
+
+    >>> from ecode.types import FLOAT64, INT32, Field, record
+    >>> from morph.transforms import compile_transform
+    >>> new = record("r", [Field("key", INT32), Field("celsius", FLOAT64)])
+    >>> old = record("r", [Field("id", INT32), Field("f", FLOAT64), Field("both", FLOAT64), Field("x", INT32)])
+    >>> text = "old.id = new.key; old.f = new.celsius * 1.8 + 32; old.both = new.key * new.celsius;"
+    >>> for (name,), effect in programs_to_effects([compile_transform(text, new, old)]).items():
+    ...     print(f"{name}: {effect}")
+    id: a copy of key
+    f: 1.8 * celsius + 32
+    both: computed from celsius, key
+    x: never written
+
+`Copy` and `Linear` are promises: they hold for every record and every element of the arrays around the field, and the
+field is null where its source is. Wherever control flow, variables or pointers leave doubt, a field is `Computed`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import lru_cache, reduce
+from typing import TypeAlias
+
+import ecode
+from ecode.types import Field, Record, references
+from morph import linear
+from morph.assignments import Write, program_to_writes
+from morph.comparison.convertible import shape
+from morph.errors import check_pairs
+from morph.linear import Operations
+from morph.units import Path
+
+
+@dataclass(frozen=True, slots=True)
+class _OfOneField:
+    """
+    Attributes:
+        source: the field of the input.
+        operations: exactly what happens to a number; may be empty if nothing does.
+    """
+
+    source: Path
+    operations: Operations = field(default=(), compare=False, repr=False)
+
+    @property
+    def sources(self) -> frozenset[Path]:
+        return frozenset({self.source})
+
+    @property
+    def may_lose(self) -> bool:
+        """Whether a number may be narrowed, truncated or wrapped on the way."""
+        return linear.may_lose(self.operations)
+
+
+@dataclass(frozen=True, slots=True)
+class Copy(_OfOneField):
+    """The values of a field of the input, converted at most. Each part of a structure is the part of the same name,
+    unchanged or widened; the source may have more parts."""
+
+    def __str__(self) -> str:
+        return f"a copy of {'.'.join(self.source)}"
+
+
+@dataclass(frozen=True, slots=True)
+class Linear(_OfOneField):
+    """`factor * source + offset`, of a number or of each number of an array."""
+
+    @property
+    def factor(self) -> float:
+        return linear.factor_and_offset(self.operations)[0]
+
+    @property
+    def offset(self) -> float:
+        return linear.factor_and_offset(self.operations)[1]
+
+    def __str__(self) -> str:
+        factor = f"{self.factor:g} * " * (self.factor != 1)
+        offset = f" {'-' if self.offset < 0 else '+'} {abs(self.offset):g}" * (self.offset != 0)
+        return f"{factor}{'.'.join(self.source)}{offset}"
+
+
+@dataclass(frozen=True, slots=True)
+class Computed:
+    """Any other result, which depends on no fields of the input but `sources`.
+
+    Attributes:
+        assigned: what the only statement that writes the field does, if that is a copy or a linear function. It may not
+            run, or not for every element.
+    """
+
+    sources: frozenset[Path]
+    assigned: Copy | Linear | None = field(default=None, compare=False)
+    may_lose = True
+
+    def __str__(self) -> str:
+        names = ", ".join(sorted(".".join(path) or "the whole record" for path in self.sources))
+        return f"computed from {names or 'constants'}"
+
+
+@dataclass(frozen=True, slots=True)
+class Unwritten:
+    """The field gets no value: no statement writes it, or it only takes the value of such a field."""
+
+    sources: frozenset[Path] = field(default=frozenset(), init=False, repr=False)
+    may_lose = False
+
+    def __str__(self) -> str:
+        return "never written"
+
+
+Effect: TypeAlias = Copy | Linear | Computed | Unwritten
+Effects: TypeAlias = Mapping[Path, Effect]
+"""For each field of a record type, hidden ones too, and structures before their parts. Elements add no name to a path.
+A structure that contains itself is entered once."""
+
+
+def programs_to_effects(programs: Sequence[ecode.Program]) -> Effects:
+    """The effects of one or more transforms in a row, by the fields of the first one's input.
+
+    Raises MORPH_TOO_COMPLEX.
+    """
+    return _effects_in_a_row(tuple(programs))
+
+
+def can_trap(programs: Sequence[ecode.Program], paths: Iterable[Path]) -> bool:
+    """Whether transforms in a row may end in a trap while they fill some fields. Copies and linear functions cannot."""
+    needed = set(paths)
+    for program in reversed(programs):
+        effects = programs_to_effects([program])
+        of_needed = {path: effect_at(effects, path) for path in needed}
+        computed = (path for path, effect in _leaves(effects, of_needed) if isinstance(effect, Computed))
+        if program.slices.can_trap(computed):
+            return True
+        needed = {source for effect in of_needed.values() for source in effect.sources}
+    return False
+
+
+def _leaves(effects: Effects, chosen: Effects) -> Iterator[tuple[Path, Effect]]:
+    """Some effects, with those of their visible parts in place of those of structures that only consist of them."""
+    parents = {path[:-1] for path in effects}
+    for path, effect in effects.items():
+        if path not in parents and any(path[:depth] in chosen for depth in range(len(path) + 1)):
+            yield path, effect
+
+
+def effect_at(effects: Effects, path: Path) -> Effect:
+    """The effect on a field at any depth, or with the empty path on the whole record."""
+    for depth in range(len(path), 0, -1):
+        if (effect := effects.get(path[:depth])) is not None:
+            is_part = depth < len(path) and isinstance(effect, Copy)
+            return Copy(effect.source + path[depth:]) if is_part and isinstance(effect, Copy) else effect
+    return Computed(frozenset(source for effect in effects.values() for source in effect.sources))
+
+
+def unwritten_paths(effects: Effects, record: Record) -> tuple[Path, ...]:
+    """The outermost visible fields of a record type that get no value."""
+    unwritten = {path for path, effect in effects.items() if isinstance(effect, Unwritten)}
+    visible = (path for path, field_ in _fields(record) if not field_.notes.hidden) if unwritten else ()
+    return tuple(path for path in visible if path in unwritten and path[:-1] not in unwritten)
+
+
+@lru_cache(maxsize=256)
+def _effects_in_a_row(programs: tuple[ecode.Program, ...]) -> Effects:
+    if len(programs) == 1:
+        return _Analysis(programs[0]).effects
+    return reduce(_composed, (_effects_in_a_row((program,)) for program in programs))
+
+
+def _composed(first: Effects, second: Effects) -> Effects:
+    effects = {path: _after(first, effect) for path, effect in second.items()}
+    written = {path[:-1] for path, effect in effects.items() if not isinstance(effect, Unwritten)}
+    for path in {path[:-1] for path in effects} - written - {()}:
+        if not effects[path].sources:
+            effects[path] = Unwritten()
+    return effects
+
+
+def _after(first: Effects, effect: Effect) -> Effect:
+    """An effect of a transform, in terms of the input of the transforms before it."""
+    if isinstance(effect, Unwritten):
+        return effect
+    last = effect.assigned if isinstance(effect, Computed) else effect
+    earlier = None if last is None else effect_at(first, last.source)
+    if isinstance(earlier, Unwritten):
+        return earlier
+    assigned = earlier.assigned if isinstance(earlier, Computed) else earlier
+    if assigned is not None and last is not None:
+        assigned = _assignment(assigned.source, assigned.operations + last.operations)
+        if not isinstance(earlier, Computed) and not isinstance(effect, Computed):
+            return assigned
+    return Computed(frozenset(path for own in effect.sources for path in effect_at(first, own).sources), assigned)
+
+
+def _assignment(source: Path, operations: Operations) -> Copy | Linear:
+    is_copy = all(operation.op == "as" for operation in operations)
+    return Copy(source, operations) if is_copy else Linear(source, operations)
+
+
+def _fields(record: Record) -> Iterator[tuple[Path, Field]]:
+    structs = {struct.name: struct for struct in record.structs}
+    waiting: list[tuple[Path, tuple[str, ...]]] = [((), (record.name,))]
+    for above, around in waiting:  # grows while it is walked
+        check_pairs(len(waiting))
+        for field_ in structs[around[-1]].fields:
+            yield (path := (*above, field_.name)), field_
+            waiting += [(path, (*around, name)) for name in references(field_.type) if name not in around]
+
+
+def parameter_type(program: ecode.Program, mode: ecode.Mode) -> Record:
+    """The record type of the input or the output of a transform."""
+    (record,) = (param.type for param in program.params if param.mode is mode)
+    assert isinstance(record, Record)
+    return record
+
+
+class _Analysis:
+    """The effects of one program."""
+
+    def __init__(self, program: ecode.Program) -> None:
+        self._program = program
+        self._inputs = dict(_fields(parameter_type(program, ecode.Mode.IN)))
+        self._fields = dict(_fields(parameter_type(program, ecode.Mode.OUT)))
+        self._writes: dict[Path, list[Write]] = {}
+        for write in program_to_writes(program.checked):
+            self._writes.setdefault(write.path, []).append(write)
+        self._entered = {path[:depth] for path in self._writes for depth in range(len(path))}
+        parts: dict[Path, list[Path]] = {}
+        for path in self._fields:
+            parts.setdefault(path[:-1], []).append(path)
+        self.effects: dict[Path, Effect] = dict.fromkeys(self._fields, Unwritten())
+        for path in reversed(self._fields):
+            visible = [part for part in parts.get(path, ()) if not self._fields[part].notes.hidden]
+            self.effects[path] = self._of_structure(path, visible) if visible else self._of_value(path)
+
+    def _around(self, path: Path) -> list[Write]:
+        """The writes to a field and to the fields around it."""
+        return [write for depth in range(len(path) + 1) for write in self._writes.get(path[:depth], ())]
+
+    def _computed(self, path: Path, assigned: Copy | Linear | None = None) -> Computed:
+        return Computed(self._program.slices.reads([path]), assigned)
+
+    def _of_value(self, path: Path) -> Effect:
+        writes = self._around(path)
+        values = [write for write in writes if not write.is_resize and write.null_with is None and not write.marks]
+        if not values:
+            # The parts of an array that only gets a length are zero; a part that is left out beside others is null.
+            is_set = any(write.path == path or write.path not in self._entered for write in writes)
+            return self._computed(path) if is_set else Unwritten()
+        write = values[0]
+        if len(values) > 1 or write.source is None:
+            return self._computed(path)
+        assigned = _assignment(write.source + path[len(write.path) :], write.operations)
+        is_whole = write.is_whole and self._keeps_shape(write, writes, assigned.source)
+        return assigned if is_whole else self._computed(path, assigned)
+
+    def _keeps_shape(self, write: Write, writes: Collection[Write], source: Path) -> bool:
+        """Whether the other writes around a field leave it the lengths and the nulls of its source."""
+        for other in writes:
+            if other.null_with is not None and source[: len(other.null_with)] != other.null_with:
+                return False
+            if other.marks is not None and not self._copies_marks(other.marks, source):
+                return False
+        # A structure that is copied with its arrays must keep their lengths.
+        return all(len(other.path) <= len(write.path) for other in writes if other.is_resize)
+
+    def _copies_marks(self, marks: Path, source: Path) -> bool:
+        """Whether a hidden array only gets the marks of the null elements of an array of the input."""
+        name = self._inputs[source].notes.null_items if source in self._inputs else None
+        writes = [write for write in self._writes[marks] if not write.is_resize]
+        return all(
+            write.is_whole and write.source == (*source[:-1], name) and not _is_linear(write) for write in writes
+        )
+
+    def _of_structure(self, path: Path, parts: Sequence[Path]) -> Effect:
+        effects = [self.effects[part] for part in parts]
+        if all(isinstance(effect, Unwritten) for effect in effects) and not self._around(path):
+            return Unwritten()
+        source = effects[0].source[:-1] if isinstance(effects[0], Copy) else ()
+        are_copies = all(
+            effect == Copy((*source, part[-1])) and not effect.may_lose
+            for part, effect in zip(parts, effects, strict=True)
+        )
+        is_alike = (
+            source in self._inputs and shape(self._inputs[source].type).dims == shape(self._fields[path].type).dims
+        )
+        keeps_nulls = all(
+            write.null_with is None or source[: len(write.null_with)] == write.null_with for write in self._around(path)
+        )
+        return Copy(source) if are_copies and is_alike and keeps_nulls else self._computed(path)
+
+
+def _is_linear(write: Write) -> bool:
+    return any(operation.op != "as" for operation in write.operations)

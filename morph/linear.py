@@ -1,0 +1,137 @@
+"""A linear function of a number as a program computes it: operations with constants, each in its own type.
+
+>>> from ecode.types import FLOAT64, INT16, INT32
+>>> steps = (Operation("as", INT32), Operation("as", FLOAT64), Operation("*", FLOAT64, 1.5), Operation("-", FLOAT64, 2))
+>>> factor_and_offset(steps), may_lose(steps), bounds_after(steps, 0, 10)
+((1.5, -2.0), False, (-2.0, 13.0))
+>>> print(narrowest((Operation("as", INT32), Operation("as", INT16), Operation("as", INT32))))
+int16
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from fractions import Fraction
+from typing import Literal, TypeAlias
+
+from ecode.semantics.arithmetic import Number, compute, convert, is_floating, limits, plain
+from ecode.types import Basic, Kind
+
+_DIGITS = {4: 24, 8: 53}
+_BITS = {Kind.CHAR, Kind.ENUMERATION, Kind.UNSIGNED}
+"""Kinds that readers see as unsigned numbers, whatever sign a program gives them."""
+
+
+@dataclass(frozen=True, slots=True)
+class Operation:
+    """`value op constant` in a type; `as` converts to the type, and `from` subtracts the value from the constant."""
+
+    op: Literal["as", "+", "-", "from", "*", "/"]
+    type: Basic
+    constant: Number = 0
+
+    @property
+    def plain(self) -> Basic:
+        """The integer or floating type in which it computes."""
+        number = plain(self.type)
+        assert number is not None
+        return number
+
+
+Operations: TypeAlias = tuple[Operation, ...]
+"""The first is `as` the type of the field that is read, the last `as` the type of the field that is written."""
+
+
+def factor_and_offset(operations: Operations) -> tuple[float, float]:
+    """The function without rounding and overflow; infinite if a float cannot hold the coefficients."""
+    factor, offset = Fraction(1), Fraction(0)
+    for operation in operations:
+        constant = Fraction(operation.constant)
+        match operation.op:
+            case "+":
+                offset += constant
+            case "-":
+                offset -= constant
+            case "from":
+                factor, offset = -factor, constant - offset
+            case "*":
+                factor, offset = factor * constant, offset * constant
+            case "/":
+                factor, offset = factor / constant, offset / constant
+    try:
+        return float(factor), float(offset)
+    except OverflowError:
+        return math.inf, math.inf
+
+
+def may_lose(operations: Operations) -> bool:
+    """Whether a value may be narrowed, truncated or wrapped. Floating-point rounding does not count."""
+    divides = any(step.op == "/" and not is_floating(step.type) and abs(step.constant) != 1 for step in operations)
+    return divides or bool(_too_narrow(operations))
+
+
+def narrowest(operations: Operations) -> Basic | None:
+    """The first type that a value is converted to although it may not fit."""
+    return next((step.type for step in _too_narrow(operations) if step.op == "as"), None)
+
+
+def _too_narrow(operations: Operations) -> list[Operation]:
+    """The operations whose type lacks some of their results."""
+    narrow: list[Operation] = []
+    low = high = 0
+    before: Basic | None = None
+    for step in operations:
+        type_, least, most = step.type, *_whole_numbers(step.type)
+        if before is None or (step.op == "as" and before.size == type_.size and {before.kind, type_.kind} <= _BITS):
+            low, high = least, most
+        elif is_floating(before):
+            narrow += [step] * (not is_floating(type_) or type_.size < before.size)
+            low, high = least, most
+        else:
+            low, high = sorted(_exactly(step, bound) for bound in (low, high))
+            if low < least or high > most:
+                narrow.append(step)
+                low, high = least, most
+        before = type_
+    return narrow
+
+
+def _whole_numbers(type_: Basic) -> tuple[int, int]:
+    """The range in which a type has every whole number."""
+    if is_floating(type_):
+        return -(1 << _DIGITS[type_.size]), 1 << _DIGITS[type_.size]
+    return (0, 1) if type_.kind is Kind.BOOLEAN else limits(plain(type_) or type_)
+
+
+def _exactly(step: Operation, value: int) -> int:
+    """An operation on whole numbers, without a limit of width."""
+    constant = int(step.constant)
+    if step.op == "/":
+        return math.trunc(Fraction(value, constant))
+    results = {"+": value + constant, "-": value - constant, "from": constant - value, "*": value * constant}
+    return results.get(step.op, value)
+
+
+def bounds_after(operations: Operations, least: Number, most: Number) -> tuple[Number, Number] | None:
+    """The bounds of the results for all numbers between two; None if an integer may wrap around.
+
+    Rounding keeps the order of numbers, so the results of the bounds, rounded as the program rounds, are exact bounds.
+    """
+    bounds = least, most
+    for step in operations:
+        if not is_floating(step.type) and isinstance(bounds[0], int):
+            low, high = _whole_numbers(step.type)
+            if not all(low <= _exactly(step, int(bound)) <= high for bound in bounds):
+                return None
+        first, second = (_computed(step, bound) for bound in bounds)
+        bounds = min(first, second), max(first, second)
+    return bounds
+
+
+def _computed(step: Operation, value: Number) -> Number:
+    if step.op == "as":
+        return convert(value, step.plain)
+    if step.op == "from":
+        return compute("-", step.constant, value, step.plain)
+    return compute(step.op, value, step.constant, step.plain)

@@ -16,6 +16,7 @@ From the smallest question to the largest:
     matcher     MaxMatch: the best pair of two sets of record types
     transforms  E-code between formats, as a graph
     effects     what transforms do to each field; from `assignments` and `linear`
+    shortform   a complete transform from what changes
     in_place    numbers in place of pointers to them, for programs
     field_map   which field fills which, defaults, dropped fields
     resolver    Algorithm 2: the route from a format to a wanted type

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from ecode.errors import valid_text
 
 CODES: dict[str, str] = {
+    "MORPH_BAD_CHANGES": "`changes` or `upgrade` names an unknown field, or an old field is left without a value.",
     "MORPH_BAD_JSON": "The argument of `from_json` is not the JSON of such a value.",
     "MORPH_BAD_POLICY": "A setting of a policy is out of its range.",
     "MORPH_BAD_TRANSFORM": "The E-code of a transform does not compile between the types that it connects.",

@@ -71,6 +71,8 @@ def reading_offset(said: object, stored: StoredFormat, problem: str, hint: str) 
 
 FIELD_NOTES = StoredFormat("block of notes", 1, "PBIO_BAD_OPT_INFO")
 """Version 1 is written without its key, which would change the ID of every format with notes."""
+UPGRADE_BLOCK = StoredFormat("block of an upgrade", 1, "PBIO_BAD_OPT_INFO")
+"""Version 1 is written without its key."""
 SIDECAR = StoredFormat("sidecar index", 3, "PBIO_BAD_INDEX")
 """Version 1 has no digest of itself and no samples of its file. Version 3 adds frames, and is only for compressed
 files."""

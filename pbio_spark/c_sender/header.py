@@ -11,7 +11,7 @@ from pbio_spark.c_sender.names import comment, identifier
 from pbio_spark.c_sender.nodes import format_to_nodes
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.body.opt_info import EVOL
+from pbio_spark.formats.body.opt_info import EVOL, UPGR
 from pbio_spark.formats.body.slots import innermost_first
 from pbio_spark.formats.layout import check_writable, record_to_format
 from pbio_spark.wire.images import images_of
@@ -57,7 +57,7 @@ def format_to_header(
 
     Raises PBIO_UNSUPPORTED_TYPE, PBIO_RECORD_TOO_LARGE, and what `record_to_format` raises.
     """
-    transforms = [block for block in form.structs[0].opt_info if block.type == EVOL]
+    transforms = [block for block in form.structs[0].opt_info if block.type in (EVOL, UPGR)]
     form = record_to_format(form.record, machine, opt_info=transforms)
     check_writable(form)
     return "\n".join(_Header(form, name or form.name).lines(machine, older)) + "\n"

@@ -6,6 +6,7 @@ format            `Format`: a body and its meaning
 layout            record type -> format for a named machine
 c                 a struct in a C header -> format
 shape             what formats share that differ only in their names
+spellings         a type of records in any spelling -> format
 evolve            a format with a transform to an older one
 record_json       record types as JSON, with Spark's type names (`spark_names`) too
 python_types      a dataclass, a numpy dtype or a ctypes structure -> format

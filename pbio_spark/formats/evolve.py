@@ -1,59 +1,115 @@
 """`evolve`: a format that carries a transform to an older one.
 
->>> from ecode.types import INT32, Field, record
->>> from pbio_spark.formats.layout import record_to_format
->>> old = record_to_format(record("load", [Field("average", INT32)]))
->>> new = record_to_format(record("load", [Field("total", INT32), Field("cpus", INT32)]))
->>> new = evolve(old, new, "{ old.average = new.total / new.cpus; }")
->>> new.transforms[0].prior == old.id
+>>> v1 = {"sensor": {"id": "int64", "rh": "float64"}}
+>>> v2 = evolve(v1, {"sensor": {"id": "int64", "humidity": "float64"}}, changes={"rh": "humidity"})
+>>> print(v2.transforms[0].ecode)
+{
+    old.id = new.id;
+    old.rh = new.humidity;
+}
+>>> v2.transforms[0].prior == v2.history[0].id
 True
 """
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 
 from morph import MorphError, compile_transform
+from morph.shortform.complete import Changes, check_upgrade, complete_transform
+from morph.shortform.writer import hidden_structs
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import layouts_to_body
-from pbio_spark.formats.body.opt_info import EVOL, FormatTransform, transform_to_opt_info
-from pbio_spark.formats.format import Format, check_format
+from pbio_spark.formats.body.opt_info import EVOL, FormatTransform, transform_to_opt_info, upgrade_to_opt_info
+from pbio_spark.formats.format import Format
+from pbio_spark.formats.layout import unused_name
+from pbio_spark.formats.spellings import RecordType, is_nameless, type_to_format
+
+_BASE = re.compile(r"([(* \t]*)([^)\[]*?)([ \t]*(?:[)\[].*)?)$", re.DOTALL)
+"""A type string: what comes before the name of its innermost element, the name, and the rest."""
 
 
-def evolve(old: Format, new: Format, ecode: str) -> Format:
-    """The new format with a transform to the old one: E-code that fills the record `old` from the record `new`.
+def evolve(
+    old: RecordType,
+    new: RecordType,
+    ecode: str | None = None,
+    *,
+    changes: Changes | None = None,
+    upgrade: Changes | None = None,
+) -> Format:
+    """The new format with a transform to the old one, so that readers of each version read records of both.
 
-    The transform is part of the body, so the format has another ID than `new`. It does not contain the old body: a
-    reader must find that elsewhere. Chain calls to add transforms to several older formats.
+    The transform is a complete E-code program in the body, so the format has another ID than `new`. Its `history` has
+    the old formats. Chain calls to add transforms to several older formats.
+
+    Args:
+        old, new: a format, a record type, its JSON as text or dict, a dataclass, a structured dtype or an Arrow schema.
+            The last two get the name of the other version.
+        ecode: a program that fills the record `old` from the record `new`. Without `changes` it is the whole transform.
+        changes: for an old field, an expression over the new fields, or None to leave it null. Every other field is
+            copied from the one of its name, and converted if its unit differs, unless `ecode` writes it.
+        upgrade: for a new field, an expression over the old fields. Copies, and linear functions into floating-point
+            fields, need none: they are inverted.
 
     Raises:
-        MorphError: MORPH_BAD_TRANSFORM with all mistakes of the program; MORPH_TRANSFORMS_DISAGREE if `new` already
-            carries a transform to `old`.
-        PbioError: PBIO_BAD_OPT_INFO if the text cannot be stored.
+        MorphError: MORPH_BAD_CHANGES, also for an old field that nothing fills; MORPH_BAD_TRANSFORM with all mistakes
+            of the program; MORPH_TRANSFORMS_DISAGREE if `new` already carries a transform to `old`.
+        PbioError: PBIO_BAD_TYPE; PBIO_BAD_PROGRAM without `changes` and `ecode`; PBIO_BAD_OPT_INFO if the text cannot
+            be stored.
     """
-    check_format(old)
-    check_format(new)
-    if not isinstance(ecode, str):
-        hint = 'write it in E-code, as a string: "{ old.load = new.user + new.system; }"'
+    if is_nameless(old) and not is_nameless(new):
+        new = type_to_format(new)
+        old = type_to_format(old, name=new.name)
+    old = type_to_format(old)
+    new = type_to_format(new, name=old.name)
+    if not isinstance(ecode, str) and (ecode is not None or changes is None):
+        hint = 'say what changes, changes={"old field": "expression over the new fields"} or changes={}; or give '
+        hint += 'E-code as a string: "{ old.load = new.user + new.system; }"'
         raise PbioError("PBIO_BAD_PROGRAM", f"a transform cannot be of type {type(ecode).__name__}", hint=hint)
-    if "\0" in ecode:
-        raise PbioError(
-            "PBIO_BAD_OPT_INFO",
-            "the text of a transform contains a NUL, which would end it in a body",
-            hint="leave the character out",
-        )
     if any(transform.prior == old.id for transform in new.transforms):
-        raise MorphError(
-            "MORPH_TRANSFORMS_DISAGREE",
-            f"the format already carries a transform to {old.id.hex()}",
-            new.name,
-            "start from the format without transforms",
-        )
+        reason = f"the format already carries a transform to {old.id.hex()}"
+        raise MorphError("MORPH_TRANSFORMS_DISAGREE", reason, new.name, "start from the format without transforms")
+    history = tuple(dict.fromkeys((*new.history, old, *old.history)))
+    if changes is not None:
+        new = _rename_structs(new, old)
+        ecode = complete_transform(old.record, new.record, changes, ecode)
+    assert ecode is not None
+    if "\0" in ecode:
+        reason = "the text of a transform contains a NUL, which would end it in a body"
+        raise PbioError("PBIO_BAD_OPT_INFO", reason, hint="leave the character out")
     compile_transform(ecode, new.record, old.record)
-    top, *inner = new.layouts.structs
+    if upgrade is not None:
+        check_upgrade(old.record, new.record, upgrade)
+    return replace(_attach(new, FormatTransform(old.id, ecode, tuple((upgrade or {}).items()))), history=history)
+
+
+def _attach(form: Format, transform: FormatTransform) -> Format:
+    top, *inner = form.structs
     # FFS reports only the first block of a version-0 structure, so the blocks that FFS understands come first.
     ffs = [block for block in top.opt_info if block.type == EVOL]
     ours = [block for block in top.opt_info if block.type != EVOL]
-    block = transform_to_opt_info(FormatTransform(old.id, ecode))
-    structs = (replace(top, opt_info=(*ffs, block, *ours)), *inner)
+    blocks = (*ffs, transform_to_opt_info(transform), *ours, *upgrade_to_opt_info(transform))
+    return Format.from_body(layouts_to_body(replace(form.layouts, structs=(replace(top, opt_info=blocks), *inner))))
+
+
+def _rename_structs(new: Format, old: Format) -> Format:
+    """The new format with other names for the inner structures that hide those of the old one from a program, which
+    must declare what the old pointers lead to. These names mean nothing to readers."""
+    taken = {struct.name for struct in (*new.structs, *old.structs)}
+    names = {name: unused_name(f"{name}_2", taken) for name in hidden_structs(new.record, old.record)}
+    if not names or new.transforms:  # whose programs may use the names
+        return new
+
+    def rename(type_: str) -> str:
+        return _BASE.sub(lambda parts: parts[1] + names.get(parts[2], parts[2]) + parts[3], type_, count=1)
+
+    structs = tuple(
+        replace(
+            struct,
+            name=names.get(struct.name, struct.name),
+            fields=tuple(replace(field, type=rename(field.type)) for field in struct.fields),
+        )
+        for struct in new.structs
+    )
     return Format.from_body(layouts_to_body(replace(new.layouts, structs=structs)))

@@ -38,8 +38,8 @@ if TYPE_CHECKING:
 
 __all__ = ["FieldLayout", "Format", "OptInfo", "StructLayout", "check_format"]
 
-_KEPT = ("body", "id", "name", "base_length", "is_variant", "byte_order", "pointer_size", "body_version")
-"""What a pickled format carries: finding and naming its records takes nothing else."""
+_KEPT = ("body", "id", "name", "base_length", "is_variant", "byte_order", "pointer_size", "body_version", "history")
+"""What a pickled format carries: finding and naming its records takes nothing else; the body lacks its history."""
 
 _PARSED = frozenset({"structs", "float_format", "column_major", "record", "_layouts", "_variant", "_recursive"})
 """What it parses again from its body when it is needed."""
@@ -67,6 +67,8 @@ class Format:
         name: of the top structure, which is the name of the format.
         base_length: of the base record, in bytes.
         is_variant: whether records hold anything beyond their base: strings, pointers, dynamic arrays.
+        history: the formats that its transforms lead to, directly or in turn, the nearest first. Only `evolve` knows
+            them: a body holds their IDs, so the history of a format that was read is empty.
 
     An unpickled format parses its body when its structures, record type, float format or index order are first needed.
     """
@@ -86,6 +88,7 @@ class Format:
     name: str = field(compare=False, repr=False)
     base_length: int = field(compare=False, repr=False)
     is_variant: bool = field(compare=False, repr=False)
+    history: tuple[Format, ...] = field(default=(), compare=False, repr=False)
 
     @classmethod
     def from_body(cls, body: bytes, id: bytes | None = None) -> Self:  # noqa: A002

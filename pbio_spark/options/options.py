@@ -14,6 +14,7 @@ from pbio_spark.columns import NullValue, null_replacement
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.machine import MACHINES, machine_named
+from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.options import values
 
 if TYPE_CHECKING:
@@ -23,7 +24,6 @@ if TYPE_CHECKING:
     from pbio_spark.options.raw_files import RawFiles
     from pbio_spark.pushdown.predicates import Predicate
 
-DEFAULT_NAME = "record"
 
 KAFKA_PREFIX = "kafka."
 """The prefix of settings for Kafka's clients, each of which is an option."""

@@ -21,8 +21,6 @@ def test_not_a_format(odd: Any, tmp_path: Path) -> None:
     calls = [
         lambda: pbio.encode(odd, {"x": 1}),
         lambda: pbio.decode(odd, pbio.encode(FORM, {"x": 1})),
-        lambda: pbio.evolve(odd, FORM, "{}"),
-        lambda: pbio.evolve(FORM, odd, "{}"),
     ]
     if odd is not None:
         calls.append(lambda: channel.submit({"x": 1}, format=odd))
@@ -30,6 +28,13 @@ def test_not_a_format(odd: Any, tmp_path: Path) -> None:
         with pytest.raises(pbio.PbioError, match="expected a Format") as caught:
             call()
         assert caught.value.code == "PBIO_BAD_TYPE"
+
+
+@pytest.mark.parametrize("odd", ODD[:-1], ids=lambda odd: type(odd).__name__)
+def test_not_a_type_to_evolve(odd: Any) -> None:
+    for old, new in ((odd, FORM), (FORM, odd)):
+        with pytest.raises(pbio.PbioError, match="PBIO_BAD_TYPE"):
+            pbio.evolve(old, new, "{}")
 
 
 @pytest.mark.parametrize("odd", [*ODD[:-1], FORM], ids=lambda odd: type(odd).__name__)

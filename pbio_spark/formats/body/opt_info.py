@@ -14,7 +14,7 @@ from __future__ import annotations
 import json
 import math
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, fields, replace
 from typing import Any, Literal, Never, TypeAlias
 
@@ -38,10 +38,11 @@ from ecode.types import (
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.lookup3 import id_length
 from pbio_spark.formats.body.struct_layout import OptInfo
-from pbio_spark.versions import FIELD_NOTES
+from pbio_spark.versions import FIELD_NOTES, UPGRADE_BLOCK
 
 NOTES = int.from_bytes(b"NOTE", "big")
 EVOL = int.from_bytes(b"EVOL", "big")
+UPGR = int.from_bytes(b"UPGR", "big")
 
 Nulls: TypeAlias = Literal["pointer", "mask", "none"]
 """How a record type marks a null that its type cannot express: by a pointer, by a bit, or not at all."""
@@ -56,11 +57,13 @@ _KEYS = tuple(f.name for f in fields(Notes))
 class FormatTransform:
     """E-code that fills a record of an older format (`old`) from one of the format that carries it (`new`).
 
-    `prior` is the ID of the older format; its body must come from elsewhere.
+    `prior` is the ID of the older format; its body must come from elsewhere. `upgrade` has the expressions for the
+    other direction, by the fields of the format that carries it.
     """
 
     prior: bytes
     ecode: str
+    upgrade: tuple[tuple[str, str | None], ...] = ()
 
 
 def transform_to_opt_info(transform: FormatTransform) -> OptInfo:
@@ -68,14 +71,35 @@ def transform_to_opt_info(transform: FormatTransform) -> OptInfo:
     return OptInfo(EVOL, transform.prior + transform.ecode.encode("utf-8", "surrogateescape") + b"\0")
 
 
-def opt_info_to_transforms(blocks: Iterable[OptInfo]) -> tuple[FormatTransform, ...]:
+def upgrade_to_opt_info(transform: FormatTransform) -> tuple[OptInfo, ...]:
+    """The `UPGR` block of a transform, or nothing."""
+    text = json.dumps({"fields": dict(transform.upgrade)}, separators=(",", ":"))
+    return (OptInfo(UPGR, transform.prior + text.encode("ascii")),) if transform.upgrade else ()
+
+
+def opt_info_to_transforms(blocks: Collection[OptInfo]) -> tuple[FormatTransform, ...]:
     """The transforms among the blocks of a structure, in order. Raises PBIO_BAD_OPT_INFO, PBIO_BAD_ID."""
+    upgrades = dict(_read_upgrade(block.data) for block in blocks if block.type == UPGR)
     transforms = []
     for data in (block.data for block in blocks if block.type == EVOL):
         split = id_length(data)
         ecode = _text(data[split:], "transform")
-        transforms.append(FormatTransform(data[:split], ecode))
+        transforms.append(FormatTransform(data[:split], ecode, upgrades.get(data[:split], ())))
     return tuple(transforms)
+
+
+def _read_upgrade(data: bytes) -> tuple[bytes, tuple[tuple[str, str | None], ...]]:
+    split = id_length(data)
+    try:
+        stored = json.loads(data[split:].decode("utf-8"))
+        UPGRADE_BLOCK.version_of(stored)
+        expressions = tuple(stored["fields"].items())
+    except (ValueError, RecursionError, LookupError, TypeError, AttributeError):
+        _bad("an upgrade must be a JSON object of fields")
+    for name, expression in expressions:
+        if not isinstance(expression, str | None):
+            _bad("the expression of an upgrade must be a string", name)
+    return data[:split], expressions
 
 
 def _text(data: bytes, what: str) -> str:

@@ -13,16 +13,14 @@ from typing import Any, Self, TypeAlias
 import numpy as np
 import pyarrow as pa
 
-from ecode.types import Record
 from pbio_spark.columns import Rows, RowWriter, check_rows, with_row
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.format import check_format
-from pbio_spark.formats.layout import record_to_format
-from pbio_spark.formats.python_types import is_python_type, python_to_format
-from pbio_spark.formats.record_json import json_to_record
+from pbio_spark.formats.python_types import is_python_type
+from pbio_spark.formats.spellings import RecordType, type_to_format
 from pbio_spark.options.from_python import options_of, options_to_strings
-from pbio_spark.options.options import Options, Scope, machine_of, option_name
+from pbio_spark.options.options import Options, Scope, machine_of, name_of, option_name
 from pbio_spark.options.parse import locations_of
 from pbio_spark.storage.errors import into_what_is_there, translated
 from pbio_spark.storage.files import open_to_write
@@ -37,8 +35,7 @@ from pbio_spark.wire.writer import codec_to_write
 log = logging.getLogger("pbio_spark")
 
 Path: TypeAlias = "str | os.PathLike[str]"
-RecordType: TypeAlias = "Format | Record | pa.Schema | Mapping[str, Any] | str | type | np.dtype[Any]"
-"""How the records of a file may be described; a string or a mapping is the JSON of a record type."""
+
 
 _PENDING = 1000
 """How many rows are collected before encoding: encoding one costs as much as hundreds."""
@@ -244,22 +241,8 @@ def _format_of(type_: RecordType, options: Options, given: Mapping[str, str]) ->
                 hint = "a field can be null if it is a pointer, such as '*float64' in JSON or Pointer(FLOAT64); or "
                 hint += "give an Arrow schema, to which the option applies"
             raise PbioError("PBIO_BAD_OPTION", reason, hint=hint)
-    if isinstance(type_, Format):
-        return type_
-    if is_python_type(type_):
-        is_native = not {"machine", "byteorder", "pointersize"} & {name.lower() for name in given}
-        machine = "native" if is_native else machine_of(options)
-        return python_to_format(type_, machine, *options.format_name[:1])
-    if isinstance(type_, str | Mapping):
-        type_ = json_to_record(type_)
-    if not isinstance(type_, Record):
-        hint = "give a Record, a Format, an Arrow schema, a dataclass, or JSON such as {'Load': {'load': 'float64'}}"
-        if isinstance(getattr(type_, "schema", None), pa.Schema):
-            hint = "give its schema: table.schema"
-        elif hasattr(type_, "columns"):
-            hint = "give the schema that it gets in Arrow: pyarrow.Schema.from_pandas(frame)"
-        raise PbioError("PBIO_BAD_TYPE", f"{str(type_)[:80]!r} is not a type of records", hint=hint)
-    return record_to_format(type_, machine_of(options))
+    is_native = is_python_type(type_) and not {"machine", "byteorder", "pointersize"} & {name.lower() for name in given}
+    return type_to_format(type_, "native" if is_native else machine_of(options), name=name_of(options))
 
 
 def _open(path: Path, compression: str | None, *, append: bool, indexed: bool) -> FileWriter:

@@ -1,0 +1,161 @@
+"""A user's expression over the fields of a record, split into its text and the fields that it names.
+
+>>> from ecode.types import FLOAT64, Field, record
+>>> speeds = record("wind", [Field("u", FLOAT64), Field("v", FLOAT64)])
+>>> formula = parse_formula("hypot(u, new.v)", speeds, "new")
+>>> [mention.path for mention in formula.mentions], formula.includes
+([('u',), ('v',)], ('math.h',))
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ecode import library
+from ecode.limits import Limits
+from ecode.suggest import did_you_mean
+from ecode.syntax.lexer import Lexeme, Lexer, Unreadable
+from ecode.syntax.mentions import fields_named
+from ecode.types import Field, Record, Struct, references
+from morph.units import Path
+
+_STATEMENTS = {";", "{", "}", "++", "--", "=", "+=", "-=", "*=", "/=", "%=", "&=", "|=", "^=", "<<=", ">>="}
+_CLOSING = {"(": ")", "[": "]"}
+_HEADERS = {
+    name: header
+    for header in ("math.h", "string.h", "limits.h")
+    for name in {*library.hints(()).keys() - library.hints((header,)).keys()}
+}
+
+
+class NotExpressibleError(Exception):
+    """Why a field cannot be filled as it is asked for."""
+
+    def __init__(self, reason: str, hint: str = "") -> None:
+        super().__init__(reason)
+        self.reason, self.hint = reason, hint
+
+
+@dataclass(frozen=True, slots=True)
+class Mention:
+    """A field in an expression.
+
+    Attributes:
+        is_indexed: whether the expression chooses an element of it itself.
+        is_tested: whether it stands for `present(field)`.
+    """
+
+    path: Path
+    is_indexed: bool = False
+    is_tested: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Formula:
+    """An expression: text and fields in turn, and the headers that its functions need."""
+
+    parts: tuple[str | Mention, ...]
+    includes: tuple[str, ...] = ()
+
+    @property
+    def mentions(self) -> tuple[Mention, ...]:
+        return tuple(part for part in self.parts if isinstance(part, Mention))
+
+
+def text_to_path(text: str, record: Record) -> Path | None:
+    """The field that a text names, with dots between the names of nested fields; a name may contain dots itself."""
+    struct: Struct | None = record.structs[0]
+    path: Path = ()
+    while struct is not None:
+        if struct.find(text) is not None:
+            return (*path, text)
+        outer = [field for field in struct.fields if text.startswith(f"{field.name}.") and struct_of(record, field)]
+        if not outer:
+            break
+        path, text = (*path, outer[0].name), text[len(outer[0].name) + 1 :]
+        struct = struct_of(record, outer[0])
+    return None
+
+
+def struct_of(record: Record, field: Field) -> Struct | None:
+    """The structure of a field, of its target or of its elements."""
+    return next(map(record.struct, references(field.type)), None)
+
+
+def parse_formula(text: str, record: Record, prefix: str) -> Formula:
+    """The parts of one expression. It names a field as `x`, `prefix.x` or `prefix["x"]`.
+
+    Raises NotExpressibleError for an unknown name, and for text that is more than an expression.
+    """
+    if (path := text_to_path(text, record)) is not None:
+        return Formula((Mention(path),))
+    tokens = _tokenize(text)
+    parts: list[str | Mention] = []
+    includes: set[str] = set()
+    number = 0
+    while number < len(tokens):
+        token, before = tokens[number], tokens[number - 1]
+        if number and before.at + len(before.text) < token.at:
+            parts.append(" ")
+        ahead = [after.kind for after in tokens[number + 1 : number + 3]]
+        if token.text == "present" and ahead == ["(", "NAME"]:
+            path, after = _read_path(tokens, number + 2, record, prefix)
+            if tokens[after].kind == ")":
+                parts.append(Mention(path, is_tested=True))
+                number = after + 1
+                continue
+        is_constant = record.structs[0].find(token.text) is None and token.text in {"NULL", *library.LIMITS}
+        if token.kind != "NAME" or ahead[:1] == ["("] or is_constant:
+            includes |= {_HEADERS[token.text]} if token.kind == "NAME" and token.text in _HEADERS else set()
+            parts.append(token.text)
+            number += 1
+            continue
+        path, number = _read_path(tokens, number, record, prefix)
+        parts.append(Mention(path, is_indexed=number < len(tokens) and tokens[number].kind == "["))
+    return Formula(tuple(parts), tuple(sorted(includes)))
+
+
+def _tokenize(text: str) -> list[Lexeme]:
+    hint = "give one expression; statements and loops belong in `ecode`"
+    try:
+        tokens = list(Lexer(text, (), Limits().nesting).rest())
+    except Unreadable as error:
+        raise NotExpressibleError(error.message, error.hint or hint) from None
+    awaited: list[str] = []
+    for token in tokens:
+        is_unpaired = token.kind in _CLOSING.values() and (not awaited or awaited.pop() != token.kind)
+        if is_unpaired or token.kind in _STATEMENTS or (token.kind == "," and not awaited):
+            raise NotExpressibleError(f"{token.text!r} has no place in the expression", hint)
+        awaited += _CLOSING.get(token.kind, "")
+    if awaited or not tokens:
+        raise NotExpressibleError(f"the expression lacks {awaited[-1]!r}" if awaited else "it is empty", hint)
+    return tokens
+
+
+def _read_path(tokens: list[Lexeme], start: int, record: Record, prefix: str) -> tuple[Path, int]:
+    """The field that begins at a token, and the number of the token after it."""
+    name, after = tokens[start].text, start + 1
+    if name == prefix and (member := _read_member(tokens, after)) is not None:
+        name, after = member
+    struct, path = record.structs[0], list[str]()
+    while True:
+        field = struct.find(name)
+        path.append(name)
+        if field is None:
+            names = [known.name for known in struct.fields if not known.notes.hidden]
+            hint = did_you_mean(name, names) or f"there are: {', '.join(names[:20])}"
+            raise NotExpressibleError(f"the {prefix} type has no field {'.'.join(path)!r}", hint)
+        inner, member = struct_of(record, field), _read_member(tokens, after)
+        if inner is None or member is None:
+            return tuple(path), after
+        struct, (name, after) = inner, member
+
+
+def _read_member(tokens: list[Lexeme], start: int) -> tuple[str, int] | None:
+    """The name in `.x`, `->x` or `["x"]`, and the number of the token after it."""
+    match [token.kind for token in tokens[start : start + 3]]:
+        case ["." | "->", "MEMBER", *_]:
+            return tokens[start + 1].text, start + 2
+        case ["[", "TEXT", "]"]:
+            return fields_named(f"{{ r[{tokens[start + 1].text}]; }}", "r")[0], start + 3
+    return None

@@ -1,0 +1,384 @@
+"""`ProgramDraft`: what fills each field of a record -> the E-code that does it, with loops, counts and nulls.
+
+>>> from ecode.types import FLOAT64, INT32, Field, record
+>>> old = record("r", [Field("n", INT32), Field("v", Array(FLOAT64, ("n",)))])
+>>> new = record("r", [Field("count", INT32), Field("w", Array(FLOAT64, ("count",)))])
+>>> print(ProgramDraft(new, old, {("v",): Take(("w",))}).render())
+{
+    long i0;
+    old.n = new.count;
+    for (i0 = 0; i0 < new.count; i0++) old.v[i0] = new.w[i0];
+}
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from itertools import count
+from typing import TypeAlias
+
+from ecode.types import CHAR, STRING, Array, Basic, Field, Pointer, Record, Ref, references
+from morph.comparison.convertible import shape
+from morph.errors import check_pairs
+from morph.shortform.expressions import Formula, Mention, NotExpressibleError
+from morph.shortform.factors import SAME, Scale
+from morph.shortform.numbers import TRAP, convert_value, notes_to_scale, type_to_c
+from morph.shortform.places import Spot, is_identifier
+from morph.units import Path
+
+_INDENT = "    "
+_DEEPEST = 20
+
+
+@dataclass(frozen=True, slots=True)
+class Take:
+    """The value of a field of the arriving record; without a scale, units and names of values are converted."""
+
+    path: Path
+    scale: Scale | None = None
+
+
+Fill: TypeAlias = Take | Formula | None
+"""What fills a field; None leaves it unwritten."""
+
+NO_SOURCE = NotExpressibleError("nothing fills it")
+
+
+@dataclass(frozen=True, slots=True)
+class _Scope:
+    """What holds inside loops and conditions: the element that each array is at, and what is known not to be null."""
+
+    elements: Mapping[Path, Spot] = field(default_factory=dict)
+    known: frozenset[str] = frozenset()
+    loops: int = 0
+
+
+class ProgramDraft:
+    """The program that fills a record of type `target` from one of type `source`.
+
+    Args:
+        fills: by path. Any other field takes the one of its name, if `by_name`.
+        handwritten: fields that other code writes.
+        names: of the arriving record, and of the record to fill.
+
+    Attributes:
+        gaps: the fields that could not be filled, and why.
+
+    Raises MORPH_TOO_COMPLEX.
+    """
+
+    def __init__(
+        self,
+        source: Record,
+        target: Record,
+        fills: Mapping[Path, Fill],
+        handwritten: Collection[Path] = (),
+        *,
+        by_name: bool = True,
+        names: tuple[str, str] = ("new", "old"),
+    ) -> None:
+        self._fills, self._handwritten = fills, handwritten
+        self._above = {path[:depth] for path in (*fills, *handwritten) for depth in range(1, len(path))}
+        self._type_names = {struct.name for struct in (*source.structs, *target.structs)}
+        # No kernel has `present` for a record into which the program keeps pointers.
+        for self._may_share, by_bits in ((True, False), (False, False), (True, True)):
+            self._source = Spot(source, names[0], Ref(source.name), by_bits=by_bits)
+            self._variables: dict[str, str] = {}
+            self._includes: set[str] = set()
+            self._visited, self._shares = 0, False
+            self.gaps: dict[Path, NotExpressibleError] = {}
+            whole = Spot(target, names[1], Ref(target.name))
+            self._lines = self._fill_struct(whole, self._source if by_name else None, _Scope())
+            if not (self._shares and any("present(" in line for line in self._lines)):
+                break
+
+    def render(self, block: str = "", includes: Collection[str] = ()) -> str:
+        """The text of the program; a block of other code runs last."""
+        head = [f"#include <{name}>" for name in sorted({*self._includes, *includes})]
+        declarations = [f"{type_} {name};" for name, type_ in self._variables.items()]
+        body = [_INDENT + line for line in (*declarations, *self._lines, *[block] * bool(block))]
+        return "\n".join([*head, "{", *body, "}"])
+
+    def _fill_struct(self, target: Spot, partner: Spot | None, scope: _Scope) -> list[str]:
+        self._visited += 1
+        check_pairs(self._visited)
+        if len(target.path) > _DEEPEST:
+            raise NotExpressibleError("its structure contains itself, and differs between the versions")
+        lines: list[str] = []
+        counts: dict[str, str] = {}
+        for member in target.struct.fields:
+            spot = target.enter(member)
+            is_given = spot.path in self._fills
+            fill = self._fills[spot.path] if is_given else _namesake(partner, member.name)
+            if member.name in target.struct.controls:
+                if not self._counts_handwritten(target, member):
+                    continue
+            elif member.notes.hidden or (is_given and fill is None):
+                continue
+            if spot.path in self._handwritten and not is_given:
+                continue
+            try:
+                if fill is not None or spot.path in self._above:
+                    lines += self._fill(spot, fill, scope, counts)
+                elif member.name not in target.struct.controls:
+                    self.gaps[spot.path] = NO_SOURCE
+            except NotExpressibleError as error:
+                if error is not NO_SOURCE or not any(path[: len(spot.path)] == spot.path for path in self._handwritten):
+                    self.gaps[spot.path] = error
+        return lines
+
+    def _counts_handwritten(self, target: Spot, control: Field) -> bool:
+        """Whether a count is copied like any field, because only other code writes its arrays."""
+        arrays = (member for member in target.struct.fields if control.name in getattr(member.type, "dims", ()))
+        return all((*target.path, array.name) in self._handwritten for array in arrays)
+
+    def _fill(self, target: Spot, fill: Fill, scope: _Scope, counts: dict[str, str]) -> list[str]:
+        """The statements for a field or an element. `counts` has the value of each count that is set already."""
+        if isinstance(fill, Formula) and isinstance(target.core, Basic):
+            return self._compute(target, fill, scope)
+        source = None
+        conditions: list[str] = []
+        if isinstance(fill, Take):
+            source, conditions = self._reach(fill.path, scope, stops_at_array=isinstance(target.core, Array))
+            is_reached = source.path == fill.path and fill.scale in (None, SAME)
+            if is_reached and self._is_assignable(source, target, is_raw=fill.scale is not None):
+                return self._assign_whole(target, source, conditions, scope)
+        elif isinstance(target.core, Array):
+            source, conditions = self._find_driver(target, fill, scope)
+        inner = replace(scope, known=scope.known | {*conditions})
+        if isinstance(target.core, Array):
+            assert source is not None
+            lines = self._fill_array(target, source, fill, inner, counts)
+        elif isinstance(target.core, Ref):
+            if isinstance(fill, Formula) or (source is not None and not isinstance(source.core, Ref)):
+                raise NotExpressibleError("it is a structure", "name a structure, or fill its fields one by one")
+            lines = self._fill_inner(target, source, inner)
+        else:
+            if source is None or not isinstance(source.core, Basic) or not isinstance(target.core, Basic):
+                raise NO_SOURCE if source is None else _unlike(source, target)
+            assert isinstance(fill, Take)
+            value = convert_value(source, target, fill.scale)
+            self._includes |= {"math.h"} if f"trunc({source.value})" in value or value.startswith("round(") else set()
+            lines = self._assign(target, value, source, inner)
+        return _guard(conditions, lines, target.nulling)
+
+    def _is_assignable(self, source: Spot, target: Spot, *, is_raw: bool) -> bool:
+        """Whether one assignment copies a whole structure, or what a pointer leads to."""
+        if not isinstance(target.type, Ref | Pointer) or target.path in self._above:
+            return False
+        if source.type != target.type or not (is_raw or _means_same(source, target)):
+            return False
+        return all(source.record.subrecord(name) == target.record.subrecord(name) for name in references(target.type))
+
+    def _assign_whole(self, target: Spot, source: Spot, conditions: list[str], scope: _Scope) -> list[str]:
+        if isinstance(target.type, Pointer):
+            is_declarable = isinstance(target.core, Basic) or (
+                isinstance(target.core, Ref) and is_identifier(target.core.name)
+            )
+            if is_declarable and not self._may_share and not scope.loops:
+                type_ = type_to_c(target.core) if isinstance(target.core, Basic) else target.struct.name
+                variable = self._declare_target(type_, scope)
+                lines = [f"{variable} = {source.value};", f"{target.text} = &{variable};"]
+                return _guard(conditions, lines, target.nulling)
+            self._shares = True
+            conditions = [condition for condition in conditions if condition != source.text]
+        return _guard(conditions, [f"{target.text} = {source.text};"], target.nulling)
+
+    def _reach(self, path: Path, scope: _Scope, *, stops_at_array: bool = False) -> tuple[Spot, list[str]]:
+        """A field of the arriving record, and the conditions that it is there."""
+        spot, conditions = self._source, []
+        for name in path:
+            if isinstance(spot.core, Array):
+                if stops_at_array:
+                    break
+                raise NotExpressibleError(f"{'.'.join(spot.path)} is an array", "choose an element, as in v[0].x")
+            member = spot.struct.find(name)
+            assert member is not None
+            spot = scope.elements.get((*spot.path, name)) or spot.enter(member)
+            conditions += [spot.presence] if spot.presence and spot.presence not in scope.known else []
+        return spot, conditions
+
+    def _find_driver(self, target: Spot, fill: Fill, scope: _Scope) -> tuple[Spot, list[str]]:
+        """The array whose elements fill those of a target: the first one that its expression or its fields name."""
+        below = (given for path, given in self._fills.items() if path[: len(target.path)] == target.path)
+        for given in (fill, *below):
+            for path in _named_paths(given):
+                spot, conditions = self._reach(path, scope, stops_at_array=True)
+                if isinstance(spot.core, Array):
+                    return spot, conditions
+        if fill is None:
+            raise NO_SOURCE
+        raise NotExpressibleError("it is an array, and the expression names none", "fill it by a loop in `ecode`")
+
+    def _fill_array(self, target: Spot, source: Spot, fill: Fill, scope: _Scope, counts: dict[str, str]) -> list[str]:
+        want, have = target.type, source.core
+        if not isinstance(want, Array):
+            raise NotExpressibleError("E-code cannot make the array that its pointer leads to")
+        if have == STRING and want.element == CHAR and len(want.dims) == 1 and not target.notes.logical:
+            return self._fill_text(target, source, scope)
+        if not isinstance(have, Array) or len(have.dims) != len(want.dims):
+            raise _unlike(source, target)
+        counters = [self._declare("long", f"i{scope.loops + axis}") for axis in range(len(want.dims))]
+        elements = {**scope.elements, source.path: source.index(counters)}
+        inner = replace(scope, elements=elements, loops=scope.loops + len(counters))
+        lines = self._fill(target.index(counters), fill, inner, {})
+        if not lines:
+            return []
+        own_counts = dict(counts)
+        extents = [_size(target, source, axis, own_counts) for axis in range(len(counters))]
+        counts.update(own_counts)
+        for counter, (bound, _) in reversed(list(zip(counters, extents, strict=True))):
+            lines = _nest(f"for ({counter} = 0; {counter} < {bound}; {counter}++)", lines)
+        return [*(line for _, sizing in extents for line in sizing), *lines]
+
+    def _fill_text(self, target: Spot, source: Spot, scope: _Scope) -> list[str]:
+        """A string into an array of characters; an index beyond the array ends the record."""
+        assert isinstance(target.type, Array)
+        self._includes.add("string.h")
+        counter, length = self._declare("long", f"i{scope.loops}"), self._declare("int", "length")
+        (extent,) = target.type.dims
+        lines = [f"{length} = strlen({source.value});"]
+        lines += [f"{target.beside(extent).text} = {length};"] if isinstance(extent, str) else []
+        copy = f"{target.text}[{counter}] = {source.value}[{counter}];"
+        lines += _nest(f"for ({counter} = 0; {counter} < {length}; {counter}++)", [copy])
+        return _guard([source.value], lines, target.nulling)
+
+    def _fill_inner(self, target: Spot, source: Spot | None, scope: _Scope) -> list[str]:
+        if not isinstance(target.type, Pointer):
+            return self._fill_struct(target, source, scope)
+        name = target.struct.name
+        if not is_identifier(name) or name in hidden_structs(self._source.record, target.record):
+            hint = "give the structure another name in one of the versions"
+            raise NotExpressibleError(f"E-code cannot declare its structure {name!r}", hint)
+        variable = self._declare_target(name, scope)
+        lines = self._fill_struct(replace(target, text=variable, type=target.core, by_bits=True), source, scope)
+        return [*lines, f"{target.text} = &{variable};"] if lines else []
+
+    def _compute(self, target: Spot, formula: Formula, scope: _Scope) -> list[str]:
+        """An expression is null if a field in it is, unless it asks with `present`."""
+        tested = {mention.path for mention in formula.mentions if mention.is_tested}
+        text, conditions = "", []
+        for part in formula.parts:
+            if isinstance(part, Mention):
+                outside = {path: spot for path, spot in scope.elements.items() if path != part.path}
+                spot, needed = self._reach(part.path, replace(scope, elements=outside) if part.is_indexed else scope)
+                is_asked = any(part.path[: len(path)] == path for path in tested)
+                conditions += [] if is_asked else needed
+                if part.is_tested:
+                    part = _test_presence([*needed, *[spot.value] * (spot.core == STRING)])
+                else:
+                    part = spot.text if isinstance(spot.core, Ref) else spot.value
+            text += part
+        self._includes |= {*formula.includes}
+        nulling = "" if target.type == STRING and target.nulling is None else target.nulling
+        if nulling is None and len(formula.mentions) > 1:
+            nulling = f"{target.text} = {TRAP};  // it cannot be null"
+        if len(formula.mentions) > 1 and conditions:
+            conditions = [" && ".join(dict.fromkeys(conditions))]
+        return _guard(conditions, self._assign(target, text, None, scope), nulling)
+
+    def _assign(self, target: Spot, value: str, source: Spot | None, scope: _Scope) -> list[str]:
+        assert isinstance(target.core, Basic)
+        remark = f"  // ends the record unless {target.core} has the value" if source and TRAP in value else ""
+        if not isinstance(target.type, Pointer):
+            return [f"{target.text} = {value};{remark}"]
+        if (
+            source is not None
+            and (value, source.type) == (source.text, target.core)
+            and (self._may_share or scope.loops)
+        ):
+            self._shares = True
+            return [f"{target.text} = &{value};"]
+        variable = self._declare_target(type_to_c(target.core), scope)
+        return [f"{variable} = {value};{remark}", f"{target.text} = &{variable};"]
+
+    def _declare_target(self, type_: str, scope: _Scope) -> str:
+        """A variable for a pointer to lead to."""
+        if scope.loops:
+            hint = "declare the elements NOT NULL, or keep their type"
+            raise NotExpressibleError("E-code cannot make what the pointers in an array lead to", hint)
+        return self._declare(type_, next(name for n in count() if self._unused(name := f"v{n}") not in self._variables))
+
+    def _declare(self, type_: str, name: str) -> str:
+        self._variables[self._unused(name)] = type_
+        return self._unused(name)
+
+    def _unused(self, name: str) -> str:
+        while name in self._type_names:
+            name += "_"
+        return name
+
+
+def hidden_structs(source: Record, target: Record) -> frozenset[str]:
+    """The structures that pointers of `target` lead to, and that a program cannot declare, because their names mean
+    other structures of `source`."""
+    names = {struct.name for struct in source.structs[1:]}
+    pointers = (f.type for struct in target.structs for f in struct.fields if isinstance(f.type, Pointer))
+    shared = {name for type_ in pointers for name in references(type_) if name in names}
+    return frozenset(name for name in shared if source.subrecord(name) != target.subrecord(name))
+
+
+def _namesake(partner: Spot | None, name: str) -> Take | None:
+    if partner is None or partner.struct.find(name) is None:
+        return None
+    return Take((*partner.path, name))
+
+
+def _named_paths(fill: Fill) -> Iterator[Path]:
+    if isinstance(fill, Take):
+        yield fill.path
+    elif fill is not None:
+        yield from (mention.path for mention in fill.mentions if not mention.is_indexed)
+
+
+def _means_same(source: Spot, target: Spot) -> bool:
+    if isinstance(shape(target.type).core, str):
+        return True
+    return source.notes.symbols == target.notes.symbols and notes_to_scale(source.notes, target.notes) == SAME
+
+
+def _unlike(source: Spot, target: Spot) -> NotExpressibleError:
+    return NotExpressibleError(f"E-code does not convert {source.type} to {target.type}")
+
+
+def _size(target: Spot, source: Spot, axis: int, counts: dict[str, str]) -> tuple[str, list[str]]:
+    """The bound of the loop over one dimension, and the statements that give the target this extent."""
+    assert isinstance(target.core, Array)
+    assert isinstance(source.core, Array)
+    want, have = target.core.dims[axis], source.core.dims[axis]
+    length = source.beside(have).text if isinstance(have, str) else str(have)
+    if isinstance(want, str):
+        control = target.beside(want)
+        if want not in counts:
+            counts[want] = length
+            value = convert_value(source.beside(have), control, SAME) if isinstance(have, str) else length
+            return length, [f"{control.text} = {value};"]
+        refusal = f"if ({length} != {counts[want]}) {control.text} = {TRAP};  // the arrays share their count"
+        return length, [refusal] * (counts[want] != length)
+    is_text = target.core.element == CHAR and not target.notes.logical and axis == len(target.core.dims) - 1
+    if want == have or (is_text and (isinstance(have, str) or have < want)):
+        return length, []
+    if len(target.core.dims) > 1 or not (is_text or isinstance(have, str)):
+        raise _unlike(source, target)
+    is_beyond = f"{source.value}[{want}]" if is_text else f"{length} != {want}"
+    return str(want), [f"if ({is_beyond}) {target.text}[{TRAP}] = {target.text}[0];  // it has {want} elements"]
+
+
+def _test_presence(conditions: list[str]) -> str:
+    """1 or 0; a pointer alone would not be a number."""
+    if len(conditions) == 1:
+        return conditions[0] if conditions[0].startswith("present(") else f"!!{conditions[0]}"
+    return f"({' && '.join(conditions)})" if conditions else "1"
+
+
+def _guard(conditions: list[str], lines: list[str], nulling: str | None) -> list[str]:
+    for condition in reversed(conditions) if lines else ():
+        lines = [*_nest(f"if ({condition})", lines), *[f"else {nulling}"] * bool(nulling)]
+    return lines
+
+
+def _nest(head: str, lines: list[str]) -> list[str]:
+    if len(lines) == 1 and not lines[0].startswith(("if", "for")):
+        return [f"{head} {lines[0]}"]
+    return [f"{head} {{", *(_INDENT + line for line in lines), "}"]

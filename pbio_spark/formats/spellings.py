@@ -1,0 +1,73 @@
+"""`type_to_format`: a type of records in any spelling -> its format.
+
+>>> import numpy as np
+>>> type_to_format({"load": {"n": "int32"}}) == type_to_format(np.dtype([("n", "i4")]), name="load")
+True
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+import numpy as np
+
+from ecode.types import Record
+from pbio_spark.errors import PbioError
+from pbio_spark.formats.body.opt_info import Nulls
+from pbio_spark.formats.format import Format
+from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.machine import Machine
+from pbio_spark.formats.python_types import is_python_type, python_to_format
+from pbio_spark.formats.record_json import json_to_record
+
+if TYPE_CHECKING:
+    import pyarrow as pa
+
+RecordType: TypeAlias = "Format | Record | pa.Schema | Mapping[str, Any] | str | type | np.dtype[Any]"
+"""How records may be described; a string or a mapping is the JSON of a record type."""
+
+DEFAULT_NAME = "record"
+
+
+def type_to_format(
+    type_: RecordType, machine: str | Machine = "native", *, name: str = DEFAULT_NAME, nulls: Nulls = "none"
+) -> Format:
+    """The format of a `Record`, its JSON as text or dict, a dataclass, a structured dtype, a ctypes structure or an
+    Arrow schema. A format is returned as it is.
+
+    Args:
+        machine: on the native one, a dtype and a ctypes structure keep their own offsets and byte order.
+        name: for a dtype or a schema, which has none.
+        nulls: how the nullable columns of a schema are null.
+
+    Raises PBIO_BAD_TYPE, PBIO_UNSUPPORTED_TYPE, PBIO_BAD_LAYOUT, PBIO_UNKNOWN_MACHINE.
+    """
+    if isinstance(type_, Format):
+        return type_
+    if is_python_type(type_):
+        return python_to_format(type_, machine, name)
+    if _is_schema(type_):
+        from pbio_spark.formats.arrow.written import columns_to_record  # which imports Arrow
+
+        type_ = columns_to_record(type_, name, nulls)
+    elif isinstance(type_, str | Mapping):
+        type_ = json_to_record(type_)
+    if not isinstance(type_, Record):
+        hint = "give a Record, a Format, an Arrow schema, a dataclass, or JSON such as {'Load': {'load': 'float64'}}"
+        if _is_schema(getattr(type_, "schema", None)):
+            hint = "give its schema: table.schema"
+        elif hasattr(type_, "columns"):
+            hint = "give the schema that it gets in Arrow: pyarrow.Schema.from_pandas(frame)"
+        raise PbioError("PBIO_BAD_TYPE", f"{str(type_)[:80]!r} is not a type of records", hint=hint)
+    return record_to_format(type_, machine)
+
+
+def is_nameless(type_: RecordType) -> bool:
+    """Whether a spelling does not say what its records are called."""
+    return isinstance(type_, np.dtype) or _is_schema(type_)
+
+
+def _is_schema(type_: object) -> bool:
+    return "pyarrow" in sys.modules and isinstance(type_, sys.modules["pyarrow"].Schema)

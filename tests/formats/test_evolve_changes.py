@@ -1,0 +1,209 @@
+"""The short form of `evolve`: what readers of the old type get of new records."""
+
+import pickle
+from dataclasses import dataclass
+from decimal import Decimal
+
+import numpy as np
+import pyarrow as pa
+import pytest
+
+import pbio_spark as pbio
+from ecode import Trap
+from morph import MorphError, compile_transform
+from pbio_spark.formats.spellings import type_to_format
+
+V1 = {"sensor": {"id": "int64", "rh": "float64", "temp": {"type": "float64", "units": "degF"}}}
+V2 = {"sensor": {"id": "int64", "humidity": "float64", "temp": {"type": "float64", "units": "degC"}, "site": "string"}}
+
+
+def typed(inner=None, **fields):
+    return {"r": fields, **(inner or {})}
+
+
+def unit(units, type_="float64"):
+    return {"type": type_, "units": units}
+
+
+def read_as_old(folder, form, rows, **options):
+    """The rows that the stored program makes, in the columns of the old type."""
+    with pbio.open_writer(folder / "new.ffs", form, beside=form.history) as writer:
+        writer.write(rows)
+    old = form.history[0]
+    return pbio.read_arrow(folder, readerFormat=old.record, onUnfilled="ignore", **options).to_pylist()
+
+
+def run(form, **new):
+    program = compile_transform(form.transforms[0].ecode, form.record, form.history[0].record)
+    try:
+        return program.run({"new": new}).outputs["old"]
+    except Trap:
+        return "trap"
+
+
+def test_a_rename_and_a_unit(tmp_path) -> None:
+    v2 = pbio.evolve(V1, V2, changes={"rh": "humidity"})
+    row = {"id": 1, "humidity": 0.5, "temp": 100.0, "site": "roof"}
+    assert read_as_old(tmp_path, v2, row) == [{"id": 1, "rh": 0.5, "temp": 212.0}]
+
+
+def test_history_is_transitive_pickled_and_no_part_of_the_format() -> None:
+    v2 = pbio.evolve(V1, V2, changes={"rh": "humidity"})
+    v3 = pbio.evolve(v2, {"sensor": {**V2["sensor"], "n": "int32"}}, changes={})
+    assert v3.history == (v2, type_to_format(V1))
+    copy, parsed = pickle.loads(pickle.dumps(v3)), pbio.Format.from_body(v3.body)
+    assert (copy.history, copy.history[0].history, parsed.history) == (v3.history, v2.history, ())
+    assert (parsed, hash(parsed)) == (v3, hash(v3))
+
+
+@dataclass
+class Before:
+    a: int
+
+
+@dataclass
+class After:
+    b: int
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "names"),
+    [
+        (Before, After, ("Before", "After")),
+        ('{"r": {"a": "long"}}', np.dtype([("b", "i8")]), ("r", "r")),
+        (pa.schema([("a", pa.int64())]), pbio.parse_record(typed(b="long")), ("r", "r")),
+        (np.dtype([("a", "i8")]), pa.schema([("b", pa.int64())]), ("record", "record")),
+    ],
+)
+def test_every_spelling(old, new, names) -> None:
+    form = pbio.evolve(old, new, changes={"a": "b"})
+    assert ((form.history[0].name, form.name), run(form, b=7)) == (names, {"a": 7})
+
+
+def symbols(**numbers):
+    return {"type": "enumeration", "symbols": numbers}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "values"),
+    [
+        (unit("degC"), unit("degF"), {212.0: 100.0, -40.0: -40.0}),
+        (unit("C"), unit("K"), {273.15: 0.0}),
+        (unit("km/h"), unit("m/s"), {10.0: 36.0}),
+        (unit("s", "int32"), unit("ms", "int64"), {1499: 1, 1500: 2, -1500: -2, 2**50: "trap"}),
+        (unit("ns", "int64"), unit("us", "int64"), {2**53 + 1: (2**53 + 1) * 1000, 2**62: "trap"}),
+        (unit("ms", "int16"), unit("s"), {1.2346: 1235, 40.0: "trap", float("nan"): "trap"}),
+        (unit("m"), "float64", {2.0: 2.0}),
+        ("int16", "int64", {-32768: -32768, 100_000: "trap"}),
+        ("uint64", "int8", {1: 1, -1: "trap"}),
+        ("int64", "uint64", {2**63 - 1: 2**63 - 1, 2**63: "trap"}),
+        ("int32", "float64", {2.0: 2, 2.5: "trap"}),
+        ("boolean", "int32", {1: 1, 2: "trap"}),
+        ("decimal(10,2)", "decimal(12,4)", {12_3456: 12_35}),
+        (symbols(red=0, green=1), symbols(blue=0, green=5, red=6), {5: 1, 6: 0, 0: "trap"}),
+        ("string", symbols(red=0), {0: b"red", 1: "trap"}),
+    ],
+    ids=str,
+)
+def test_a_renamed_value_keeps_its_meaning_or_ends_the_record(old, new, values) -> None:
+    form = pbio.evolve(typed(a=old), typed(b=new), changes={"a": "b"})
+    results = [run(form, b=value) for value in values]
+    assert results == [wanted if wanted == "trap" else {"a": wanted} for wanted in values.values()]
+
+
+def test_arrays_and_nested_structures(tmp_path) -> None:
+    hosts = {"host": {"name": "string", "up": unit("s")}, "at": {"lat": "double", "lon": "double"}}
+    nodes = {"host": {"label": "string", "up": unit("min"), "more": "int"}}
+    same = {"m": "int[2][k]", "k": "int", "if": "*int", "t\u00a0C": "int"}
+    old = typed(hosts, **same, n="short", v=unit("V", "double[n]"), hosts="host[]", gps="at", tag="char[4]", w="int[2]")
+    new = typed(
+        nodes, **same, v=unit("mV", "double[]"), nodes="host[]", y="double", x="double", tag="string", u="int[]"
+    )
+    changes = {"hosts": "nodes", "hosts.name": "nodes.label", "gps.lat": "y", "gps.lon": "fabs(x)", "w": "u + k"}
+    kept = {"m": [[1], [2]], "k": 1, "if": None, "t\u00a0C": 3, "tag": "ab"}
+    row = {**kept, "v": [1500.0], "nodes": [{"label": "a", "up": 2.0, "more": 0}], "y": 1.0, "x": -2.0, "u": [1, 2]}
+    rows = [row, {**row, "tag": "too long"}, {**row, "u": [1, 2, 3]}, {**row, "u": [1]}]
+    assert read_as_old(tmp_path, pbio.evolve(old, new, changes=changes), rows, mode="DROPMALFORMED") == [
+        {**kept, "n": 1, "v": [1.5], "hosts": [{"name": "a", "up": 120.0}], "gps": {"lat": 1, "lon": 2}, "w": [2, 3]}
+    ]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("old_nulls", "new_nulls", "has_points"),
+    [
+        ("mask", "mask", False),
+        ("mask", "mask", True),
+        ("mask", "pointer", False),
+        ("pointer", "mask", False),
+        ("pointer", "pointer", True),
+    ],
+)
+def test_nulls_stay_null(tmp_path, old_nulls, new_nulls, has_points) -> None:
+    point = pa.struct([("x", pa.float64())])
+    same = {"s": (pa.string(), "x"), "v": (pa.list_(pa.int32()), [1, None]), "q": (point, {"x": None})}
+    if old_nulls == new_nulls:
+        same["big"] = (pa.decimal128(30, 2), Decimal("1.25"))
+    if old_nulls == new_nulls and has_points:
+        same["points"] = (pa.list_(point), [{"x": 1.0}, None, {"x": None}])
+    shared, kept = [(name, type_) for name, (type_, _) in same.items()], {name: v for name, (_, v) in same.items()}
+    old = pa.schema([*shared, ("a", pa.int32()), ("sum", pa.int64()), ("has", pa.int8()), ("p", point)])
+    inner = pa.struct([("y", pa.float64()), ("z", pa.int8())])
+    new = pa.schema([*shared, ("b", pa.int64()), ("c", pa.int64()), ("p", inner)])
+    changes = {"a": "b", "sum": "b + c", "has": "present(b)", "p.x": "p.y"}
+    form = pbio.evolve(type_to_format(old, nulls=old_nulls), type_to_format(new, nulls=new_nulls), changes=changes)
+    nothing = {name: [] if old_nulls == "pointer" and isinstance(kept[name], list) else None for name in kept}
+    rows = [{**kept, "b": 1, "c": 2, "p": {"y": 0.5}}, {**nothing, "c": 2, "p": {"z": 1}}, {**nothing, "b": 1}]
+    with pbio.open_writer(tmp_path / "new.ffs", form, beside=form.history) as writer:
+        writer.write(rows)
+    assert pbio.read_arrow(tmp_path, schema=old).to_pylist() == [
+        {**kept, "a": 1, "sum": 3, "has": 1, "p": {"x": 0.5}},
+        {**nothing, "a": None, "sum": None, "has": 0, "p": {"x": None}},
+        {**nothing, "a": 1, "sum": None, "has": 1, "p": None},
+    ]
+
+
+def test_ecode_stands_beside_changes() -> None:
+    loop = "#include <math.h>\n{ int i; for (i = 0; i < new.n; i++) old.total += fabs(new.v[i]); } // the sum"
+    old, new = typed(id="int", a="int", total="double", gone="int"), typed(id="int", b="int", n="int", v="double[n]")
+    form = pbio.evolve(old, new, loop, changes={"a": "new.b", "gone": None})
+    assert run(form, id=1, b=2, n=2, v=[1.0, -2.0]) == {"id": 1, "a": 2, "total": 3.0, "gone": 0}
+    assert pbio.evolve(old, new, loop).transforms[0].ecode == loop
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ({"changes": {}}, "nothing fills the old field 'rh'"),
+        ({"changes": {"humidity": "rh"}}, "the old type has no field 'humidity'"),
+        ({"changes": {"rh": "humidty"}}, "did you mean 'humidity'"),
+        ({"changes": {"rh": "site"}}, "does not convert string to float64"),
+        ({"changes": {"rh": "1; old.id = 2"}}, "';' has no place"),
+        ({"changes": {"rh": "1) + (2"}}, r"'\)' has no place"),
+        ({"changes": {"rh": "1 /* "}}, "comment is not closed"),
+        ({"changes": {"rh": 1}}, "must be strings"),
+        ({"changes": ["rh"]}, "cannot be of type list"),
+        ({"changes": {"rh": "site + 1"}}, "does not compile"),
+        ({"changes": {"rh": None}, "upgrade": {"sight": "id"}}, "did you mean 'site'"),
+        ({"changes": {"rh": None}, "upgrade": {"site": "id + 1"}}, "does not compile"),
+    ],
+    ids=str,
+)
+def test_mistakes_are_named(arguments, message) -> None:
+    with pytest.raises(MorphError, match=message):
+        pbio.evolve(V1, V2, **arguments)
+
+
+@pytest.mark.parametrize(
+    "units", [("kg", "m"), ("rpm", "Hz"), ("dBm", "mW"), ("apples", "pears"), ("m", "km**9**9**9")]
+)
+def test_units_that_do_not_convert_ask_for_an_expression(units) -> None:
+    old, new = (typed(a=unit(name)) for name in units)
+    with pytest.raises(MorphError, match=r"'a' cannot be filled: the unit .* does not convert"):
+        pbio.evolve(old, new, changes={})
+    assert run(pbio.evolve(old, new, changes={"a": "a * 60"}), a=1.0) == {"a": 60.0}
+
+
+def test_an_upgrade_is_in_the_body() -> None:
+    form = pbio.evolve(V1, V2, changes={"rh": "humidity"}, upgrade={"site": '"roof"'})
+    assert pbio.Format.from_body(form.body).transforms[0].upgrade == (("site", '"roof"'),)

@@ -59,8 +59,8 @@ if TYPE_CHECKING:
     from pbio_spark.channels.derive.reports import derivations_to_arrow as derivations_to_arrow
     from pbio_spark.channels.derive.source import SERVICES as SERVICES
     from pbio_spark.channels.derive.source import Source as Source
+    from pbio_spark.channels.live.feed import Gap as Gap
     from pbio_spark.channels.live.recording import Recording as Recording
-    from pbio_spark.channels.live.subscription import Gap as Gap
     from pbio_spark.channels.live.subscription import LiveSubscription as LiveSubscription
     from pbio_spark.channels.live.tcp import LiveTcp as LiveTcp
     from pbio_spark.channels.log.files import Folder as Folder

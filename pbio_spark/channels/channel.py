@@ -22,9 +22,10 @@ from pbio_spark.channels.publish.delivery import SYNC_TIMEOUT, seconds_to_wait
 from pbio_spark.channels.publish.publisher import Published
 from pbio_spark.channels.publish.sender import Sender, SenderOptions, sole_sender
 from pbio_spark.channels.publish.submission import Columns, Submission, check_submission
-from pbio_spark.channels.subscribe.eager import Demodulator, EagerSubscription
+from pbio_spark.channels.subscribe.consumer import Demodulator, Handlers
+from pbio_spark.channels.subscribe.eager import EagerSubscription
 from pbio_spark.channels.subscribe.options import Start, Subscribing, SubscriptionOptions
-from pbio_spark.channels.subscribe.subscription import Handlers, Subscription
+from pbio_spark.channels.subscribe.subscription import Subscription
 from pbio_spark.channels.types import channel_format
 from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
@@ -35,7 +36,7 @@ from pbio_spark.values.frames import as_rows
 
 if TYPE_CHECKING:
     from pbio_spark.channels.derive.modulator import Modulator
-    from pbio_spark.channels.live.subscription import Gap
+    from pbio_spark.channels.live.feed import Gap
     from pbio_spark.channels.space import ChannelSpace
 
 _NO_COLUMNS = Columns()

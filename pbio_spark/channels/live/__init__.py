@@ -1,7 +1,8 @@
 """Live channels: events go from sources straight to the current subscribers, over ZeroMQ, and never touch the log.
 
     recording     a live channel -> a durable one
-    subscription  `LiveSubscription`: its queue, gaps, and handlers
+    subscription  `LiveSubscription`: a subscription whose feed is a socket
+    feed          `SocketFeed`: the queue of one subscriber, its gaps, and the calls of its handlers
     source        `LiveSource`: submissions -> messages, through the code of derived channels
     inlet         a process as a sink: what it asks of sources, and which subscription gets a message
     outlet        a process as a source: who wants which channel, and the numbering of events

@@ -11,9 +11,10 @@ import numpy as np
 
 from pbio_spark.channels.batcher import Batcher
 from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
+from pbio_spark.channels.live.feed import MALFORMED, OVERHEAD, Arrival
 from pbio_spark.channels.live.inlet import Receipt
 from pbio_spark.channels.live.messages import Events
-from pbio_spark.channels.live.subscription import MALFORMED, OVERHEAD, Arrival, LiveSubscription
+from pbio_spark.channels.live.subscription import LiveSubscription
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.publish.admission import Admission

@@ -1,100 +1,27 @@
-"""`LiveSubscription`: the messages of a live channel -> events of the type that a subscriber wants, and gaps."""
+"""`LiveSubscription`: a subscription whose feed is the socket of a live channel."""
 
 from __future__ import annotations
 
-import io
-import logging
-import math
-import threading
-import time
 from collections import deque
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
-from functools import partial
-from itertools import pairwise
-from typing import TYPE_CHECKING, Unpack
+from typing import TYPE_CHECKING
 
-from pbio_spark.channels.derive.modulator import Modulator, ModulatorOptions
-from pbio_spark.channels.live.inlet import Inlet, Receipt
+from pbio_spark.channels.derive.modulator import Modulator
+from pbio_spark.channels.live.feed import Arrival, Gap, LiveOptions, SocketFeed, no_past_to_error
+from pbio_spark.channels.live.inlet import Receipt
 from pbio_spark.channels.live.messages import LONGEST_WAIT, Events, Refusal
-from pbio_spark.channels.live.node import node_of
 from pbio_spark.channels.log.state import ChannelInfo
-from pbio_spark.channels.position import NOWHERE
 from pbio_spark.channels.presence.subscribers import new_anonymous
 from pbio_spark.channels.presence.watch import PRESENCE, watch
-from pbio_spark.channels.subscribe.delivered import Delivery, Event, new_event, new_position
-from pbio_spark.channels.subscribe.eager import Demodulator, EagerSubscription
-from pbio_spark.channels.subscribe.options import Start, SubscriptionOptions, seconds_of
-from pbio_spark.channels.subscribe.plan import split_place
-from pbio_spark.channels.subscribe.subscription import Handler, Handlers
-from pbio_spark.channels.times import to_datetime
-from pbio_spark.channels.types import stored_format
-from pbio_spark.columns import RowDecoder, format_to_row_decoder
+from pbio_spark.channels.subscribe.consumer import Demodulator, Handlers
+from pbio_spark.channels.subscribe.eager import EagerSubscription, present_consumer
+from pbio_spark.channels.subscribe.options import Start, SubscriptionOptions
 from pbio_spark.errors import PbioError
 from pbio_spark.quantities import Duration, Size, to_bytes, to_seconds
-from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import FilePart
-from pbio_spark.wire.resync import numbered
 
 if TYPE_CHECKING:
     from pbio_spark.channels.channel import Channel
     from pbio_spark.channels.space import ChannelSpace
-
-log = logging.getLogger("pbio_spark.channels")
-
-MALFORMED = frozenset(
-    f"PBIO_{word}"
-    for word in (
-        *("BAD_ID", "BAD_BODY", "BAD_ITEM", "BAD_INDEX", "BAD_POINTER", "BAD_RECORD", "BAD_STRING"),
-        *("RECORD_EXPANDS", "RECORD_TOO_LARGE", "ROWS_GONE", "TRUNCATED", "UNKNOWN_FORMAT"),
-    )
-)
-"""The errors of records that no source of this package sends."""
-
-OVERHEAD = 300
-"""About how many bytes a queued message takes beside its records."""
-_AT_ONCE = 200
-"""How many events are made of a batch at a time: more would keep the garbage collector busy."""
-_LOOK = 1.0
-"""Seconds between two looks of an idle subscriber at whether its channel has been dropped."""
-_SLICE = 0.1
-"""Seconds between two looks of a thread that waits for room at whether the process is leaving."""
-_GAPS_KEPT = 1000
-_DROPPED = "a queue was full, or the link was broken"
-
-
-@dataclass(frozen=True, slots=True)
-class Gap:
-    """Consecutive events of one source that a subscriber of a live channel has not got.
-
-    Attributes:
-        source: the ID of its process, which begins with the process number.
-        size: how many events; None if a source on another machine has vanished, so that nobody can tell.
-        reason: why, in words.
-    """
-
-    source: str
-    size: int | None
-    reason: str
-
-
-@dataclass(frozen=True, slots=True)
-class LiveOptions:
-    """The keywords of `Channel.subscribe` that only live channels have."""
-
-    max_wait: float
-    capacity: int
-    on_gap: Callable[[Gap], object] | None
-
-
-@dataclass(slots=True)
-class Arrival:
-    """A message in the queue; without events, the place of a gap. `events` is None if its size is unknown."""
-
-    source: str
-    events: Events | None
-    receipt: Receipt | None = None
-    reason: str = ""
 
 
 class LiveSubscription(EagerSubscription):
@@ -102,11 +29,9 @@ class LiveSubscription(EagerSubscription):
 
     `submit` calls the handlers of its own process directly; `run` calls them for the events of other processes. Without
     handlers, events wait for `events` or `deliveries`.
-
-    Attributes:
-        lost: how many events it has not got, as far as it has read.
-        gaps: the last thousand `Gap`s.
     """
+
+    _feed: SocketFeed
 
     def __init__(
         self,
@@ -118,381 +43,75 @@ class LiveSubscription(EagerSubscription):
         demodulator: Demodulator | None,
         live: LiveOptions,
     ) -> None:
-        self.lost, self.gaps = 0, deque[Gap](maxlen=_GAPS_KEPT)
-        self.max_wait, self.serial, self.starts = live.max_wait, 0, dict[str, int]()
-        self._capacity, self._on_gap = live.capacity, live.on_gap
-        self._lock, self._running = threading.Lock(), threading.RLock()
-        self._room = threading.Condition(self._lock)
-        self._queue, self._marks = deque[Arrival](), dict[str, Arrival]()
-        """`_marks` has the last arrival of each source, if that is without events."""
-        self._size = self._local = self._taken = self._handled = 0
-        self._is_stalled = self._is_handling = self._is_waiting = self._is_full = self._has_failed = False
-        self._batches, self._pending = deque[Delivery](), deque[Event]()
-        self._arrival: Arrival | None = None
-        """The one that these belong to."""
-        self._error: Exception | None = None
-        self._decoders: dict[str, tuple[RowDecoder, str] | None] = {}
-        self._stayed = time.monotonic()
-        super().__init__(space, info, handlers, presence, options, demodulator)
+        self._space = space
+        self._consumer = present_consumer(space, info, handlers, presence, options, demodulator)
+        self._feed = SocketFeed(self._consumer, space.id, space.tcp, live)
 
-    def _begin(self, options: SubscriptionOptions) -> None:
-        self.position, self._known, self._is_dropped = NOWHERE, None, self._look_up()[0]
-        self._check_dropped()
-        self._node = node = node_of(self._folder, self._space.id, self._space.tcp, self)
-        self._inlet = node.part("sink", Inlet)
-        with self._running:  # until the sources say where it starts, events for an earlier one would look like its own
-            self._inlet.add(self.channel.id, self)
-        self.call_handlers()
+    @property
+    def lost(self) -> int:
+        """How many events it has not got, as far as it has read."""
+        return self._feed.lost
 
-    def events(self, timeout: Duration | None = 0) -> Iterator[Event]:
-        """The events, one by one. Raises as `Subscription.deliveries` does, also for a gap."""
-        for _ in self._news(timeout, is_pulled=True):
-            while (event := self._next()) is not None:
-                try:
-                    yield event
-                finally:
-                    if not (self._pending or self._batches):
-                        self._sign()
-            self._sign()  # of a message whose events were all left out
+    @lost.setter
+    def lost(self, lost: int) -> None:
+        self._feed.lost = lost
 
-    def deliveries(self, timeout: Duration | None = 0) -> Iterator[Delivery]:
-        """The events in batches, as they were sent; their `version` is 0, and `ordinals` are their source's numbers."""
-        for _ in self._news(timeout, is_pulled=True):
-            while self._batches or self._decode_next(as_rows=False):
-                try:
-                    if self._batches:
-                        yield self._batches.popleft()
-                finally:
-                    if not self._batches:
-                        self._sign()
+    @property
+    def gaps(self) -> deque[Gap]:
+        """The last thousand `Gap`s."""
+        return self._feed.gaps
+
+    @property
+    def max_wait(self) -> float:
+        """How many seconds a full queue holds a source back."""
+        return self._feed.max_wait
+
+    @max_wait.setter
+    def max_wait(self, max_wait: float) -> None:
+        self._feed.max_wait = max_wait
+
+    # For `Recording`, which stores messages without decoding them; `SocketFeed` documents these.
 
     def arrivals(self, timeout: Duration | None) -> Iterator[Arrival]:
-        """The messages as they have come; the caller signs their receipts."""
-        for _ in self._news(timeout):
-            while (arrival := self._take()) is not None:
-                yield arrival
+        self._check_open(timeout)
+        return self._feed.arrivals(timeout)
 
     def last_arrivals(self) -> Iterator[Arrival]:
-        """Leave the channel, and give the messages that have come until then."""
-        self._node.wait(lambda: False, 0)
-        self._inlet.remove(self.channel.id, self)
-        return iter(self._take, None)
-
-    def run(self, timeout: Duration | None = 0) -> int:
-        """Pass the events to the handlers; returns how many these have had since the last call.
-
-        Raises what `events` raises, and what a handler raises, also if `submit` has called it; the next call continues
-        after that event.
-        """
-        for _ in self._news(timeout):
-            with self._running:
-                self._handle(is_direct=False)
-        handled, self._handled = self._handled, 0
-        return handled
-
-    def call_handlers(self) -> None:
-        """Implements `Recipient`: handle the events of this process now; a handler that is running goes on to them."""
-        while self._handlers and self._local and self._running.acquire(False):
-            try:
-                if self._is_handling or self._is_closed:
-                    return
-                self._handle(is_direct=True)
-            finally:
-                self._running.release()
-
-    def _handle(self, *, is_direct: bool) -> None:
-        self._is_handling = True
-        try:
-            while not is_direct or self._local or self._pending or self._batches:
-                try:
-                    if (event := self._next()) is None:
-                        return
-                    # Those that wait with it are of one message, and so of one type and one version of code.
-                    handler, pending = self._handler_for(event), self._pending
-                    while True:
-                        self._handled += 1
-                        handler(event)
-                        if not pending or self._is_closed:
-                            break
-                        event = pending.popleft()
-                except Exception as error:
-                    if not is_direct:
-                        raise
-                    log.exception("channel %s: a subscriber has failed; its run() raises this", self.channel.name)
-                    self._error = self._error or error
-                    self._node.wake()
-        finally:
-            self._is_handling = False
-            if not (self._pending or self._batches):
-                self._sign()
-
-    def _handler_for(self, event: Event) -> Handler:
-        handler = self._handler_of(event.type)
-        return handler if self._turns[0].demodulators == [(0, None)] else partial(self._hand, handler)
-
-    def replace(
-        self,
-        modulator: Modulator | None = None,
-        *,
-        demodulator: Demodulator | None = None,
-        **options: Unpack[ModulatorOptions],
-    ) -> int:
-        with self._running:  # events of the new code wait for their demodulator
-            version = super().replace(modulator, demodulator=demodulator, **options)
-            self._decoders = {}
-        self.call_handlers()
-        return version
-
-    def seek(self, start: Start) -> None:
-        """Raises PBIO_BAD_OPTION."""
-        raise no_past_to_error(self.channel, "seek")
-
-    def unsubscribe(self) -> None:
-        """End the subscription; code that it has given to the sources is removed."""
-        if self._is_closed:
-            return
-        super().unsubscribe()
-        if not self._node.is_closed:
-            self._inlet.remove(self.channel.id, self)
-            with self._room:
-                left = [one for one in (self._arrival, *self._queue) if one is not None]
-                self._arrival = None
-                self._queue.clear()
-                self._room.notify_all()
-            for receipt in filter(None, (one.receipt for one in left)):
-                receipt.sign(not self._has_failed)  # nobody waits for a subscriber that has left
-            self._node.wake()
-        self._node.users.discard(self)
-
-    def abandon(self) -> None:
-        """`close`, and tell the sources that wait for events in the queue that these are lost."""
-        self._has_failed = True
-        self.close()
-
-    def _leave(self, channel: ChannelInfo) -> None:
-        if channel.derivation is not None and channel.derivation.is_temporary:
-            super()._leave(channel)
-
-    def tick(self) -> None:
-        """Implements `Recipient`: keep `vacuum` from taking the code for that of a dead subscriber."""
-        how = self.channel.derivation
-        if how is not None and how.is_temporary and time.monotonic() - self._stayed > PRESENCE.total_seconds() / 60:
-            self._stayed = time.monotonic()
-            self._stay()
-
-    # The queue
-
-    def put(self, source: str, events: Events, receipt: Receipt | None, reason: str = "") -> None:
-        """Implements `Recipient`. One that has not made room in time is not waited for until it has caught up."""
-        with self._lock:
-            if events.count and self._size >= self._capacity and not self._is_stalled:
-                self._is_stalled = not self._wait_for_room()
-            is_taken = events.count and self._size < self._capacity and not self._is_closed
-            if is_taken:
-                self._queue.append(Arrival(source, events, receipt))
-                self._size += len(events.items) + OVERHEAD
-                self._local += source == self._node.id
-                self._marks.pop(source, None)
-            elif (mark := self._marks.get(source)) is not None and not reason:
-                mark.events = Events(events.channel, events.number + events.count)
-            else:
-                self._marks[source] = mark = Arrival(source, Events(events.channel, events.number + events.count))
-                mark.reason = reason
-                self._queue.append(mark)
-        if receipt is not None and not is_taken:
-            receipt.sign(self._is_closed and not self._has_failed)
-        if self._is_waiting and (reason or source == self._node.id):
-            self._node.wake()
-
-    def _wait_for_room(self) -> bool:
-        deadline = time.monotonic() + self.max_wait
-        while self._size >= self._capacity and not self._is_closed:
-            if (left := deadline - time.monotonic()) <= 0 or self._node.stopping.is_set():
-                return False
-            self._is_full = True
-            self._room.wait(min(left, _SLICE))
-        return True
-
-    def lose(self, source: str, reason: str) -> None:
-        """Implements `Recipient`."""
-        with self._lock:
-            self._marks.pop(source, None)
-            self._queue.append(Arrival(source, None, None, reason))
-
-    def refused(self, refusal: Refusal) -> None:
-        """Implements `Recipient`."""
-        self._refusals.tell(refusal.source, refusal.status, refusal.reason)
-
-    def _news(self, timeout: Duration | None, *, is_pulled: bool = False) -> Iterator[None]:
-        """Yield at once and whenever the queue has something, until no event has come for `timeout`."""
-        if self._is_closed:
-            raise PbioError("PBIO_BAD_OPTION", "the subscription has ended", hint="subscribe again")
-        if is_pulled and self._handlers:
-            hint = "call run(); or subscribe without handlers, where {type: None} asks for a type"
-            raise PbioError("PBIO_BAD_OPTION", "the events of a live channel go to the handlers", hint=hint)
-        seconds, taken, deadline = seconds_of(timeout), -1, 0.0
-        while not self._is_closed:
-            if self._error is not None:
-                error, self._error = self._error, None
-                raise error
-            yield
-            if taken != self._taken:
-                taken, deadline = self._taken, math.inf if seconds is None else time.monotonic() + seconds
-            self._is_waiting = True
-            try:
-                has_news = self._node.wait(self._has_news, min(deadline - time.monotonic(), _LOOK))
-            finally:
-                self._is_waiting = False
-            if not has_news:
-                self._check_dropped()
-                if taken == self._taken and time.monotonic() >= deadline:
-                    return
-                self._is_dropped = self._look_up()[0]
-
-    def _has_news(self) -> object:
-        return self._queue or self._is_closed or self._error
-
-    def _take(self) -> Arrival | None:
-        """The next message with events, after reporting the gaps before it."""
-        while self._queue:
-            with self._lock:
-                if not self._queue:
-                    break
-                arrival = self._queue[0]
-                missed = self._advance(arrival)
-            if missed is None or missed > 0:
-                self.report(Gap(arrival.source, missed, arrival.reason or _DROPPED))
-            elif missed == 0 and arrival.events is not None and arrival.events.count:
-                self._taken += 1
-                return arrival
-            elif arrival.receipt is not None:
-                arrival.receipt.sign()  # it was sent before this subscription began
-        return None
-
-    def _advance(self, first: Arrival) -> int | None:
-        """Move past the first arrival, or only past the gap before its events. Returns the size of that gap."""
-        if (events := first.events) is None:
-            self._pop()
-            return None
-        missed = events.number - self.starts.setdefault(first.source, events.number)
-        if missed >= 0:
-            self.starts[first.source] = events.number if missed else events.number + events.count
-        if missed <= 0 or not events.count:
-            self._pop()
-        return missed
-
-    def _pop(self) -> None:
-        arrival = self._queue.popleft()
-        if arrival.events is not None and arrival.events.count:
-            self._size -= len(arrival.events.items) + OVERHEAD
-            self._local -= arrival.source == self._node.id
-            self._is_stalled = self._is_stalled and self._size > self._capacity // 2
-            if self._is_full:
-                self._is_full = False
-                self._room.notify_all()
-        elif self._marks.get(arrival.source) is arrival:
-            del self._marks[arrival.source]
-
-    def report(self, gap: Gap) -> None:
-        """Count a gap, and tell the subscriber in the way that it has chosen."""
-        self.lost += gap.size or 0
-        self.gaps.append(gap)
-        size = "any later events" if gap.size is None else numbered(gap.size, "event")
-        said = f"channel {self.channel.name}: lost {size} of process {gap.source[:40]!r}: {gap.reason}"
-        if self._on_gap is not None:
-            self._on_gap(gap)
-        elif self._fail_on_loss and self.max_wait and not self._node.is_expelled(gap.source):
-            hint = "reading again continues after the gap; with on_gap= or fail_on_loss=False it is no error"
-            raise PbioError("PBIO_EVENTS_GONE", said, file=self._folder.root, hint=hint)
-        else:
-            log.warning("%s", said)
+        return self._feed.last_arrivals()
 
     def expel(self, arrival: Arrival, error: PbioError) -> None:
-        """End the link of a source whose records are malformed; its events are a gap."""
-        assert arrival.events is not None
-        self._node.expel(arrival.source, reason := f"its records are malformed: {error.reason}")
-        self.report(Gap(arrival.source, arrival.events.count, reason))
+        self._feed.expel(arrival, error)
 
-    # Decoding
+    def abandon(self) -> None:
+        self._feed.abandon()
 
-    def _next(self) -> Event | None:
-        while not self._pending:
-            if self._batches:
-                self._batch_to_events()
-            elif not (self._queue and self._decode_next(as_rows=True)):
-                return None
-        return None if self._is_closed else self._pending.popleft()
+    # The rest of the feed, which release 0.10.0 offered here.
 
-    def _sign(self, is_done: bool = True) -> None:
-        arrival, self._arrival = self._arrival, None
-        if arrival is not None and arrival.receipt is not None:
-            arrival.receipt.sign(is_done)
+    @property
+    def serial(self) -> int:
+        return self._feed.serial
 
-    def _decode_next(self, *, as_rows: bool) -> bool:
-        """Decode the next message, if there is one. Raises what a filter or a type raises; its events are then lost."""
-        self._sign()
-        self._arrival = arrival = self._take()
-        if arrival is None or (events := arrival.events) is None:
-            return False
-        try:
-            if not (as_rows and self._rows_to_events(events)):
-                self._batches += list(self._to_deliveries(events))
-        except PbioError as error:
-            self._sign(False)
-            if error.code not in MALFORMED:
-                self.lost += events.count
-                self.gaps.append(Gap(arrival.source, events.count, error.reason))
-                raise error.at(file=f"channel {self.channel.name}") from None
-            self.expel(arrival, error)
-        return True
+    @property
+    def starts(self) -> dict[str, int]:
+        return self._feed.starts
 
-    def _rows_to_events(self, events: Events) -> bool:
-        """Decode records of the wanted type itself without columns, if that is possible."""
-        if events.format not in self._decoders:
-            form = stored_format(events.format_id(), self._formats)
-            name = next((name for name, type_ in self._planner.types.items() if type_ == form.record), None)
-            decoder = None if name is None or self._filter is not None else format_to_row_decoder(form)
-            self._decoders[events.format] = None if name is None or decoder is None else (decoder, name)
-        if (known := self._decoders[events.format]) is None or events.sequences or events.event_times:
-            return False
-        (decoder, name), items, number, sequence = known, events.items, events.number, events.sequence
-        if events.count > decoder.few:
-            return False
-        when = None if events.event_time is None else to_datetime(events.event_time)
-        producer, sent, how = events.producer, to_datetime(events.time), events.derivation
-        for item in (items,) if events.count == 1 else [items[start:end] for start, end in pairwise(events.offsets())]:
-            if (row := decoder.row(item)) is None:
-                self._pending.clear()
-                return False
-            self._pending.append(new_event(new_position(0, 0, number), row, name, producer, sequence, when, sent, how))
-            number, sequence = number + 1, None if sequence is None else sequence + 1
-        return True
+    def put(self, source: str, events: Events, receipt: Receipt | None, reason: str = "") -> None:
+        self._feed.put(source, events, receipt, reason)
 
-    def _to_deliveries(self, events: Events) -> Iterator[Delivery]:
-        answer, group = self._planner.plan_of(events.format_id()), events.group()
-        if answer is not None:
-            # A part never begins at offset 0, where a file has its magic.
-            data, published = b"".join((b"\0", events.items)), to_datetime(events.time)
-            part = FilePart("", 1, len(data), events.number, records=events.count)
-            for batch in read_batches(answer[0], part, io.BytesIO(data)):
-                if batch.num_rows:
-                    columns, ordinals = split_place(batch)
-                    yield Delivery(columns, answer[1], 0, ordinals, group, published, self.channel.name, self._mode)
+    def lose(self, source: str, reason: str) -> None:
+        self._feed.lose(source, reason)
 
-    def _batch_to_events(self) -> None:
-        """Raises PBIO_BAD_VALUE in the place of an event that Python cannot represent, and goes on after it."""
-        delivery, done = self._batches.popleft(), 0
-        try:
-            self._pending.extend(delivery.part(slice(_AT_ONCE)).events())
-            done = _AT_ONCE
-        except PbioError as error:
-            done = len(self._pending) or 1
-            if not self._pending:
-                error.hint = "deliveries() keeps its values, in columns; reading again continues after the event"
-                raise
-        finally:
-            if done < len(delivery.ordinals):
-                self._batches.appendleft(delivery.part(slice(done, None)))
+    def refused(self, refusal: Refusal) -> None:
+        self._feed.refused(refusal)
+
+    def report(self, gap: Gap) -> None:
+        self._feed.report(gap)
+
+    def call_handlers(self) -> None:
+        self._feed.call_handlers()
+
+    def tick(self) -> None:
+        self._feed.tick()
 
 
 def live_options(
@@ -530,9 +149,3 @@ def subscribe(
     elif info.derivation is not None and info.derivation.is_temporary:
         watch(space.history, space.folder, info, presence)
     return LiveSubscription(space, info, handlers, presence, options, demodulator, live)
-
-
-def no_past_to_error(info: ChannelInfo, what: str) -> PbioError:
-    """PBIO_BAD_OPTION, for what needs kept events."""
-    reason = f"{what} needs kept events, and the channel {info.name!r} is live"
-    return PbioError("PBIO_BAD_OPTION", reason, hint="`record` keeps its events in a durable channel")

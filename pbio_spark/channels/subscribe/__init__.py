@@ -10,7 +10,9 @@ plan          `SubscriberPlanner`: a subscriber's types and a format -> a compil
 unfilled      fields of a wanted type that no event can fill
 options       the options of a subscriber
 delivered     events as subscribers get them
-subscription  `Subscription`: follows one channel, hands out its events, acknowledges them
-eager         `EagerSubscription`: `Subscription` with code at the sources
+consumer      what every subscriber has: its channel, types, handlers and presence
+log_feed      `LogFeed`: follows one channel in the log, hands out its events, acknowledges them
+subscription  `Subscription`: a consumer with a feed, from the log or from a socket
+eager         `EagerSubscription`: adds the control of code at the sources
 streams       the progress of a stream, and its code at the sources
 """

@@ -299,7 +299,7 @@ def test_an_event_of_another_thread_during_subscribe_is_no_gap(live, monkeypatch
 
 def test_a_recording_that_fails_confirms_no_event_of_its_queue(space, live, monkeypatch):
     def arrivals(subscription, timeout):
-        while not subscription._queue:
+        while not subscription._feed._queue:
             time.sleep(0.01)
         raise PbioError("PBIO_NO_ROOM", "an earlier commit has failed")
 

@@ -157,7 +157,7 @@ def test_an_open_recording_stores_what_it_has_when_its_process_ends(space, live,
     sink = peer()
     sink("from pbio_spark.channels.live import recording; recording.LINGER = 3600; mine = space.record(live, 'all')")
     live.submit(sample(1))
-    sink("while not mine.subscription._taken: pass")
+    sink("while not mine.subscription._feed._taken: pass")
     assert (sink.end(), numbers(everything(space.channel("all")))) == (0, [1])
 
 

@@ -16,7 +16,7 @@ from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.log import folds
 from pbio_spark.channels.log.blocks import FoldBlock, fold_to_block
 from pbio_spark.channels.log.history import History
-from pbio_spark.channels.subscribe import subscription
+from pbio_spark.channels.subscribe import log_feed
 from pbio_spark.channels.upkeep import folding
 from pbio_spark.errors import PbioError
 from tests.channels.spaces import COUNT, again
@@ -100,7 +100,7 @@ def test_many_commits_are_read_in_one_go(space: ChannelSpace, monkeypatch: pytes
         channel.submit({"n": n}, producer="p", sequence=n)
     space.compact()
     calls: list[int] = []
-    original = subscription.read_together
+    original = log_feed.read_together
 
     def read_together(*arguments: Any) -> Any:
         found = original(*arguments)
@@ -108,7 +108,7 @@ def test_many_commits_are_read_in_one_go(space: ChannelSpace, monkeypatch: pytes
         calls.append(sum(batch.num_rows for batch, _ in found))
         return found
 
-    monkeypatch.setattr(subscription, "read_together", read_together)
+    monkeypatch.setattr(log_feed, "read_together", read_together)
     reader = again(space).channel("a").subscribe(start="earliest", name="reader")
     assert [event.values["n"] for event in reader.events()] == list(range(45))
     assert calls == [39]

@@ -156,7 +156,7 @@ def test_a_named_subscriber_finds_its_code_again(stocks: Channel) -> None:
         with eager(stocks, lambda event: seen.append(event.values["price"]), BOUND, name="clerk") as subscription:
             subscription.run()
         stocks.submit(rows(price))
-    subscription.run()
+    eager(stocks, lambda event: seen.append(event.values["price"]), BOUND, name="clerk").run()
     assert seen == [60, 70, 80]
     assert names(stocks.space) == ["stocks", "stocks"]
     subscription.unsubscribe()

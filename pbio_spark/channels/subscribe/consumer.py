@@ -1,0 +1,159 @@
+"""What every subscriber has, wherever its events come from: a channel, types, handlers, and a presence in the space."""
+
+from __future__ import annotations
+
+import math
+import threading
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any, NamedTuple, TypeAlias
+
+from pbio_spark.channels.log.files import Folder
+from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
+from pbio_spark.channels.position import Position
+from pbio_spark.channels.presence import subscribers
+from pbio_spark.channels.presence.subscribers import Subscriber
+from pbio_spark.channels.presence.watch import PRESENCE, release
+from pbio_spark.channels.subscribe.delivered import Event
+from pbio_spark.channels.subscribe.options import SubscriptionOptions, check_handlers
+from pbio_spark.channels.subscribe.plan import SubscriberPlanner
+from pbio_spark.channels.subscribe.refusals import CodeRefusals
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.store import FormatStore
+
+Handler: TypeAlias = "Callable[[Event], object]"
+Handlers: TypeAlias = "Handler | Mapping[Any, Handler | None]"
+"""A handler, or one for each `Record` or `Format`, and under None one for the rest; None only asks for the type."""
+
+Demodulator: TypeAlias = "Callable[[Event], Any]"
+"""Turns an event of the modulator into what the handler gets; None for nothing."""
+
+
+class ChannelStage(NamedTuple):
+    """A channel that a subscriber reads from the commit `first` on.
+
+    Attributes:
+        demodulators: each with the version of the first derivation whose events it gets.
+    """
+
+    channel: ChannelInfo
+    first: int
+    demodulators: list[tuple[int, Demodulator | None]]
+
+
+class Consumer:
+    """The state of one subscription, which its feed works on.
+
+    Attributes:
+        name: under which its position is kept; None if it is not kept.
+        presence: the name that keeps its channel derived at the sources; None if the channel does not depend on it.
+        stages: the channel that is being read, and those that follow because `replace` has left shared code.
+        handlers: by the name of a type of `planner`; under None, that of the other events.
+        closes: how often `close` has been called. A read ends when this changes.
+        has_left: whether the presence has ended, so that nothing more can be read.
+    """
+
+    def __init__(
+        self,
+        folder: Folder,
+        history: History,
+        formats: FormatStore,
+        info: ChannelInfo,
+        handlers: Handlers | None,
+        name: str | None,
+        options: SubscriptionOptions,
+    ) -> None:
+        self.folder, self.history, self.formats, self.options = folder, history, formats, options
+        self.name = name
+        self.presence: str | None = None
+        self.stages = [ChannelStage(info, 0, [(0, None)])]
+        self.closes, self.has_left = 0, False
+        self.refusals = CodeRefusals(info.name.partition(subscribers.ANONYMOUS)[0])
+        self._presence_lock = threading.Lock()
+        by_type = handlers if isinstance(handlers, Mapping) else {} if handlers is None else {None: handlers}
+        check_handlers(by_type)
+        types = [type_ for type_ in by_type if type_ is not None]
+        records = [type_.record if isinstance(type_, Format) else type_ for type_ in types]
+        self._is_typed = bool(types)
+        self.planner = SubscriberPlanner(info, formats, records, options, takes_rest=None in by_type)
+        named = zip([*self.planner.types, None], [*(types or [None]), None], strict=True)
+        self.handlers = {name: handler for name, type_ in named if (handler := by_type.get(type_)) is not None}
+
+    @property
+    def channel(self) -> ChannelInfo:
+        """The channel that is being read."""
+        return self.stages[0].channel
+
+    @property
+    def stop(self) -> float:
+        """The version of the first commit that is not read from `channel`."""
+        return self.stages[1].first if len(self.stages) > 1 else math.inf
+
+    def next_stage(self) -> None:
+        """Go on to the next channel, and leave the present one unless a later stage returns to it."""
+        left = self.stages.pop(0).channel
+        self.planner.channel = self.channel
+        if all(stage.channel.id != left.id for stage in self.stages):
+            self._leave_channel(left)
+
+    def follow_type(self, form: Format) -> None:
+        """Deliver the events of replaced code in their own type, unless the subscriber has asked for types."""
+        if not self._is_typed:
+            handler = next(iter(self.handlers.values()), None)
+            self.planner.also_take(form)
+            if handler is not None:
+                self.handlers = dict.fromkeys(self.planner.types, handler) | self.handlers
+
+    def handler_of(self, type_: str | None) -> Handler:
+        """The handler of a type, behind the demodulator. Raises PBIO_BAD_OPTION if there is none."""
+        if type_ not in self.handlers:
+            reason = "the subscription has no handlers for these events"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint="subscribe with a handler")
+        handler = self.handlers[type_]
+        return handler if self.stages[0].demodulators == [(0, None)] else partial(self._demodulate, handler)
+
+    def _demodulate(self, handler: Handler, event: Event) -> None:
+        demodulators = self.stages[0].demodulators
+        since, demodulator = demodulators[-1]
+        if since and (event.derivation or 0) < since:
+            demodulator = [older for since, older in demodulators if (event.derivation or 0) >= since][-1]
+        result = event if demodulator is None else demodulator(event)
+        if result is not None:
+            handler(result)
+
+    def dropped_to_error(self) -> PbioError:
+        """PBIO_UNKNOWN_CHANNEL, for a channel that has been dropped."""
+        is_recreated = self.history.channel_named(self.channel.name) is not None
+        return dropped_to_error(self.channel.name, recreated=is_recreated).at(file=self.folder.root)
+
+    def store_position(self, name: str, position: Position) -> Subscriber | None:
+        """Store a position under a name, and return what is stored; None if the subscriber has left."""
+        with self._presence_lock:
+            if self.has_left:
+                return None
+            return subscribers.acknowledge(self.folder, self.channel.id, name, position, self.options.expire_after)
+
+    def renew_presence(self) -> None:
+        """Keep `vacuum` from taking a subscriber without a name for dead, and removing its code."""
+        if self.presence is not None and self.name is None:
+            with self._presence_lock:
+                for channel in () if self.has_left else [stage.channel.id for stage in self.stages]:
+                    subscribers.acknowledge(self.folder, channel, self.presence, Position(channel), PRESENCE)
+
+    def leave(self) -> bool:
+        """End the presence: with the last subscriber, the code at the sources goes. False if it had ended before."""
+        with self._presence_lock:  # another thread may be renewing it
+            if self.has_left:
+                return False
+            self.has_left = True
+        for stage in self.stages:
+            self._leave_channel(stage.channel)
+        return True
+
+    def _leave_channel(self, channel: ChannelInfo) -> None:
+        is_temporary = channel.derivation is not None and channel.derivation.is_temporary
+        if self.presence is not None and (is_temporary or not channel.is_live):
+            subscribers.forget(self.folder, channel.id, self.presence)
+            release(self.history, self.folder, channel.id)

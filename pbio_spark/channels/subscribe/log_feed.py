@@ -1,0 +1,275 @@
+"""`LogFeed`: the commits of the log -> the events of one subscriber, from where it left off."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from itertools import pairwise
+
+import numpy as np
+
+from pbio_spark.channels.commits.commit import Create
+from pbio_spark.channels.log.history import has_events
+from pbio_spark.channels.position import Position
+from pbio_spark.channels.presence import subscribers
+from pbio_spark.channels.subscribe.coalesce import MOST_BYTES, MOST_PIECES, read_together
+from pbio_spark.channels.subscribe.consumer import Consumer
+from pbio_spark.channels.subscribe.data_files import DataFiles
+from pbio_spark.channels.subscribe.delivered import Delivery, Event
+from pbio_spark.channels.subscribe.follower import LogFollower
+from pbio_spark.channels.subscribe.offset import LogOffset
+from pbio_spark.channels.subscribe.options import Start, checked_start, seconds_of
+from pbio_spark.channels.subscribe.plan import split_place
+from pbio_spark.channels.subscribe.reading import EventRange, FileRange
+from pbio_spark.channels.subscribe.skipping import Footers
+from pbio_spark.channels.times import to_datetime
+from pbio_spark.channels.types import stored_format
+from pbio_spark.errors import PbioError
+from pbio_spark.quantities import Duration
+from pbio_spark.reading.compile import plan_to_block_filter
+from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.storage.backoff import Backoff
+
+_PAUSE = 0.001
+_LONGEST_PAUSE = {True: 0.005, False: 0.5}
+"""The longest wait of an idle subscriber between checks for the next commit: on a local disk, and elsewhere."""
+
+
+class LogFeed:
+    """Implements `EventFeed` for a durable channel."""
+
+    def __init__(self, consumer: Consumer) -> None:
+        self._consumer, self._options = consumer, consumer.options
+        self._folder, self._history = consumer.folder, consumer.history
+        options, name, channel = consumer.options, consumer.name, consumer.channel
+        self._stored = None if name is None or options.is_new else subscribers.read(self._folder, channel.id, name)
+        """What the space has stored under the subscriber's name."""
+        self._follow()
+        if name is not None and self._stored is None:
+            self._check_former(name)
+        self._footers = Footers(self._folder) if options.filter is not None and options.skip_blocks else None
+        self._files = DataFiles(self._folder, self._history, fail_on_loss=options.fail_on_loss)
+        position = self._find(options.start) if self._stored is None else self._follower.checked(self._stored.position)
+        self.position = max(position, Position(channel.id))  # nothing to wait for before the channel was created
+        self._given = self._passed = self.position  # after the last event delivered, and the last one examined
+        self.acknowledge(self.position)
+
+    def deliveries(self, timeout: Duration | None) -> Iterator[Delivery]:
+        consumer, closes = self._consumer, self._earlier_closes(timeout)
+        backoff, waited = Backoff(_PAUSE, _LONGEST_PAUSE[self._folder.is_local]), 0.0
+        longest = seconds_of(timeout)
+        while consumer.closes == closes:
+            self._stay()
+            self._move_on()
+            if self._read(self.position.version) is not None:
+                backoff.reset()
+                waited = 0.0
+                for delivery in self._deliver():
+                    yield delivery
+                    if consumer.closes != closes:
+                        return
+            else:
+                self._pass_over()
+                is_over = longest is not None and waited >= longest
+                if self._history.check_end(self.position.version, now=is_over):
+                    continue
+                self._check_dropped()
+                if is_over:
+                    self._history.entry(self.position.version - 1)  # check that it still exists, unchanged
+                    return
+                waited += backoff.sleep()
+
+    def events(self, timeout: Duration | None) -> Iterator[Event]:
+        consumer, closes = self._consumer, self._earlier_closes(timeout)
+        for delivery in self.deliveries(timeout):
+            self.position = delivery.start  # Python may not be able to represent the first one: PBIO_BAD_VALUE
+            for event in delivery.events():
+                self.position = event.position.next
+                yield event
+                if consumer.closes != closes:
+                    return
+            self.position = delivery.end
+
+    def run(self, timeout: Duration | None) -> int:
+        consumer, closes, count = self._consumer, self._earlier_closes(timeout), 0
+        for delivery in self.deliveries(timeout):
+            self.position = delivery.start  # in case of an error before a handler has seen one
+            handler = consumer.handler_of(delivery.type)
+            try:
+                for event in delivery.events():
+                    self.position = event.position
+                    handler(event)
+                    self.position = event.position.next
+                    count += 1
+                    if consumer.closes != closes:
+                        return count
+                self.position = delivery.end
+            finally:
+                self.acknowledge(self.position)
+        self.acknowledge(self.position)  # records that the newer events were for other channels
+        return count
+
+    def acknowledge(self, position: Position) -> None:
+        if self._consumer.name is not None:
+            self._stored = self._consumer.store_position(self._consumer.name, position)
+
+    def seek(self, start: Start) -> None:
+        self.position = max(self._find(start), Position(self._consumer.channel.id))
+
+    def replacing_code(self) -> AbstractContextManager[None]:
+        return nullcontext()  # events wait in the log
+
+    def leave(self) -> None:
+        self._consumer.leave()
+
+    def _earlier_closes(self, timeout: Duration | None) -> int:
+        """The calls of `close` that a read ignores. One that would wait forever ignores none, however it races."""
+        return 0 if timeout is None else self._consumer.closes
+
+    def _follow(self) -> None:
+        """Read the consumer's channel from now on."""
+        current = self._history.channel(self._consumer.channel.id)
+        self._is_dropped, info = current is None, current or self._consumer.channel
+        fail_on_loss = self._options.fail_on_loss
+        self._follower = LogFollower(self._folder, self._history, [info], fail_on_loss=fail_on_loss, known=info.id)
+        self._follower.refusals = self._consumer.refusals
+        with self._history.lock:
+            self._consumer.refusals.look(self._history.state, info)
+
+    def _stay(self) -> None:
+        """Record from time to time that the subscriber is present, whatever it does with its events."""
+        self._consumer.renew_presence()
+        if self._stored is not None and subscribers.is_due(self._stored, time.time_ns() // 1000):
+            self.acknowledge(self._stored.position)
+
+    def _move_on(self) -> None:
+        """Between two commits: go to another channel, if the subscriber's events are there from now on."""
+        consumer = self._consumer
+        while consumer.stop <= self.position.version and self.position == Position(self.position.version):
+            consumer.next_stage()
+            self._follow()
+            self._stored = self._stored and subscribers.read(self._folder, consumer.channel.id, self._stored.name)
+
+    def _pass_over(self) -> None:
+        """Acknowledge unwanted events after the delivered ones: the subscriber will not do so itself, and a publisher
+        would wait in vain."""
+        if self._stored is not None and self._given <= self._stored.position < self._passed:
+            self.acknowledge(self.position)
+
+    def _check_dropped(self) -> None:
+        """Raise PBIO_UNKNOWN_CHANNEL if the channel has been dropped, so no more events can come."""
+        if self._is_dropped and not self._consumer.has_left:  # leaving drops a channel derived for this subscriber
+            raise self._consumer.dropped_to_error()
+
+    def _check_former(self, name: str) -> None:
+        """Raise PBIO_EVENTS_GONE if the subscriber has unread events of an earlier channel of the same name."""
+        for former in subscribers.of_name(self._folder, name):
+            is_there = self._history.channel(former.channel) is not None
+            entry = None if is_there else self._history.entry(former.channel)
+            if (
+                entry is None
+                or not isinstance(entry.change, Create)
+                or entry.change.name != self._consumer.channel.name
+            ):
+                continue
+            if self._options.fail_on_loss and has_events(
+                self._history, former.channel, former.position, self._consumer.channel.id
+            ):
+                raise PbioError(
+                    "PBIO_EVENTS_GONE",
+                    f"the channel {self._consumer.channel.name!r} was dropped and created again before {name!r} had "
+                    f"read its events from {former.position} on",
+                    file=self._folder.root,
+                    hint="fail_on_loss=False continues with the new one",
+                )
+            subscribers.forget(self._folder, former.channel, name)
+
+    def _find(self, start: Start) -> Position:
+        """The first position for a new subscriber."""
+        where = checked_start(start)
+        if where == "latest":
+            self._check_dropped()
+        return self._follower.start(where).start(self._consumer.channel.id)
+
+    def _read(self, version: int) -> Sequence[EventRange] | None:
+        return self._follower.read(version, LogOffset(self.position))
+
+    def _deliver(self) -> Iterator[Delivery]:
+        """The events of a commit and of the available commits after it; then `position` is after them."""
+        version = self.position.version
+        self._follower.forget(version)
+        waiting: list[EventRange] = []
+        size = 0
+        while True:
+            try:
+                pieces = self._read(version)
+            except PbioError:
+                if not waiting:
+                    raise
+                break  # reported after the preceding events
+            for whole in pieces or ():
+                piece = whole.between(self.position)
+                if piece is None:
+                    continue
+                is_full = size >= MOST_BYTES or len(waiting) >= MOST_PIECES
+                if waiting and (is_full or piece.group.format != waiting[0].group.format):
+                    yield from self._deliver_pieces(waiting)
+                    waiting, size = [], 0
+                waiting.append(piece)
+                size += piece.end - piece.start
+            self._is_dropped = self._is_dropped or self._follower.dropped is not None
+            if self._follower.dropped is not None and self._follower.dropped[1] == version:
+                yield from self._deliver_pieces(waiting)
+                self._check_dropped()
+            version += 1
+            if not waiting:
+                self.position = Position(version)
+            if version >= self._consumer.stop or not self._follower.is_near(version):
+                break
+        yield from self._deliver_pieces(waiting)
+        self.position = Position(version)
+
+    def _deliver_pieces(self, pieces: Sequence[EventRange]) -> Iterator[Delivery]:
+        """The events of groups of one format."""
+        self._stay()
+        answer = self._consumer.planner.plan_of(pieces[0].group.format) if pieces else None
+        if answer is None:
+            self._passed = max([self._passed, *(piece.group.end_in(piece.version) for piece in pieces)])
+            return
+        plan, type_ = answer
+        passed = pieces[-1].group.end_in(pieces[-1].version)
+        if self._footers is not None:
+            excluding = plan_to_block_filter(plan, stored_format(pieces[0].group.format, self._consumer.formats))
+            pieces = self._footers.kept(pieces, lambda _: excluding)
+        name, mode, together = self._consumer.channel.name, self._options.mode, None
+        if len(pieces) > 1 and mode == "FAILFAST" and all(piece.extent is None for piece in pieces):
+            together = read_together(self._folder, plan, pieces, {self._consumer.channel.id: name})
+        if together is None:
+            for piece in pieces:
+                yield from self._deliver_piece(piece, plan, type_)
+                self._passed = Position(piece.version, piece.group.file, piece.stop)
+            self._passed = passed
+            return
+        for batch, runs in together:
+            data, ordinals = split_place(batch)
+            bounds = [0, *(np.flatnonzero(np.diff(runs)) + 1).tolist(), len(runs)]
+            for start, end in pairwise(bounds):
+                piece = pieces[runs[start]]
+                own, published = ordinals[start:end], to_datetime(piece.published)
+                part, version, group = data.slice(start, end - start), piece.version, piece.group
+                delivery = Delivery(part, type_, version, own, group, published, name, mode)
+                self.position = self._given = delivery.end
+                yield delivery
+        self._passed = passed
+
+    def _deliver_piece(self, piece: EventRange, plan: ReadPlan, type_: str | None) -> Iterator[Delivery]:
+        resolved = self._follower.resolved(piece)
+        if resolved is None:
+            return
+        name, group, published = self._consumer.channel.name, resolved.group, to_datetime(piece.published)
+        for batch in self._files.read(plan, FileRange.of([resolved], {self._consumer.channel.id: name})):
+            data, ordinals = split_place(batch)
+            delivery = Delivery(data, type_, piece.version, ordinals, group, published, name, self._options.mode)
+            self.position = self._given = delivery.end
+            yield delivery

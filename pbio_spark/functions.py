@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
@@ -27,12 +28,12 @@ from pbio_spark.options.from_python import options_to_strings
 from pbio_spark.options.options import Options, Scope, declared_formats
 from pbio_spark.options.parse import parse_options
 from pbio_spark.reading.binary import ValueReader, structs_to_values
+from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.raw import RawLayout
 from pbio_spark.spark.arrow import spark_to_arrow
 from pbio_spark.spark.compat import arrow_function
 from pbio_spark.spark.errors import reason_first
-from pbio_spark.tables.query.naming import store_of
-from pbio_spark.tables.query.plan import InputSummary, QueryPlanner
+from pbio_spark.tables.query.request import options_to_catalogue, options_to_request, store_of
 from pbio_spark.tables.query.schema import check_names, infer_schema, is_wanted, several_formats
 from pbio_spark.tables.write.write_format import formats_to_write
 
@@ -84,8 +85,8 @@ def from_pbio(
         )
     struct = _struct(schema)
     known = _known(formats, parsed)
-    is_open = parsed.format_store is not None
-    planner = QueryPlanner(parsed, spark_to_arrow(struct), is_projection=True, is_open=is_open)
+    request = options_to_request(parsed, spark_to_arrow(struct), is_projection=True)
+    planner = ReadPlanner(replace(request, is_open=parsed.format_store is not None), options_to_catalogue(parsed))
     reader = ValueReader(planner.plan(InputSummary(_selected(known, parsed), known)), _raw_layout(parsed))
 
     def decode(values: pa.Array) -> pa.Array:

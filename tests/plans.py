@@ -8,15 +8,20 @@ from typing import Any
 import pyarrow as pa
 
 from pbio_spark.formats.arrow.schema import DEFAULT, Presentation
-from pbio_spark.reading.compile import plan_read
-from pbio_spark.reading.plan import BatchLimits, ErrorPolicy, ReadPlan, Selection
+from pbio_spark.options.options import Options
+from pbio_spark.reading.bind import bind_request
+from pbio_spark.reading.compile import with_converters
+from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.reading.request import BatchLimits, BoundRequest, ErrorPolicy, ReadRequest, Selection
+from pbio_spark.tables.query.request import options_to_catalogue, options_to_request
 
 _PARTS = {"selection": Selection, "errors": ErrorPolicy, "limits": BatchLimits}
 
 
 def plan_of(schema: pa.Schema, presentation: Presentation = DEFAULT, **given: Any) -> ReadPlan:
     """The plan of reading columns; what is given are attributes of the plan or of its parts."""
-    return changed(plan_read(Selection(schema, presentation)), **given)
+    return changed(ReadPlanner(ReadRequest(Selection(schema, presentation))).plan(InputSummary()), **given)
 
 
 def changed(plan: ReadPlan, **given: Any) -> ReadPlan:
@@ -25,3 +30,15 @@ def changed(plan: ReadPlan, **given: Any) -> ReadPlan:
         own = {field.name: given.pop(field.name) for field in fields(part) if field.name in given}
         plan = replace(plan, **{name: replace(getattr(plan, name), **own)})
     return replace(plan, **given)
+
+
+def plan_read(selection: Selection, formats=(), *, coming=(), **given: Any) -> ReadPlan:
+    """The plan of a selection whose request is bound already, with the converters of the `coming` formats."""
+    plan = replace(plan_of(selection.schema), selection=selection, formats=tuple(formats), **given)
+    return with_converters(plan, coming, fused=False)
+
+
+def bind(options: Options, columns: pa.Schema | None, formats, *, is_stream: bool = False) -> BoundRequest | None:
+    """What the planner makes of options, for named columns or without any."""
+    request = options_to_request(options, columns or pa.schema([]), is_projection=columns is not None)
+    return bind_request(replace(request, is_stream=is_stream), options_to_catalogue(options, formats), formats, None)

@@ -108,6 +108,12 @@ def test_only_channels_takes_the_lock_of_the_log() -> None:
     assert {module for module in holders if not is_in(module, "pbio_spark.channels")} == set()
 
 
+def test_only_the_planner_makes_a_plan() -> None:
+    """The import contracts keep its steps private; this does the same for the constructor."""
+    makers = {module for module, path in SOURCES.items() if re.search(r"(?<!\w)ReadPlan\(", path.read_text("utf-8"))}
+    assert makers == {"pbio_spark.reading.planner"}
+
+
 MOST_FUNCTION_LINES, MOST_PARAMETERS = 60, 7
 
 STILL_TOO_LARGE: dict[str, set[str]] = {
@@ -148,6 +154,7 @@ def test_functions_stay_small() -> None:
 
 
 SAME_NAMES = {
+    ("ecode.native.table", "pbio_spark.tables.base"): "the addresses that a kernel gets, and what Spark reads",
     ("ecode.syntax.tree", "ecode.typed.statements"): "a statement as it is written and as it is typed",
     ("ecode.syntax.tree", "ecode.typed.expressions"): "an expression as it is written and as it is typed",
     ("pbio_spark.columns.decode.plan", "pbio_spark.columns.encode.plan"): "the two directions of one plan",

@@ -26,9 +26,9 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import MemoryStore
-from pbio_spark.reading.compile import compile_converter, plan_read
-from pbio_spark.reading.plan import Selection
-from pbio_spark.reading.resolve import Request
+from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.reading.planner import FUSED, InputSummary, ReadPlanner
+from pbio_spark.reading.request import ReadRequest
 from pbio_spark.wire import decode
 
 SIZES = (100, 1_000, 10_000, 100_000, 1_000_000)
@@ -83,9 +83,8 @@ class Records:
 
 def converter(formats: tuple[Format, ...], target: Record) -> AnyConverter:
     """From the last of the formats to a type."""
-    selection = Selection(record_to_arrow(target), request=Request((("target", target),)))
-    plan = plan_read(selection, store=MemoryStore(formats))
-    made = compile_converter(plan, formats[-1], fused=True)
+    planner = ReadPlanner(ReadRequest.of_type(target), Catalogue(store=MemoryStore(formats)))
+    made = planner.plan(InputSummary(formats[-1:], size=FUSED << 10)).converters[formats[-1].id]
     if isinstance(made, Rejection):
         raise ValueError(made.explain())
     return made

@@ -19,11 +19,9 @@ from pbio_spark.channels import ChannelSpace
 from pbio_spark.columns.decode.converter import Converter
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.options.options import Options
-from pbio_spark.reading.compile import compile_converter, plan_read
-from pbio_spark.reading.plan import Selection
-from pbio_spark.tables.files.planning import files_to_read, plan_partitions, scan_files
-from pbio_spark.tables.files.splits import read_splits, scan_to_plan
+from pbio_spark.reading.planner import FUSED, InputSummary, ReadPlanner
+from pbio_spark.reading.request import ReadRequest, Selection
+from pbio_spark.tables.api import python_to_table, scan_table
 from pbio_spark.wire import FileWriter
 
 FRESH = """
@@ -82,7 +80,8 @@ def empty_cache() -> Iterator[None]:
 
 def converter_of(fields: int, fused: bool) -> Converter:
     form = record_to_format(wide(fields), "be64")
-    return compile_converter(plan_read(Selection(record_to_arrow(form.record))), form, fused=fused)
+    planner = ReadPlanner(ReadRequest(Selection(record_to_arrow(form.record))))
+    return planner.plan(InputSummary([form], size=fused * FUSED << 10)).converters[form.id]
 
 
 def convert(fields: int, fused: bool) -> float:
@@ -119,15 +118,10 @@ def many_formats(count: int) -> float:
                 fields = [Field("n", INT64), Field("x", FLOAT64), Field("s", STRING), Field(f"own{number}", INT32)]
                 form = record_to_format(record("reading", fields))
                 writer.data(form, {"n": number, "x": 0.5, "s": "some", f"own{number}": 1})
-        options = Options()
         schema = pa.schema([("n", pa.int64()), ("x", pa.float64()), ("s", pa.string())])
-        scan = scan_files(files_to_read([path], options), options, schema)
-        plan = scan_to_plan(scan, schema, is_projection=True)
-        splits = [split for some in plan_partitions(scan.files, scan.file_indexes, options, plan) for split in some]
-        sent = pickle.dumps((plan, splits))
+        sent = pickle.dumps(scan_table(python_to_table(path, {}), schema))
         start = clock()
-        plan, splits = pickle.loads(sent)  # noqa: S301 - our own
-        rows = sum(batch.num_rows for batch in read_splits(plan, splits, options))
+        rows = sum(batch.num_rows for batch in pickle.loads(sent).to_reader())  # noqa: S301 - our own
         seconds = clock() - start
     assert rows == count
     return seconds

@@ -11,15 +11,24 @@ import numpy as np
 from benchmarks import Row, clock, side_by_side
 from benchmarks.records.ffs_rates import SIZES, Sample, decode_seconds, read_seconds, sample
 from pbio_spark.columns.decode.converter import Converter
+from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.reading.compile import compile_converter, plan_read, with_converters
 from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import BatchLimits, FilePart, Selection
+from pbio_spark.reading.plan import FilePart, ReadPlan
+from pbio_spark.reading.planner import FUSED, InputSummary, ReadPlanner
+from pbio_spark.reading.request import BatchLimits, ReadRequest, Selection
 from pbio_spark.wire import FileWriter
 
 LIMITS = BatchLimits()
 """How many records a reader takes at once."""
 BYTES = 48 << 20
+
+
+def fused_plan(form: Format) -> ReadPlan:
+    """The plan for so many records of a format that the fastest converter is worth compiling."""
+    return ReadPlanner(ReadRequest(Selection(record_to_arrow(form.record)))).plan(
+        InputSummary([form], size=FUSED << 10)
+    )
 
 
 def rows() -> Iterator[Row]:
@@ -59,8 +68,7 @@ def best(run: Callable[[], object], repeats: int = 5) -> float:
 
 def decoding(of: Sample) -> Callable[[], object]:
     """Decode all records of a sample in batches."""
-    plan = plan_read(Selection(record_to_arrow(of.format.record)))
-    converter = compile_converter(plan, of.format, fused=True)
+    converter = fused_plan(of.format).converters[of.format.id]
     assert isinstance(converter, Converter)
     decoder = converter.decoder()
     memory = np.frombuffer(of.data, np.uint8)
@@ -91,7 +99,7 @@ def copying(of: Sample) -> Callable[[], object]:
 
 def reading(path: Path, of: Sample) -> Callable[[], object]:
     """Read a file of sample records, from opening it to the last batch."""
-    plan = with_converters(plan_read(Selection(record_to_arrow(of.format.record))), [of.format], fused=True)
+    plan = fused_plan(of.format)
 
     def run() -> None:
         with open(path, "rb", buffering=0) as file:

@@ -20,9 +20,10 @@ from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
 
 from benchmarks import Row, side_by_side
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.reading.compile import plan_read
 from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import FilePart, Selection
+from pbio_spark.reading.plan import FilePart
+from pbio_spark.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.reading.request import ReadRequest, Selection
 from pbio_spark.wire import Scanner
 
 if TYPE_CHECKING:
@@ -120,7 +121,7 @@ def save_batches(files: list[Path], folder: Path) -> None:
             scanner = Scanner(source)
             next(scanner.items())
             (form,) = scanner.formats.values()
-            plan = plan_read(Selection(record_to_arrow(form.record)))
+            plan = ReadPlanner(ReadRequest(Selection(record_to_arrow(form.record)))).plan(InputSummary())
             with pa.ipc.new_file(f"{folder}/{number}", plan.schema) as target:
                 for batch in read_batches(plan, FilePart(str(file)), source):
                     target.write(batch)

@@ -20,7 +20,7 @@ from pbio_spark.cli.console import (
     printable_lines,
     report,
 )
-from pbio_spark.cli.query import TableFlags, flags_of, queried, with_query
+from pbio_spark.cli.query import TableFlags, flags_of, scan_files, with_query
 from pbio_spark.cli.tables import batch_to_lines
 from pbio_spark.errors import PbioError
 from pbio_spark.wire import Item, ItemKind, Scanner, items_to_json, read_block, record_to_json
@@ -97,9 +97,9 @@ def cat(
 def _print_rows(files: list[str], query: TableFlags, number: int | None, everything: bool, skip_bad: bool) -> None:
     if everything:
         raise typer.BadParameter(f"--all cannot be used with {flags_of(query)}")
-    table = queried(files, query, mode="DROPMALFORMED" if skip_bad else None)
-    for line in islice(chain.from_iterable(map(batch_to_lines, table)), number):
-        print(line)
+    with scan_files(files, query, mode="DROPMALFORMED" if skip_bad else None) as scan:
+        for line in islice(chain.from_iterable(map(batch_to_lines, scan.to_reader())), number):
+            print(line)
 
 
 def _json_lines(scanner: Scanner, found: Iterable[Item], everything: bool, bad: Bad) -> Iterator[str]:
@@ -143,7 +143,8 @@ def count(files: Files, *, query: TableFlags) -> None:
       pbio count readings.ffs
     """
     if query:
-        print(sum(batch.num_rows for batch in queried(files, query, columns="")))
+        with scan_files(files, query, columns="") as scan:
+            print(sum(batch.num_rows for batch in scan.to_reader()))
         return
     paths = list(expand(files))
     total = 0

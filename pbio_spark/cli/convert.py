@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from pbio_spark.cli.console import Files, TypeText, each_file, expand, opened, printable, progress_bar, said_type
-from pbio_spark.cli.formats import Depth, FoundFormats, Name
+from pbio_spark.cli.console import Files, TypeText, expand, printable, progress_bar, said_type
+from pbio_spark.cli.formats import Depth, Name
 from pbio_spark.cli.matching import one_format
-from pbio_spark.cli.query import TableFlags, flags_of, queried, with_query
+from pbio_spark.cli.query import TableFlags, flags_of, scan_files, with_query
 from pbio_spark.cli.tables import FileKind, table_writer, target_of
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.codecs import codec_of_name, without_codec_suffix
@@ -23,11 +23,9 @@ from pbio_spark.wire import MAGIC
 from pbio_spark.wire.writer import format_to_item
 
 if TYPE_CHECKING:
-    import pyarrow as pa
-
     from pbio_spark.formats import Format
     from pbio_spark.formats.body.opt_info import Nulls
-    from pbio_spark.reading.plan import ReadPlan
+    from pbio_spark.tables.base import Scan
 
 
 class NullsWay(StrEnum):
@@ -112,11 +110,11 @@ def convert(
             form = _record_type(paths, target, type_, like, nulls)
             rows = _to_records(paths, partial, form, null_value, is_inferred=type_ is None and like is None)
             what = form.name
-        elif is_query:
-            table = queried(files, query, formatName=name and [name], recursiveFieldMaxDepth=depth)
-            rows, what = _write(table, partial, kind, guard_formulas), "the query"
         else:
-            rows, what = _to_columns(paths, partial, kind, name, depth, guard_formulas)
+            options = {"formatName": name and [name], "recursiveFieldMaxDepth": depth, "maxBatchBytes": 2 << 20}
+            with scan_files(files, query, **options) as scan:
+                rows = _write(scan, partial, kind, guard_formulas)
+            what = "the query" if query else scan.name
     print(f"{printable(output)}: {rows} rows of {printable(what)}")
 
 
@@ -167,57 +165,16 @@ def _check_direction(paths: Sequence[str], kind: FileKind, output: str) -> None:
         )
 
 
-def _plan(paths: list[str], name: str | None, depth: int) -> ReadPlan:
-    """The plan of reading the records of one name. Raises PBIO_SEVERAL_FORMATS."""
-    from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
-    from pbio_spark.reading.compile import plan_read
-    from pbio_spark.reading.plan import BatchLimits, Selection
-
-    found = FoundFormats()
-    each_file(paths, found.add)
-    unions = found.unions(name)
-    if len(unions) != 1:
-        present = ", ".join(printable(record.name) for record in unions)
-        reason = f"the files hold formats of several names: {present}" if present else "the files hold no format"
-        raise PbioError("PBIO_SEVERAL_FORMATS", reason, hint="choose one with --name")
-    presentation = Presentation(recursive_depth=depth)
-    selection = Selection(record_to_arrow(unions[0], presentation), presentation, names=(unions[0].name,))
-    coming = [form for form in found.formats.values() if found.records[form.id] and selection.has(form)]
-    return plan_read(selection, coming=coming, limits=BatchLimits(most_bytes=2 << 20))
-
-
-def _write(table: pa.RecordBatchReader, partial: str, kind: FileKind, guards: bool) -> int:
+def _write(scan: Scan, partial: str, kind: FileKind, guards: bool) -> int:
     """Write a table. Returns the number of its rows."""
     rows = 0
-    with progress_bar() as bar, table_writer(partial, kind, table.schema, guards=guards) as writer:
-        task = bar.add_task("", total=None)
-        for batch in table:
+    with progress_bar() as bar, table_writer(partial, kind, scan.schema, guards=guards) as writer:
+        task = bar.add_task("", total=len(scan.tasks))
+        for batch in scan.to_reader(lambda tasks: bar.track(tasks, task_id=task)):
             writer.write_batch(batch)
             rows += batch.num_rows
             bar.update(task, description=f"{rows:,} rows")
     return rows
-
-
-def _to_columns(
-    paths: list[str], partial: str, kind: FileKind, name: str | None, depth: int, guards: bool
-) -> tuple[int, str]:
-    """Write the records of one name as columns. Returns their number and name."""
-    from pbio_spark.reading.parts import read_batches
-    from pbio_spark.reading.plan import FilePart
-
-    plan = _plan(paths, name, depth)
-    rows = 0
-    with progress_bar() as bar, table_writer(partial, kind, plan.schema, guards=guards) as writer:
-        task = bar.add_task("")
-        for path in paths:
-            with opened(path) as file:
-                size = file.seek(0, os.SEEK_END)
-                bar.reset(task, total=size, description=printable(os.path.basename(path)))
-                for batch in read_batches(plan, FilePart(path), file):
-                    writer.write_batch(batch)
-                    bar.update(task, completed=file.tell())
-                    rows += batch.num_rows
-    return rows, plan.selection.names[0]
 
 
 def _to_records(paths: Sequence[str], partial: str, form: Format, null_value: str | None, *, is_inferred: bool) -> int:

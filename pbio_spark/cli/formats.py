@@ -13,7 +13,7 @@ from ecode.errors import valid_text
 from ecode.suggest import did_you_mean
 from ecode.types import Notes, Record, Struct
 from pbio_spark.cli.console import Files, each_file, expand, items, printable, printable_lines, table
-from pbio_spark.cli.query import TableFlags, queried, with_query
+from pbio_spark.cli.query import TableFlags, scan_files, with_query
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.merge import merge
@@ -44,10 +44,10 @@ class FoundFormats:
                 self.records[item.format_id] += 1
                 self.sizes[item.format_id] += item.length
 
-    def unions(self, name: str | None) -> list[Record]:
-        """The union of the versions of each format name, or of one name; of the versions with records, if any has some.
+    def versions(self, name: str | None) -> dict[str, list[Record]]:
+        """The versions of each format name, or of one name; those with records, if any has some.
 
-        Raises PBIO_UNKNOWN_FORMAT for an unknown name, PBIO_CANNOT_MERGE.
+        Raises PBIO_UNKNOWN_FORMAT for an unknown name.
         """
         versions: dict[str, list[Record]] = {}
         for format_ in [f for f in self.formats.values() if self.records[f.id]] or self.formats.values():
@@ -56,7 +56,7 @@ class FoundFormats:
         if name is not None and name not in versions:
             hint = did_you_mean(name, versions) or f"known: {', '.join(versions)}"
             raise PbioError("PBIO_UNKNOWN_FORMAT", f"unknown format {name!r}", hint=hint)
-        return [merge(versions[wanted]) for wanted in versions if name in (None, wanted)]
+        return versions if name is None else {name: versions[name]}
 
 
 def formats(
@@ -143,14 +143,18 @@ def schema(
     """
     if spark + arrow + json > 1:
         raise typer.BadParameter("use only one of --spark, --arrow and --json")
-    if query:
-        columns = queried(files, query, formatName=name and [name], recursiveFieldMaxDepth=depth).schema
-        print(_columns_to_text(columns, arrow, json))
-        return
-    found = FoundFormats()
-    each_file(files, found.add)
-    for record in found.unions(name):
-        print(_to_text(record, depth, spark, arrow, json))
+    names = [name]
+    if not query:
+        found = FoundFormats()
+        each_file(files, found.add)
+        if not (spark or arrow or json):
+            for record in map(merge, found.versions(name).values()):
+                print(printable_lines("\n".join(struct_to_text(struct) for struct in record.structs)))
+            return
+        names = [*found.versions(name)]
+    for chosen in names:
+        with scan_files(files, query, formatName=chosen and [chosen], recursiveFieldMaxDepth=depth) as scan:
+            print(_columns_to_text(scan.schema, arrow, json))
 
 
 def struct_to_text(struct: Struct) -> str:
@@ -181,14 +185,6 @@ def _said(notes: Notes) -> Iterator[str]:
         yield "hidden"
     if notes.comment is not None:
         yield repr(notes.comment)
-
-
-def _to_text(record: Record, depth: int, spark: bool, arrow: bool, json: bool) -> str:
-    if not (spark or arrow or json):
-        return printable_lines("\n".join(struct_to_text(struct) for struct in record.structs))
-    from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
-
-    return _columns_to_text(record_to_arrow(record, Presentation(recursive_depth=depth)), arrow, json)
 
 
 def _columns_to_text(columns: pa.Schema, arrow: bool, json: bool) -> str:

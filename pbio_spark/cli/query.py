@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable
+import os
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext
 from functools import wraps
+from shutil import copyfileobj
+from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 
 import typer
 
-from pbio_spark.cli.console import said_text
+from pbio_spark.cli.console import expand, opened, said_text
+from pbio_spark.errors import PbioError
 
 if TYPE_CHECKING:
-    import pyarrow as pa
+    from pbio_spark.tables.base import Scan
 
 TableFlags: TypeAlias = dict[str, str]
 """The flags that were given, by the names of their options; empty if files are not read as a table."""
@@ -69,17 +74,52 @@ def _flag(name: str) -> str:
     return "--" + name.replace("_", "-")
 
 
-def queried(files: list[str], query: TableFlags, **options: Any) -> pa.RecordBatchReader:
-    """The table of files, with the columns of `k=v` folders. Raises what `read_batches` raises."""
+@contextmanager
+def scan_files(files: list[str], query: TableFlags, **options: Any) -> Iterator[Scan]:
+    """Plan a read of files as one table, with the columns of `k=v` folders. Raises what `scan_table` raises.
+
+    Without flags, a command reads all that it is given: standard input, and every file below a folder to its end.
+    """
     from pbio_spark.options.options import option_name
     from pbio_spark.options.values import names
-    from pbio_spark.tables.api import read_batches
+    from pbio_spark.tables.api import python_to_table, scan_table
 
-    if "-" in files:
+    if query and "-" in files:
         raise typer.BadParameter(f"with {flags_of(query)}, name files, not standard input")
-    options |= {option_name(name): said_text(said) if name in _MAY_BE_FILES else said for name, said in query.items()}
+    options |= {option_name(name): said_text(text) if name in _MAY_BE_FILES else text for name, text in query.items()}
     try:
         chosen = names(options.pop("columns")) if "columns" in options else None
     except ValueError:
         raise typer.BadParameter(f"--columns is {names.__doc__}") from None
-    return read_batches(files, columns=chosen, **options)
+    with TemporaryDirectory() if "-" in files else nullcontext("") as folder:
+        paths = [_save_input(folder) if path == "-" else path for path in files]
+        if not query:
+            options |= {"scanLimit": 1 << 60, "recursiveFileLookup": not _lists_every_file(paths)}
+        try:
+            yield scan_table(python_to_table(paths, options), columns=chosen)
+        except PbioError as error:
+            if error.code == "PBIO_SEVERAL_FORMATS" and "formatName" in options and not options["formatName"]:
+                error.hint = "choose one with --name"
+            if folder and error.file is not None:
+                error.file = error.file.removeprefix(f"{folder}/")
+            raise
+
+
+def _save_input(folder: str) -> str:
+    """Copy standard input to a file, since a table has paths."""
+    path = os.path.join(folder, "standard input")
+    with opened("-") as source, open(path, "wb") as file:
+        copyfileobj(source, file)
+    return path
+
+
+def _lists_every_file(paths: list[str]) -> bool:
+    """Whether a table of some paths has every file below them: all their folders are `k=v` folders of one layout."""
+    from pbio_spark.options.options import Options
+    from pbio_spark.tables.files.listing import list_files
+
+    below = set(expand(paths))
+    try:
+        return len(list_files(paths, Options())) >= len(below)
+    except PbioError:
+        return False

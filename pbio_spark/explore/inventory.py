@@ -113,7 +113,7 @@ def _of_topic(paths: Sequence[str]) -> dict[str, str]:
 
 def _add_path(found: Inventory, path: str, options: Options, advance: Advance | None) -> None:
     from pbio_spark.channels import ChannelSpace
-    from pbio_spark.tables.query.naming import store_of
+    from pbio_spark.tables.query.request import store_of
 
     fs, plain = locate(path)
     entry = find_entry(fs, plain)

@@ -26,7 +26,6 @@ from morph.units import NO_UNITS
 from pbio_spark.columns import RowWriter, with_row
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.python_types import is_python_type
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.kafka.settings import NO_SETTINGS
@@ -35,9 +34,9 @@ from pbio_spark.keywords import suggesting_class
 from pbio_spark.quantities import Duration
 from pbio_spark.reading.batches import MODE_HINT
 from pbio_spark.reading.binary import ValueReader
-from pbio_spark.reading.compile import plan_read
-from pbio_spark.reading.plan import ErrorPolicy, Selection
-from pbio_spark.reading.resolve import Request
+from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.reading.request import ReadRequest
 from pbio_spark.values.objects import as_mapping
 from pbio_spark.values.python_rows import sound_rows
 from pbio_spark.values.record_to_row import Shown
@@ -178,9 +177,8 @@ class PbioDeserializer:
     def _reader(self, form: Format, type_: Record) -> ValueReader:
         reader = self._readers.get(form.id)
         if reader is None:
-            request = Request(((type_.name, type_),))
-            selection = Selection(record_to_arrow(type_), request=request, units=self._units)
-            plan = plan_read(selection, (form,), coming=(form,), store=self._formats, errors=ErrorPolicy())
+            planner = ReadPlanner(ReadRequest.of_type(type_), Catalogue(store=self._formats))
+            plan = planner.plan(InputSummary([form], units=self._units))
             self._units = plan.selection.units
             reader = self._readers[form.id] = ValueReader(plan)
         return reader

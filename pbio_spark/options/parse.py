@@ -340,15 +340,3 @@ def locations_of(paths: Sequence[str], given: Mapping[str, str]) -> tuple[str, .
 def given_paths(given: Mapping[str, str]) -> tuple[str, ...]:
     folded = {key.lower(): value for key, value in given.items()}
     return (folded["path"],) if "path" in folded else tuple(json.loads(folded.get("paths", "[]")))
-
-
-def space_of(given: Mapping[str, str]) -> str:
-    """The root of the channel space to load. Raises PBIO_NO_PATH, and PBIO_BAD_OPTION for several."""
-    paths = paths_of(given)
-    if len(paths) > 1:
-        raise PbioError(
-            "PBIO_BAD_OPTION",
-            f"channels are read from one space, not from {len(paths)}",
-            hint="load each space separately, and use union on the DataFrames",
-        )
-    return paths[0]

@@ -1,15 +1,28 @@
-"""Files -> batches of one schema.
+"""Records -> Arrow batches of one schema. `planner` decides how, on the driver; tasks run its plan.
 
-walk        the compiled walk over the items of a file: where its records are
-chunks      a part of a file -> chunks of records in memory, whatever their formats
-raw         the same for raw records: C structs without headers
-plan        `ReadPlan`: selection, error policy, limits, and what reading takes; `Part`, the part of a file to read
-compile     a selection and formats -> the plan, with converters
-decoders    the decoder of each format, one for all that are decoded alike
-batches     chunks -> batches, bad records by mode
-prefilter   decodes the columns of a predicate first
-read        all of this together
-names       renamed columns, and columns that a schema lacks
-ranges      the least and greatest values of blocks, which file indexes record
-null_check  nulls where a schema allows none
+Planning:
+
+    request          `ReadRequest`: what a reader asks for
+    planner          `ReadPlanner`: a request and formats -> a plan
+    catalogue        the known formats, and the names of their types
+    bind             looks up the names in a request
+    resolve          MaxMatch for one format
+    reader_programs  the reader's filter and transform; `input_type` is what they see
+    compile          routes -> converters
+    unfilled         reports columns that nothing fills; `column_paths` finds them
+    names            renamed columns, and columns that a schema lacks
+    plan             `ReadPlan`, which tasks get
+
+In a task:
+
+    parts       a part of a file -> batches, by the next modules
+    walk        the compiled walk over the items of a file: where its records are
+    chunks      a part of a file -> chunks of records in memory, whatever their formats
+    raw         the same for raw records: C structs without headers
+    decoders    the decoder of each format, one for all that are decoded alike
+    prefilter   decodes the columns of a predicate first
+    batches     chunks -> batches, bad records by mode
+    null_check  nulls where a schema allows none
+    binary      records as binary values, both ways
+    ranges      the least and greatest values of blocks, which file indexes record
 """

@@ -21,8 +21,7 @@ from pbio_spark.formats.store import missing_hint
 from pbio_spark.reading.chunks import DAMAGE, Chunk
 from pbio_spark.reading.decoders import AnyDecoder, Decoders
 from pbio_spark.reading.null_check import forbids_nulls, unexpected_nulls
-from pbio_spark.reading.plan import FilePart, ReadPlan
-from pbio_spark.reading.resolve import rejection_to_error
+from pbio_spark.reading.plan import FilePart, ReadPlan, rejection_to_error
 from pbio_spark.wire import TruncatedError
 from pbio_spark.wire.foreign import unknown_format
 from pbio_spark.wire.resync import damage_to_text, numbered

@@ -1,13 +1,11 @@
 """Records that travel as binary values, each a whole record with its header, to structures and back.
 
->>> from ecode.types import INT32, Field, record
->>> from pbio_spark.reading.compile import plan_read
->>> from pbio_spark.reading.plan import Selection
->>> from pbio_spark.formats.layout import record_to_format
->>> from pbio_spark.wire import encode
->>> form = record_to_format(record("ping", [Field("n", INT32)]))
->>> reader = ValueReader(plan_read(Selection(pa.schema([("n", pa.int32())])), [form]))
->>> reader.read(pa.array([encode(form, {"n": 7}), None])).to_pylist()
+>>> import pbio_spark as pbio
+>>> from pbio_spark.reading.planner import InputSummary, ReadPlanner
+>>> from pbio_spark.reading.request import ReadRequest
+>>> form = pbio.Format.of(pbio.parse_record({"ping": {"n": "int32"}}))
+>>> reader = ValueReader(ReadPlanner(ReadRequest.of_type(form.record)).plan(InputSummary([form])))
+>>> reader.read(pa.array([pbio.encode(form, {"n": 7}), None])).to_pylist()
 [{'n': 7}, None]
 """
 

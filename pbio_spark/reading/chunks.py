@@ -19,7 +19,7 @@ from ecode.native.table import address_of
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatFinder
-from pbio_spark.reading.plan import BatchLimits
+from pbio_spark.reading.request import BatchLimits
 from pbio_spark.reading.walk import Stop, Walked, Walker
 from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.container import GO_ON, INDEX_BLOCK, legible_id, truncated_frame

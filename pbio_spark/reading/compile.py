@@ -1,4 +1,4 @@
-"""A selection and formats -> the plan of reading, with the converters of the expected formats."""
+"""The planner's steps: units, routes and converters are added to a plan, which is then pruned for a query."""
 
 from __future__ import annotations
 
@@ -12,10 +12,9 @@ import pyarrow as pa
 
 import ecode
 from morph import Problem, Rejection, Transform
+from morph.resolver import NO_PROBLEMS
 from morph.units import Units, has_units, record_to_paths
 from pbio_spark.columns import (
-    NOTHING_EXCLUDED,
-    BlockFilter,
     Converter,
     RecordRoute,
     SharedPlans,
@@ -27,40 +26,16 @@ from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.metadata import nested_fields, schema_to_units
-from pbio_spark.formats.store import FormatStore
 from pbio_spark.pushdown.predicates import FALSE, TRUE, Predicate, conditions, rewritten
 from pbio_spark.pushdown.pruning import Pushdown, assuming, leaves, pruned
-from pbio_spark.reading.plan import BatchLimits, ErrorPolicy, ReadPlan, Selection
+from pbio_spark.reading.plan import ReadPlan, rejection_to_error
 from pbio_spark.reading.prefilter import Prefilter, split_into_stages
-from pbio_spark.reading.resolve import find_route, rejection_to_error
-from pbio_spark.reading.walk import walk_kernel
+from pbio_spark.reading.resolve import find_route
 
 if TYPE_CHECKING:
     from pbio_spark.columns import AnyConverter
 
 log = logging.getLogger("pbio_spark.columns")
-
-
-def plan_read(
-    selection: Selection,
-    formats: Iterable[Format] = (),
-    *,
-    coming: Iterable[Format] = (),
-    store: FormatStore | None = None,
-    errors: ErrorPolicy = ErrorPolicy(),  # noqa: B008 - frozen
-    limits: BatchLimits = BatchLimits(),  # noqa: B008
-) -> ReadPlan:
-    """The plan of reading a selection.
-
-    Args:
-        formats: known beforehand; they may help others to reach what is requested.
-        coming: the expected formats, whose converters are compiled now.
-        store: for formats that files do not describe.
-
-    Raises what `compile_converter` raises.
-    """
-    plan = ReadPlan(selection, errors, limits, tuple(formats), store, walk=walk_kernel())
-    return with_converters(plan, coming, fused=False)
 
 
 def with_converters(plan: ReadPlan, coming: Iterable[Format], *, fused: bool, is_strict: bool = False) -> ReadPlan:
@@ -116,7 +91,7 @@ def _with_predicate(plan: ReadPlan, formats: Iterable[Format], predicate: Predic
     tested, stages = _tested_columns(spec, predicate), split_into_stages(predicate, spec.schema)
     prefilters, stored = {}, {}
     for form in formats:
-        route, converter = _route(plan, form, {}), plan.converters[form.id]
+        route, converter = route_in_plan(plan, form), plan.converters[form.id]
         if isinstance(route, Rejection) or isinstance(converter, Rejection) or route.text != converter.route:
             continue  # the best route could not be compiled
         stored[form.id] = stored_predicate(predicate, form, route, tested)
@@ -154,7 +129,7 @@ def with_units(plan: ReadPlan, coming: Iterable[Format]) -> ReadPlan:
     for own in request.transforms if request is not None else ():
         priors.setdefault(own.source, []).append(own.target)
     for form in sorted(noted, key=lambda form: _ancestors(form.id.hex(), priors)):
-        route = _route(plan, form, {})
+        route = route_in_plan(plan, form)
         if not isinstance(route, Rejection):
             plan = _in_units(plan, plan.selection.units.adopting(route.reached or form.record, paths))
     return plan
@@ -194,7 +169,7 @@ def compile_converter(
     shared = shared or SharedPlans()
     unusable: dict[Transform, Problem] = {}
     while True:
-        route = _route(plan, form, unusable)
+        route = route_in_plan(plan, form, unusable)
         if isinstance(route, Rejection):
             return route
         if conflict := plan.selection.units.conflict(route.reached or form.record):
@@ -220,12 +195,6 @@ def compile_converter(
             problem = Problem("MORPH_BAD_TRANSFORM", f"it cannot be compiled: {error.message}", str(last))
             log.warning("%s %s: %s; taking the next best route", form.name, form.id.hex(), problem)
             unusable[last] = problem
-
-
-def route_of(plan: ReadPlan, form: Format) -> tuple[Transform, ...]:
-    """The transforms of formats on the route of a format; none if it is rejected."""
-    route = _route(plan, form, {})
-    return () if isinstance(route, Rejection) else route.hops
 
 
 def _route_to_converter(
@@ -256,7 +225,10 @@ def _sharing(converter: AnyConverter, shared: SharedPlans) -> AnyConverter:
     return replace(converter, **own)
 
 
-def _route(plan: ReadPlan, form: Format, unusable: Mapping[Transform, Problem]) -> RecordRoute | Rejection:
+def route_in_plan(
+    plan: ReadPlan, form: Format, unusable: Mapping[Transform, Problem] = NO_PROBLEMS
+) -> RecordRoute | Rejection:
+    """The best route of a format among the formats that a plan knows. Raises what `find_route` raises."""
     selection = plan.selection
     if selection.request is None:
         return RecordRoute()
@@ -269,14 +241,3 @@ def _route(plan: ReadPlan, form: Format, unusable: Mapping[Transform, Problem]) 
         defaults=selection.defaults,
         unusable=unusable,
     )
-
-
-def plan_to_block_filter(plan: ReadPlan, form: Format) -> BlockFilter | None:
-    """The records of a format that a plan's filter or predicate certainly refuses; None if unknown."""
-    selection, converter = plan.selection, plan.converters.get(form.id)
-    if isinstance(converter, Rejection | None) or (selection.request is not None and selection.request.ordered):
-        return None
-    is_read = selection.only_name in (None, form.name) and selection.has(form) and converter.format == form
-    excluding = NOTHING_EXCLUDED if isinstance(converter, Converter) else converter.programs.excluding
-    excluding = replace(excluding, predicate=plan.stored.get(form.id, TRUE))
-    return excluding if is_read and excluding != NOTHING_EXCLUDED else None

@@ -8,8 +8,6 @@ from ecode.outcome import Statics
 from morph import Rejection
 from pbio_spark.columns import Converter, Decoder, Plan, SharedPlans, with_state
 from pbio_spark.formats import Format
-from pbio_spark.reading.compile import compile_converter, plan_to_shared, with_units
-from pbio_spark.reading.names import warn_of_new_columns
 from pbio_spark.reading.plan import ReadPlan
 from pbio_spark.reading.prefilter import PrefilterDecoder
 
@@ -31,7 +29,7 @@ class Decoders:
         self._converters: dict[int, AnyConverter | Rejection] = {}
         self._decoders: dict[tuple[int, ...], AnyDecoder] = {}
         self._shared: SharedPlans | None = None
-        self.is_ordered = plan.selection.request is not None and plan.selection.request.ordered
+        self.is_ordered = plan.selection.request is not None and plan.selection.request.context.ordered
         given = (one.programs.statics for one in plan.converters.values() if not isinstance(one, Converter | Rejection))
         self._state: Statics = next((statics for statics in given if statics is not None), {})
 
@@ -74,22 +72,13 @@ class Decoders:
         return None if converter is None or isinstance(converter, Rejection) else converter.target
 
     def _converter(self, form: Format) -> AnyConverter | Rejection:
-        plan, selection = self._plan, self._plan.selection
+        plan = self._plan
         converter = plan.converters.get(form.id)
         # Only IDs of version 2 are hashes: other IDs may mean different formats in two files.
         if converter is None or (not isinstance(converter, Rejection) and converter.format != form):
-            if selection.query:
-                warn_of_new_columns(
-                    selection.query,
-                    self._name,
-                    form,
-                    selection.reader_schema,
-                    selection.presentation,
-                    selection.aliases,
-                )
-            self._shared = self._shared or plan_to_shared(plan)
-            self._plan = plan = with_units(plan, [form])
-            converter = compile_converter(plan, form, self._shared, fused=False)
+            from pbio_spark.reading.planner import plan_in_task  # which most tasks never need
+
+            self._plan, converter, self._shared = plan_in_task(plan, form, self._name, self._shared)
         if isinstance(converter, Rejection | Converter):
             return converter
         if self.is_ordered and converter.programs.statics is None:

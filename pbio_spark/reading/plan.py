@@ -1,28 +1,22 @@
-"""`ReadPlan`, the same for every part of every file, and `FilePart`, the part of a file to read.
-
-A plan has three values from the caller: the `Selection` (which records, as which columns), the `ErrorPolicy` and the
-`BatchLimits`; and the compiled means of reading. `plan_read` in `compile` builds it.
-"""
+"""`ReadPlan`, which the planner makes and every task gets, and `FilePart`, the part of a file to read."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Literal
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
 from ecode.native import Kernel
-from ecode.types import Default
 from morph import Rejection
-from morph.units import NO_UNITS, Units
+from pbio_spark.columns import NOTHING_EXCLUDED, BlockFilter, Converter
+from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.mapping import ColumnSpec
-from pbio_spark.formats.arrow.schema import DEFAULT, Presentation
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.pushdown.predicates import Predicate
+from pbio_spark.pushdown.predicates import TRUE, Predicate
 from pbio_spark.pushdown.pruning import Pushdown
-from pbio_spark.reading.resolve import Request
+from pbio_spark.reading.request import BatchLimits, ErrorPolicy, Selection
 from pbio_spark.values.rows import columns_to_batch
 from pbio_spark.wire.hints.sidecar import SplitPoint
 
@@ -60,88 +54,6 @@ how and as what it became a row."""
 
 
 @dataclass(frozen=True, slots=True)
-class Selection:
-    """Which records are read, and the columns that they become.
-
-    Attributes:
-        schema: of the batches; all columns except the special ones below are fields of records.
-        presentation, aliases, defaults, symbols: see `ColumnSpec`.
-        names, ids: of the formats whose records are read; empty means all.
-        only_name: the only name that formats may have; None if `names` or `ids` select formats.
-        corrupt_column: of CORRUPT_TYPE, parts of it, or binary.
-        metadata_column: of METADATA_TYPE or parts of it.
-        partition_columns: whose values the `FilePart` gives.
-        request: the request beyond the fields of records.
-        query: a name for the query, if its columns should be all those of the formats seen in planning: other fields
-            then cause a warning.
-        units: of the columns, as far as they are settled; see `with_units`.
-        unpruned: the reader's columns from fields of records, if `schema` has only those that a query needs.
-    """
-
-    schema: pa.Schema
-    presentation: Presentation = DEFAULT
-    aliases: Mapping[str, str] = field(default_factory=dict)
-    defaults: Mapping[str, Default] = field(default_factory=dict)
-    symbols: Mapping[str, tuple[tuple[str, int], ...]] = field(default_factory=dict)
-    names: tuple[str, ...] = ()
-    ids: tuple[bytes, ...] = ()
-    only_name: str | None = None
-    corrupt_column: str | None = None
-    metadata_column: str | None = None
-    partition_columns: tuple[str, ...] = ()
-    request: Request | None = None
-    query: str = ""
-    units: Units = NO_UNITS
-    unpruned: pa.Schema | None = None
-
-    @property
-    def reader_schema(self) -> pa.Schema:
-        """The columns from fields of records that the reader has, whichever a query needs."""
-        return self.data_schema if self.unpruned is None else self.unpruned
-
-    @property
-    def columns(self) -> ColumnSpec:
-        """The columns from fields of records, and what helps to fill them."""
-        return ColumnSpec(self.data_schema, self.presentation, self.aliases, self.defaults, self.symbols)
-
-    @property
-    def data_schema(self) -> pa.Schema:
-        """The columns from fields of records."""
-        special = {self.corrupt_column, self.metadata_column, *self.partition_columns}
-        return pa.schema([f for f in self.schema if f.name not in special])
-
-    def has(self, form: Format) -> bool:
-        """Whether records of a format are read."""
-        return (not self.names or form.is_called(self.names)) and (not self.ids or form.id in self.ids)
-
-
-@dataclass(frozen=True, slots=True)
-class ErrorPolicy:
-    """What happens to bad records and damaged files.
-
-    Attributes:
-        mode: for a bad record. PERMISSIVE makes it a row of nulls, with the corrupt-record column if there is one.
-        tail: whether a file that ends inside a record is an error (a bad record) or just ends there; or that the part
-            must end at an item boundary: if not, the plan was wrong, which is an error in every mode.
-        ignore_corrupt_files: whether damage between records is only logged, without an error or a row.
-        resync: whether to search for sound records after damage if no index or file index names them.
-    """
-
-    mode: Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"] = "FAILFAST"
-    tail: Literal["error", "ignore", "planned"] = "error"
-    ignore_corrupt_files: bool = False
-    resync: bool = False
-
-
-@dataclass(frozen=True, slots=True)
-class BatchLimits:
-    """The most records, and the most bytes of a file, that are read at once. One record may be larger."""
-
-    most_records: int = 32768
-    most_bytes: int = 16 << 20
-
-
-@dataclass(frozen=True, slots=True)
 class ReadPlan:
     """Everything that reading needs. Pickles with its compiled converters.
 
@@ -156,8 +68,8 @@ class ReadPlan:
     """
 
     selection: Selection
-    errors: ErrorPolicy = ErrorPolicy()
-    limits: BatchLimits = BatchLimits()
+    errors: ErrorPolicy
+    limits: BatchLimits
     formats: tuple[Format, ...] = ()
     store: FormatStore | None = None
     converters: Mapping[bytes, AnyConverter | Rejection] = field(default_factory=dict)
@@ -219,3 +131,24 @@ class FilePart:
     records: int | None = None
     anchors: tuple[SplitPoint, ...] = ()
     raw: RawLayout | None = None
+
+
+def plan_to_block_filter(plan: ReadPlan, form: Format) -> BlockFilter | None:
+    """The records of a format that a plan's filter or predicate certainly refuses; None if unknown."""
+    selection, converter = plan.selection, plan.converters.get(form.id)
+    if isinstance(converter, Rejection | None) or (selection.request is not None and selection.request.context.ordered):
+        return None
+    is_read = selection.only_name in (None, form.name) and selection.has(form) and converter.format == form
+    excluding = NOTHING_EXCLUDED if isinstance(converter, Converter) else converter.programs.excluding
+    excluding = replace(excluding, predicate=plan.stored.get(form.id, TRUE))
+    return excluding if is_read and excluding != NOTHING_EXCLUDED else None
+
+
+def rejection_to_error(rejection: Rejection) -> PbioError:
+    """The error of records that reach no wanted type."""
+    return PbioError(
+        "PBIO_REJECTED",
+        replace(rejection, hint="").explain(),
+        format=f"{rejection.name} ({rejection.incoming})",
+        hint=rejection.hint or "the option onReject decides what becomes of such records",
+    )

@@ -21,7 +21,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.c.unpacking import BitField, ByteCopy, Nested, Unpacking
 from pbio_spark.formats.machine import ByteOrder
 from pbio_spark.reading.chunks import DAMAGE, Chunk, read_into
-from pbio_spark.reading.plan import BatchLimits
+from pbio_spark.reading.request import BatchLimits
 from pbio_spark.wire import MAGIC, TruncatedError
 from pbio_spark.wire.container import truncated_frame
 from pbio_spark.wire.header import header_to_bytes

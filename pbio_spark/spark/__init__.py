@@ -4,7 +4,7 @@ session          a Spark that finds this package
 datasource       `PbioDataSource`, which Spark calls
 compat           everything that differs between the versions of Spark
 doctor           checks of Java, Spark, the workers' Python and the adapter
-table            what it shares with the source "bp5"
+table            `TableSource`, which adapts any table to Spark
 adapter          the optional JVM adapter, for pushdown
 hadoop           Hadoop's settings without the adapter
 reader           reading files, channels or BP5 folders as a batch

@@ -44,7 +44,7 @@ from pbio_spark.options.options import Options, machine_of, nulls_of, options_to
 from pbio_spark.spark.compat import DataSourceStreamArrowWriter
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.storage.locations import arguments_of
-from pbio_spark.tables.query.naming import find_format
+from pbio_spark.tables.query.request import options_to_catalogue
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -243,7 +243,7 @@ def _task_writer(space: ChannelSpace, options: Options, schema: pa.Schema, infos
     key = space, schema, options_to_key(replace(options, txn_version=None))
     if key not in _task_writers:
         transforms = tuple(
-            (find_format(target, options, _targets(target, space, infos)), program)
+            (_find_target(target, options, list(_targets(target, space, infos))), program)
             for _, target, program in options.transforms
         )
         nulls = None if options.nulls is None else nulls_of(options)
@@ -268,3 +268,7 @@ def _targets(said: str, space: ChannelSpace, infos: Sequence[ChannelInfo]) -> It
     """The formats in which a transform's type is searched: first those of the channels, then all."""
     own = [stored_format(info.format, space.formats) for info in infos]
     return own if any(said in (form.name, form.id.hex()) for form in own) else space.formats
+
+
+def _find_target(name: str, options: Options, formats: Sequence[Format]) -> Format:
+    return options_to_catalogue(options, formats).find(name, formats)

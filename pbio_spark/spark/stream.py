@@ -57,6 +57,7 @@ class StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
 
     def __init__(self, follower: Follower) -> None:
         self._follower = follower
+        follower.on_attach = stop_in_order
         self._first: Offset | None = None
         self._end: Offset | None = None
 

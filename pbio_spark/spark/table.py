@@ -1,4 +1,4 @@
-"""What the data sources "pbio" and "bp5" share: their schema, and a batch reader of what a query needs.
+"""`TableSource` adapts any `Table` to Spark: its schema, a batch reader of what a query needs, and a stream reader.
 
 Light to import, since Spark imports it in processes that may never use it; the methods import what they need.
 """
@@ -6,22 +6,25 @@ Light to import, since Spark imports it in processes that may never use it; the 
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
 from copy import copy
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from pyspark.sql.datasource import DataSource
 
 from pbio_spark.errors import PbioError
+from pbio_spark.options.options import Scope
 from pbio_spark.spark.hadoop import complete
+from pbio_spark.spark.reader import BatchReader
 
 if TYPE_CHECKING:
     import pyarrow as pa
+    from pyspark.sql.datasource import DataSourceStreamReader
     from pyspark.sql.types import StructType
 
     from pbio_spark.pushdown.pruning import Pushdown
     from pbio_spark.spark.adapter.relay import Relayed
-    from pbio_spark.spark.reader import BatchReader
+    from pbio_spark.tables.base import Follower, Scan, Table
 
 
 class TableSource(DataSource):
@@ -33,9 +36,6 @@ class TableSource(DataSource):
     _inferred: StructType | None = None
     """All columns that `schema()` found; None if the user gave a schema."""
 
-    _scan: Any = None
-    """What `schema()` found at the paths."""
-
     _is_planned = False
 
     hadoop: ClassVar[dict[str, str]] = {}
@@ -45,36 +45,45 @@ class TableSource(DataSource):
         super().__init__(copy(options))
         self.unchecked_path = complete(self.options, self.hadoop)
 
+    @cached_property
+    def table(self) -> Table:
+        """What the options and paths name, for a batch or a stream."""
+        return self.open_table()
+
     @property
     def has_snapshot(self) -> bool:
         """Whether all its readers read the same data."""
-        return self._scan is not None
+        return self._inferred is not None and self.table.snapshot is not None
 
     @property
     def has_record_files(self) -> bool:
         """Whether its paths lead to files of records, and its tasks read splits of them."""
         return False
 
-    def infer(self) -> pa.Schema:
-        """All columns of the table; sets `_scan`."""
+    def open_table(self) -> Table:
+        """Parse the options, which may be those of a batch or of a stream."""
         raise NotImplementedError
 
-    def chosen_columns(self) -> Sequence[str]:
-        """The columns that options choose; none for all."""
+    def check_options(self, scope: Scope) -> None:
+        """Raise PBIO_UNKNOWN_OPTION for an option that does not apply to a batch, or to a stream."""
         raise NotImplementedError
 
-    def plan(self, table: pa.Schema, pushdown: Pushdown, snapshot: Any) -> BatchReader:
-        """The reader; `snapshot` is that of an earlier one, or None."""
-        raise NotImplementedError
+    def scan(self, schema: pa.Schema, pushdown: Pushdown, parallelism: int = 0, snapshot: Any = None) -> Scan:
+        """Plan a batch; see `Table.scan`."""
+        self.check_options(Scope.READ)
+        is_projection = self._inferred is None
+        return self.table.scan(
+            schema, pushdown, is_projection=is_projection, parallelism=parallelism, snapshot=snapshot
+        )
 
     def schema(self) -> StructType:
-        """The columns, if the user gave none. Raises what `infer` and `chosen` raise."""
+        """The columns, if the user gave none. Raises what `Table.schema` and `chosen` raise."""
         from pyspark.sql.types import StructType
 
         from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
         from pbio_spark.pushdown.pruning import chosen
 
-        table, names = self.infer(), self.chosen_columns()
+        table, names = self.table.schema(), self.table.chosen_columns
         self._inferred = StructType.fromJson(json.loads(arrow_to_spark_json(table)))
         return StructType.fromJson(json.loads(arrow_to_spark_json(chosen(table, names)))) if names else self._inferred
 
@@ -85,7 +94,7 @@ class TableSource(DataSource):
 
         relayed = self.relayed
         table = schema if relayed is None else relayed.table
-        if self.chosen_columns():
+        if self.table.chosen_columns:
             # A table in the catalog keeps the columns that the option chose when it was created.
             if self._inferred is None and self.schema().simpleString() != table.simpleString():
                 hint = "leave one of them out"
@@ -93,13 +102,23 @@ class TableSource(DataSource):
             table = self._inferred
         columns = spark_to_arrow(table)
         if relayed is None:
-            reader = self.plan(columns, Pushdown(columns if table is schema else spark_to_arrow(schema)), None)
+            scan = self.scan(columns, Pushdown(columns if table is schema else spark_to_arrow(schema)))
             if not {"columns", "predicate"} & {name.lower() for name in self.options}:
-                suggest_adapter(reader.size)
+                suggest_adapter(scan.size)
         else:
-            reader = relayed.plan(self, columns, schema)
+            scan = relayed.plan(self, columns, schema)
         self._is_planned = True
-        return reader
+        return BatchReader(scan)
+
+    def streamReader(self, schema: StructType) -> DataSourceStreamReader:  # noqa: N802 - Spark's name
+        from pbio_spark.spark.arrow import spark_to_arrow
+        from pbio_spark.spark.stream import stream_reader
+
+        def follow() -> Follower:
+            self.check_options(Scope.STREAM)
+            return self.table.stream(spark_to_arrow(schema), is_projection=self._inferred is None)
+
+        return stream_reader(follow, self.options)
 
     def __getstate__(self) -> dict[str, Any]:
         """Each task gets a copy of a planned source, of which it needs only the name."""

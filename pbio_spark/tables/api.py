@@ -1,9 +1,9 @@
-"""Files without Spark: their records as rows and tables, with the options of the Spark data source.
+"""Tables without Spark: files and channels as rows and Arrow, with the options of the Spark data source.
 
-    read          files -> rows, one by one
-    read_batches  files -> Arrow batches of one schema
-    read_arrow    files -> one Arrow table
-    read_formats  files -> the formats that they describe
+    read          rows, one by one
+    read_batches  Arrow batches of one schema
+    read_arrow    one Arrow table
+    read_formats  the formats that files describe
 
 These work like the data source: every version and machine becomes one schema, MaxMatch and E-code included. Options
 have the same names and values as in Spark (docs/reference/options.md). A value may also be an object instead of text: a
@@ -13,7 +13,7 @@ number, a record type, a list, a dict.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, TypeAlias
 
 import pyarrow as pa
@@ -22,17 +22,16 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.keywords import check_storage_options
 from pbio_spark.options.from_python import options_of, options_to_strings
-from pbio_spark.options.options import Scope
+from pbio_spark.options.options import Options, Scope
 from pbio_spark.options.parse import locations_of
 from pbio_spark.pushdown.pruning import Pushdown, chosen
 from pbio_spark.storage.settings import with_options
+from pbio_spark.tables.base import Scan, Table
 from pbio_spark.tables.files.indexing import paths_to_formats
-from pbio_spark.tables.files.planning import files_to_read, plan_partitions, scan_files, scan_to_schema
-from pbio_spark.tables.files.splits import read_splits, scan_to_plan
+from pbio_spark.tables.files.table import FileTable
 from pbio_spark.tables.python_rows import batches_to_rows
 
 Path: TypeAlias = "str | os.PathLike[str]"
-_SUBSCRIBE = "pbio_spark.ChannelSpace.open(path).channel(name).subscribe(...) reads the events of a channel"
 
 
 def read(paths: Path | Sequence[Path], **options: Any) -> Iterator[dict[str, Any]]:
@@ -71,7 +70,7 @@ def read_batches(
     """The records of files as Arrow batches of one schema. Only one batch at a time is in memory.
 
     Args:
-        paths: files, folders or globs, or several of them.
+        paths: files, folders or globs, or several of them; with the option `channel`, a channel space.
         schema: the wanted columns with their types, as with `.schema(...)` in Spark.
         columns: the names of the wanted columns, which keep their types; `a.b` is a part of a structure.
         options: reading options of the data source, such as `predicate`, `filter`, `readerFormat` and `mode`.
@@ -80,28 +79,42 @@ def read_batches(
         PbioError: PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNKNOWN_COLUMN, PBIO_PATH_NOT_FOUND, PBIO_SEVERAL_FORMATS,
             PBIO_UNFILLED and the other planning errors at once; errors of records when their batch is read.
     """
+    return scan_table(python_to_table(paths, options), schema, columns).to_reader()
+
+
+def open_table(paths: Sequence[str], options: Options) -> Table:
+    """The channels that options name, or else the files at the paths. Nothing is read yet."""
+    if not options.reads_channels:
+        return FileTable(paths, options)
+    from pbio_spark.tables.channels.table import ChannelTable
+
+    return ChannelTable(paths, options)
+
+
+def python_to_table(paths: Path | Sequence[Path], options: Mapping[str, Any]) -> Table:
+    """The table for paths and options as Python values. Raises PBIO_BAD_PATH, PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION."""
     listed = listed_paths(paths)
     parsed = options_of(options, Scope.READ, ("schema", "columns"), listed[0])
-    listed = locations_of(listed, options_to_strings(options))
-    if parsed.reads_channels:
-        raise PbioError("PBIO_BAD_OPTION", "channels are not files", file=listed[0], hint=_SUBSCRIBE)
-    if schema is not None and columns is not None:
+    return open_table(locations_of(listed, options_to_strings(options)), parsed)
+
+
+def scan_table(table: Table, schema: pa.Schema | None = None, columns: Iterable[str] | None = None) -> Scan:
+    """Plan a read of a table, as `schema`, or as the inferred columns that `columns` or its options choose.
+
+    Raises PBIO_BAD_OPTION, PBIO_UNKNOWN_COLUMN, and what the table raises.
+    """
+    if columns is not None and table.chosen_columns:
+        raise PbioError("PBIO_BAD_OPTION", "the option columns is given twice", hint="leave one of them out")
+    names = (table.chosen_columns or None) if columns is None else _names(columns)
+    if schema is not None and names is not None:
         raise PbioError("PBIO_BAD_OPTION", "schema and columns exclude each other", hint="give one of them")
     if schema is not None and not isinstance(schema, pa.Schema):
         reason = f"schema is a {type(schema).__name__}, not a pyarrow.Schema"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="name the columns alone with columns=[...]")
-    try:
-        scan = scan_files(files_to_read(listed, parsed), parsed, schema)
-    except PbioError as error:
-        if error.code == "PBIO_CHANNEL_SPACE":
-            error.hint = _SUBSCRIBE
-        raise
-    table = scan_to_schema(scan) if schema is None else schema
-    pushdown = None if columns is None else Pushdown(chosen(table, _names(columns)))
-    plan = scan_to_plan(scan, table, is_projection=schema is not None, pushdown=pushdown)
-    partitions = plan_partitions(scan.files, scan.file_indexes, parsed, plan)
-    batches = read_splits(plan, [split for splits in partitions for split in splits], parsed)
-    return pa.RecordBatchReader.from_batches(plan.schema, batches)
+    whole = table.schema() if schema is None else schema
+    return table.scan(
+        whole, Pushdown(whole if names is None else chosen(whole, names)), is_projection=schema is not None
+    )
 
 
 def read_formats(paths: Path | Sequence[Path], **storage_options: Any) -> list[Format]:
@@ -123,16 +136,16 @@ def _kind(value: object) -> str:
 
 def listed_paths(paths: Path | Sequence[Path]) -> tuple[str, ...]:
     """One path or several, as text. Raises PBIO_BAD_PATH, PBIO_NO_PATH."""
-    found: list[Any] = [paths]
+    given: list[Any] = [paths]
     if isinstance(paths, Iterable) and not isinstance(paths, str | bytes | os.PathLike) and not hasattr(paths, "read"):
-        found = list(paths)
-    for path in found:
+        given = list(paths)
+    for path in given:
         if not isinstance(path, str | os.PathLike):
             hint = "give the path of the file: file.name" if hasattr(path, "read") else "give a str or a Path"
             raise PbioError("PBIO_BAD_PATH", f"a path cannot be of type {type(path).__name__}", hint=hint)
-    if not found:
+    if not given:
         raise PbioError("PBIO_NO_PATH", "no path was given", hint="name a file or a folder")
-    return tuple(os.fspath(path) for path in found)
+    return tuple(os.fspath(path) for path in given)
 
 
 def _names(columns: Iterable[str]) -> list[str]:

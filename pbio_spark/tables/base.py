@@ -1,18 +1,91 @@
-"""What a stream needs of its input: files, channels or BP5 folders."""
+"""`Table`: what Spark, the Python functions and the command line read. Files, channels and BP5 folders implement it.
+
+A table gives its schema, a `Scan` for a batch, and a `Follower` for a stream. This module is light to import.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, TypeAlias
 
 if TYPE_CHECKING:
     import pyarrow as pa
+
+    from pbio_spark.pushdown.pruning import Pushdown
+
+PARTITION_BYTES = 128 << 20
+"""How many bytes of input one task reads by default, as in Spark."""
 
 Offset: TypeAlias = dict[str, Any]
 """How far a stream has read, as the JSON of its checkpoint."""
 
 Task: TypeAlias = "Callable[[], Iterator[pa.RecordBatch]]"
 """Reads a part of a micro-batch. It is pickled, with everything that it needs."""
+
+
+class Table(Protocol):
+    """An input with its options. Spark pickles it after `schema()`, and calls the other methods on the copy.
+
+    Attributes:
+        chosen_columns: those that the option `columns` names; none for all.
+        snapshot: what `schema()` found at the paths, and every later scan reads; None if it keeps nothing.
+    """
+
+    chosen_columns: Sequence[str]
+    snapshot: Any
+
+    def schema(self) -> pa.Schema:
+        """All columns, inferred from the input."""
+
+    def scan(
+        self, schema: pa.Schema, pushdown: Pushdown, *, is_projection: bool, parallelism: int = 0, snapshot: Any = None
+    ) -> Scan:
+        """Plan a batch.
+
+        Args:
+            schema: all columns of the table.
+            pushdown: the columns and rows that the query needs.
+            is_projection: whether the user named the columns; otherwise they are those of `schema()`.
+            parallelism: how many tasks can run at once, if known.
+            snapshot: that of an earlier scan, whose data this one reads.
+        """
+
+    def stream(self, schema: pa.Schema, *, is_projection: bool) -> Follower:
+        """Follow the input as it grows."""
+
+
+ScanTask: TypeAlias = tuple[Any, Sequence[str]]
+"""What `Scan.read` takes, and the files that the query is noted to read."""
+
+
+@dataclass(frozen=True, slots=True)
+class Scan:
+    """A planned batch read. It pickles.
+
+    Attributes:
+        schema: of the batches.
+        read: reads the work of one task. It holds the plan with its compiled converters, which no task repeats.
+        size: in bytes, by which Spark weighs joins.
+        snapshot: with which a later scan reads the same data.
+        partitioning: the columns of `k=v` folders, by which the keys of a join can exclude files.
+        name: of the records in files, for messages.
+    """
+
+    schema: pa.Schema
+    read: Callable[[Any], Iterator[pa.RecordBatch]]
+    tasks: Sequence[ScanTask]
+    size: int = 0
+    snapshot: Any = None
+    partitioning: Sequence[str] = ()
+    name: str = ""
+
+    def to_reader(self, track: Callable[[Sequence[ScanTask]], Iterable[ScanTask]] = iter) -> pa.RecordBatchReader:
+        """Run the tasks in this process, one after the other; `track` passes them on, for a progress bar."""
+        import pyarrow as pa
+
+        batches = (batch for work, _ in track(self.tasks) for batch in self.read(work))
+        return pa.RecordBatchReader.from_batches(self.schema, batches)
 
 
 class TriggerLimits(NamedTuple):
@@ -28,9 +101,11 @@ class Follower(Protocol):
 
     Attributes:
         limits: those of its options.
+        on_attach: called once others run code for the stream, from when on `close` matters; its user sets it.
     """
 
     limits: TriggerLimits
+    on_attach: Callable[[], object] = staticmethod(lambda: None)
 
     def initial_offset(self) -> Offset:
         """Where a new stream begins."""

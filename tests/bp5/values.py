@@ -34,8 +34,8 @@ def plan(*paths: object, schema: pa.Schema | None = None, **options: object) -> 
     """The reader that `spark.read.format("bp5")` makes, and its columns."""
     given = {name: str(value) for name, value in options.items()}
     source = Bp5DataSource(CaseInsensitiveDict({**given, "paths": json.dumps(list(map(str, paths)))}))
-    schema = source.infer() if schema is None else schema
-    return source.plan(schema, Pushdown(schema), None), schema
+    schema = source.table.schema() if schema is None else schema
+    return BatchReader(source.scan(schema, Pushdown(schema))), schema
 
 
 def read(*paths: object, schema: pa.Schema | None = None, **options: object) -> pa.Table:

@@ -220,7 +220,9 @@ def test_convert_wants_one_name(pbio: Pbio, readings: Path, tmp_path: Path) -> N
     output = tmp_path / "out.parquet"
     ran = pbio("convert", readings, other, "-o", output)
     assert ran.code == 1
-    assert ran.err.startswith("[PBIO_SEVERAL_FORMATS] the files hold formats of several names: reading, alarm\n")
+    assert ran.err.startswith(
+        "[PBIO_SEVERAL_FORMATS] the files hold formats of several names: reading (4 records), alarm"
+    )
     assert not output.exists()
     assert pbio("convert", readings, other, "--name", "alarm", "-o", output).code == 0
     assert pq.read_table(output).to_pylist() == [{"level": 3}]

@@ -16,9 +16,9 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FolderStore, MemoryStore
 from pbio_spark.reading.binary import ValueReader
-from pbio_spark.reading.compile import plan_read
-from pbio_spark.reading.plan import BatchLimits, ErrorPolicy, Selection
+from pbio_spark.reading.request import BatchLimits, ErrorPolicy, Selection
 from pbio_spark.wire import decode, encode
+from tests.plans import plan_read
 
 FIELDS = [Field("id", INT64), Field("name", STRING), Field("k", INT32), Field("v", Array(FLOAT64, ("k",)))]
 SMALL = record_to_format(record("small", [Field("id", INT32)]))

@@ -45,15 +45,6 @@ IN_PYTHON = (entries.read_arrow, entries.read_batches)
 OF_FILES = (*IN_SPARK, *IN_PYTHON, *COMMANDS)
 
 KNOWN_FAILURES = [
-    ([entries.pbio_convert, entries.pbio_schema], ["partition folders"], "the command drops partition columns"),
-    (
-        [entries.spark_stream],
-        ["versions as the old type", "newest file as the old type", "rejected"],
-        "readerFormat gives a stream of files no columns",
-    ),
-    (IN_PYTHON, CHANNELS, "the functions refuse the option channel"),
-    (IN_PYTHON, ["chosen columns"], "the functions ignore `Columns=`"),
-    ([entries.read_batches], BP5, "read_bp5_batches refuses a generator of paths"),
     (
         [entry for entry in OF_FILES if entry is not entries.pbio_count],
         ["versions"],

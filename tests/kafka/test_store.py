@@ -23,7 +23,7 @@ from pbio_spark.kafka.store import KafkaStore, shared_store
 from pbio_spark.kafka.stores import open_store
 from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import parse_options
-from pbio_spark.tables.query.naming import store_of
+from pbio_spark.tables.query.request import store_of
 from tests.conftest import ROOT
 from tests.kafka.broker import Broker
 

@@ -109,5 +109,5 @@ def test_the_jar_of_an_earlier_release_is_served_with_a_warning(source, caplog):
     reader = relay.relayed(pickle.dumps(table), json.dumps(query | {"parallelism": 2}).encode(), b"").reader(schema)
     task, note = reader.partitions()
     assert [batch.to_pydict() for batch in reader.read(task)] == [{"n": [0, 1]}]
-    assert f"size={reader.size};".encode() in pickle.dumps(note)
+    assert f"size={reader.scan.size};".encode() in pickle.dumps(note)
     assert "wrong rows" in caplog.text

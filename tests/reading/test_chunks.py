@@ -19,7 +19,8 @@ from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
 from pbio_spark.formats.store import FormatStore, MemoryStore
 from pbio_spark.reading.chunks import DAMAGE, FIRST_WINDOW, MOST_BYTES, UNKNOWN_FORMAT, Chunker
 from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import CORRUPT_TYPE, METADATA_TYPE, BatchLimits, FilePart
+from pbio_spark.reading.plan import CORRUPT_TYPE, METADATA_TYPE, FilePart
+from pbio_spark.reading.request import BatchLimits
 from pbio_spark.wire import MAGIC, FileWriter, ItemKind, Scanner, TruncatedError, decode, encode
 from pbio_spark.wire.writer import format_to_item
 from tests.plans import plan_of

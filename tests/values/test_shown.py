@@ -22,12 +22,12 @@ from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.reading.binary import ValueReader
-from pbio_spark.reading.compile import plan_read
-from pbio_spark.reading.plan import ErrorPolicy, Selection
+from pbio_spark.reading.request import ErrorPolicy, Selection
 from pbio_spark.testing.strategies import Limits, formats, values
 from pbio_spark.values.record_to_row import Shown
 from pbio_spark.wire import encode
 from tests.columns.arrow_rows import rows
+from tests.plans import plan_read
 from tests.selection import LONG
 
 decode = partial(wire.decode, empty=True)

@@ -1,5 +1,6 @@
-"""BP5 folders -> the parts that tasks read.
+"""BP5 folders as a table.
 
+table      `Bp5Table`
 options    every option, in one table; those that mean the same as in "pbio" are shared
 paths      paths, also with %T -> the folders there
 scan       paths -> datasets, their content, and the possible columns

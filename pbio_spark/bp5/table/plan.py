@@ -28,12 +28,12 @@ from pbio_spark.bp5.table.selection import scan_to_where
 from pbio_spark.bp5.table.series import check_records, series_fields, series_kinds, with_free_names
 from pbio_spark.errors import PbioError
 from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.tables.base import PARTITION_BYTES
 from pbio_spark.tables.files.partitions import partition_schema, partition_values, with_tested_folders
-from pbio_spark.tables.query.plan import check_special, options_to_pushdown
+from pbio_spark.tables.query.request import check_special, options_to_pushdown
 from pbio_spark.tables.query.schema import check_names
 from pbio_spark.tables.task_sizes import pack_in_order
 
-PARTITION_BYTES = 128 << 20
 OPEN_COST = 1 << 20
 """The cost of opening a dataset, in bytes that could be read instead."""
 

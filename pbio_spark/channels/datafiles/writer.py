@@ -22,7 +22,7 @@ from pbio_spark.channels.types import stored_format
 from pbio_spark.columns import Encoded
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.chunks import Chunker
-from pbio_spark.reading.plan import BatchLimits
+from pbio_spark.reading.request import BatchLimits
 from pbio_spark.wire import MAGIC
 from pbio_spark.wire.writer import format_to_item
 

@@ -16,7 +16,7 @@ from pbio_spark.channels.derive.source import SERVICES, declared
 from pbio_spark.channels.derive.step import PARAMETERS_TYPE, STATE_TYPE
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.reading.resolve import PARAMETERS, STATE
+from pbio_spark.reading.request import PARAMETERS, STATE
 
 EMITTED = "emitted"
 """The name under which `period` sees how many events it has made in this run."""

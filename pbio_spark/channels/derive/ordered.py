@@ -34,7 +34,7 @@ from pbio_spark.channels.derive.step import Lying, NativeStep, Stage, Statics, T
 from pbio_spark.channels.derive.timer import Period
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.errors import PbioError
-from pbio_spark.reading.resolve import STATE
+from pbio_spark.reading.request import STATE
 from pbio_spark.wire.encode import encode
 from pbio_spark.wire.writer import record_to_item
 

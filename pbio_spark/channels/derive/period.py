@@ -14,7 +14,7 @@ import ecode
 from pbio_spark.channels.commits.derivation import block_to_inputs
 from pbio_spark.channels.derive.check import EMITTED
 from pbio_spark.channels.derive.step import Statics
-from pbio_spark.reading.resolve import PARAMETERS
+from pbio_spark.reading.request import PARAMETERS
 
 MOST_EMITTED = 1000
 """The most events that one run may make."""

@@ -15,7 +15,7 @@ from ecode.types import STRING, Array, Basic, Pointer, Record, Ref, Struct, Type
 from pbio_spark.channels.commits.derivation import block_to_inputs
 from pbio_spark.columns import Encoded, RecordRoute
 from pbio_spark.formats import Format
-from pbio_spark.reading.resolve import PARAMETERS
+from pbio_spark.reading.request import PARAMETERS
 from pbio_spark.wire import ITEM_HEAD
 from pbio_spark.wire.decode import decode
 from pbio_spark.wire.encode import encode

@@ -47,9 +47,10 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.reading.compile import plan_read
-from pbio_spark.reading.plan import Selection
-from pbio_spark.reading.resolve import Request, find_route, rejection_to_error
+from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.reading.plan import rejection_to_error
+from pbio_spark.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.reading.request import ProgramContext, ReadRequest, Selection
 from pbio_spark.wire import ITEM_HEAD
 
 PARAMETERS_TYPE, STATE_TYPE = "parameter_block", "state_block"
@@ -102,20 +103,19 @@ class Stage:
     def state_type(self) -> Record | None:
         return block_to_record(self.state, STATE_TYPE, is_fixed=True) if self.state else None
 
-    @property
-    def request(self) -> Request:
-        """The stage as a request for records."""
-        return Request(
-            ((self.input.name, self.input.record),),
-            columns=None if self.output is None else self.output.record,
+    def request(self, columns: pa.Schema) -> ReadRequest:
+        """The stage as a request for records; `columns` are those of its output."""
+        output = None if self.output is None else self.output.record
+        context = ProgramContext(
+            output, self.parameters_type, self.state_type, self.is_ordered, self.functions, self.work
+        )
+        return ReadRequest(
+            Selection(columns),
+            reader_types=(self.input.record,),
             policy=WHOLE,
             filter=self.filter,
             transform=self.transform,
-            parameters=self.parameters_type,
-            work=self.work,
-            functions=self.functions,
-            state=self.state_type,
-            ordered=self.is_ordered,
+            context=context,
         )
 
 
@@ -210,25 +210,22 @@ StageStep: TypeAlias = "NativeStep | PlainProgram"
 
 def compiled(stage: Stage, form: Format, formats: FormatStore) -> StageStep:
     """The step for events of a format. Raises PBIO_BAD_PROGRAM, PBIO_REJECTED and what else compiling raises."""
-    encoder = None
+    encoder, schema = None, pa.schema([])
     if stage.output is not None:
         # Fields that a transform never writes are zero, as they are for the program itself.
         schema = record_to_arrow(stage.output.record)
         encoder = format_to_encoder(stage.output, schema, null_value=BLANK, wrap=True)
     is_plain = any(function.native is None and not function.is_sampled for function in stage.functions)
-    route = find_route(form, stage.request, (form, stage.input), formats)
+    planner = ReadPlanner(stage.request(schema), Catalogue([form, stage.input], formats))
+    route = planner.resolve(form)
     if isinstance(route, Rejection):
         raise rejection_to_error(route)
     if is_plain or stage.is_tight:
         _check_cost(route, stage.work)
     if is_plain:
         return PlainProgram(form, route, stage)
-    schema = pa.schema([]) if stage.output is None else schema
-    selection = Selection(schema, request=stage.request)
-    plan = plan_read(selection, (form, stage.input), coming=[form], store=formats)
-    converter = plan.converters[form.id]
-    if isinstance(converter, Rejection):
-        raise rejection_to_error(converter)
+    converter = planner.plan(InputSummary([form])).converters[form.id]
+    assert not isinstance(converter, Rejection)  # planning raises for it
     return NativeStep(form, converter, encoder, stage.functions)
 
 

@@ -22,10 +22,11 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.reading.compile import plan_read
+from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import FilePart, ReadPlan, Selection
-from pbio_spark.reading.resolve import Request, find_route
+from pbio_spark.reading.plan import FilePart, ReadPlan
+from pbio_spark.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.reading.request import ReadRequest, Selection
 
 _FOREIGN_PLANS = 64
 
@@ -86,18 +87,17 @@ class Admission:
         if key in self._plans:
             return self._plans[key]
         own = channel_format(info, self._formats)
-        request = Request(((own.name, own.record),), policy=WHOLE)
+        planner = ReadPlanner(ReadRequest.of_type(own.record, policy=WHOLE), Catalogue([*forms, own], self._formats))
         for form in forms:
-            route = find_route(form, request, (own,), self._formats)
+            route = planner.resolve(form)
             if isinstance(route, Rejection):
                 raise _rejected(route, form, own, info.name)
-        selection = Selection(record_to_arrow(own.record), request=request)
-        plans = [plan_read(selection, (*forms, own), coming=forms, store=self._formats)]
+        plans = [planner.plan(InputSummary(forms))]
         for form in foreign:
             if form.record != own.record:
                 with suppress(PbioError):  # it has no columns, so no reader reads it as a whole
-                    whole = Selection(record_to_arrow(form.record), ids=(form.id,))
-                    plans.append(plan_read(whole, forms, coming=[form], store=self._formats))
+                    whole = ReadRequest(Selection(record_to_arrow(form.record), ids=(form.id,)))
+                    plans.append(ReadPlanner(whole, Catalogue(forms, self._formats)).plan(InputSummary([form])))
         self._plans[key] = plans
         return plans
 

@@ -27,8 +27,7 @@ from pbio_spark.channels.times import to_datetime
 from pbio_spark.channels.types import stored_format
 from pbio_spark.errors import PbioError
 from pbio_spark.quantities import Duration
-from pbio_spark.reading.compile import plan_to_block_filter
-from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.reading.plan import ReadPlan, plan_to_block_filter
 from pbio_spark.storage.backoff import Backoff
 
 _PAUSE = 0.001

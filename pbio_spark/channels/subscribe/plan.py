@@ -6,14 +6,12 @@ import logging
 from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
-from typing import Literal
 
 import pyarrow as pa
 
 from ecode.errors import valid_text
 from ecode.types import Record
-from morph import Policy, Rejection
-from morph.units import NO_UNITS, Units, has_units, record_to_paths
+from morph import Rejection
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.subscribe.options import SubscriptionOptions
@@ -23,15 +21,14 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.column_paths import converter_to_unfilled
-from pbio_spark.reading.compile import plan_read
-from pbio_spark.reading.plan import ErrorPolicy, ReadPlan, Selection
-from pbio_spark.reading.resolve import Request, check_filter, find_route, records_to_targets, rejection_to_error
+from pbio_spark.reading.plan import ReadPlan, rejection_to_error
+from pbio_spark.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.reading.reader_programs import check_filter
+from pbio_spark.reading.request import ErrorPolicy, ReadRequest, Selection, records_to_targets
 
 log = logging.getLogger("pbio_spark.channels")
-
-NEAREST = Policy(same_name=False)
-"""How events match a subscriber's types: as in the paper, but ignoring names, since a channel has one."""
 
 PLACE = pa.field("\0place", pa.struct([("ordinal", pa.int64())]))
 """The last column of batches that identify the event of each row."""
@@ -41,7 +38,7 @@ PLACES = pa.field(PLACE.name, pa.struct([*PLACE.type, ("run", pa.int64())]))
 
 
 class SubscriberPlanner:
-    """Chooses which of a subscriber's types the events of each format become, and compiles the plan for that.
+    """Chooses which of a subscriber's types the events of each format become, and asks `ReadPlanner` for the plan.
 
     Attributes:
         channel: the channel that is being read.
@@ -67,13 +64,13 @@ class SubscriberPlanner:
         self._formats, self._options = formats, options
         self._takes_rest = takes_rest and bool(self.types)
         self._plans: dict[str, tuple[ReadPlan, str | None] | None] = {}
-        self._units: dict[str | None, Units] = {}
-        """For each type, the units of its events so far; at first those of the channel's own events."""
+        self._planners: dict[str, ReadPlanner] = {}
+        """By the name of a type."""
         own = channel_format(channel, formats)
         if options.on_unfilled in (None, "fail"):
             is_strict = options.on_unfilled == "fail"
             unreached = [
-                refuse_unfilled(*type_, own, formats, partial(self._unfilled, *type_), is_strict=is_strict)
+                refuse_unfilled(*type_, own, formats, partial(self._unfilled, type_[1], own), is_strict=is_strict)
                 for type_ in self.types.items()
             ]
             if unreached and all(unreached) and unreached[0] and options.on_reject == "fail" and not self._takes_rest:
@@ -100,31 +97,22 @@ class SubscriberPlanner:
 
     def _find_plan(self, form: Format) -> tuple[ReadPlan, str | None] | None:
         own = channel_format(self.channel, self._formats)
-        # What a channel took reaches its own type.
-        policy = replace(NEAREST, unwritten_is_missing=list(self.types.values()) != [own.record])
-        any_type = Request(tuple(self.types.items()), policy=policy)
-        if has_units(own.record) and not self._units:
-            first = find_route(own, any_type, (), self._formats)
-            if not isinstance(first, Rejection) and first.target is not None:
-                paths = record_to_paths(self.types[first.target])
-                self._units[first.target] = NO_UNITS.adopting(first.reached or own.record, paths)
-        route = find_route(form, any_type, (), self._formats)
-        type_, record, request = None, form.record, None
-        if not isinstance(route, Rejection):
-            assert route.target is not None
-            type_, record = route.target, self.types[route.target]
-            request = Request(
-                ((type_, record),), policy=policy, filter=self._options.filter, units=self._units.get(type_, NO_UNITS)
-            )
-        elif not self._takes_rest:
+        any_type = ReadRequest(reader_types=tuple(self.types.values()))
+        route = ReadPlanner(any_type, Catalogue(store=self._formats)).resolve(form, own)
+        if isinstance(route, Rejection):
+            if self._takes_rest:
+                return self._new_planner(form.record, is_wanted=False).plan(InputSummary([form])), None
             if self._options.on_reject == "drop":
                 return None
             raise rejection_to_error(route)
-        schema = record_to_arrow(record).append(PLACE if self.channel.is_live else PLACES)
-        plan = format_to_plan(form, schema, self._formats, request, mode=self._options.mode)
-        converter, self._units[type_] = plan.converters[form.id], plan.selection.units
+        type_ = route.target
+        assert type_ is not None
+        if type_ not in self._planners:
+            self._planners[type_] = self._new_planner(self.types[type_], is_wanted=True)
+        plan = self._planners[type_].plan(InputSummary([form], channel=own))
+        converter = plan.converters[form.id]
         lacking = sorted(() if isinstance(converter, Rejection) else converter_to_unfilled(converter))
-        if lacking and type_ is not None and self._options.on_unfilled != "ignore":
+        if lacking and self._options.on_unfilled != "ignore":
             log.warning(
                 "channel %s: events of the format %s (%s) lack %s of the type %s, which are null there",
                 self.channel.name,
@@ -132,28 +120,19 @@ class SubscriberPlanner:
             )
         return plan, type_
 
-    def _unfilled(self, name: str, type_: Record, form: Format) -> frozenset[str] | Rejection:
+    def _new_planner(self, record: Record, *, is_wanted: bool) -> ReadPlanner:
+        """The planner for events as one of the subscriber's types, or, for the rest, as their own."""
+        columns = record_to_arrow(record).append(PLACE if self.channel.is_live else PLACES)
+        request = ReadRequest(Selection(columns, metadata_column=PLACE.name), errors=ErrorPolicy(self._options.mode))
+        if is_wanted:
+            request = replace(request, reader_types=(record,), filter=self._options.filter)
+        return ReadPlanner(request, Catalogue(store=self._formats))
+
+    def _unfilled(self, type_: Record, own: Format, form: Format) -> frozenset[str] | Rejection:
         """The fields of a type that events of a format leave null; or why they do not reach the type."""
-        request = Request(((name, type_),), policy=NEAREST)
-        converter = format_to_plan(form, record_to_arrow(type_), self._formats, request).converters[form.id]
+        planner = ReadPlanner(ReadRequest.of_type(type_, on_reject="drop"), Catalogue(store=self._formats))
+        converter = planner.plan(InputSummary([form], channel=own)).converters[form.id]
         return converter if isinstance(converter, Rejection) else converter_to_unfilled(converter)
-
-
-def format_to_plan(
-    form: Format,
-    schema: pa.Schema,
-    store: FormatStore,
-    request: Request | None,
-    *,
-    mode: Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"] = "FAILFAST",
-) -> ReadPlan:
-    """The plan that reads events of a format as the columns of a schema, the last of which may be PLACE.
-
-    Raises what `compile_converter` raises.
-    """
-    place = PLACE.name if PLACE.name in schema.names else None
-    selection = Selection(schema, metadata_column=place, request=request, units=request.units if request else NO_UNITS)
-    return plan_read(selection, (form,), coming=[form], store=store, errors=ErrorPolicy(mode))
 
 
 def split_place(batch: pa.RecordBatch) -> tuple[pa.RecordBatch, Int64s]:

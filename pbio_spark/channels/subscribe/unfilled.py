@@ -19,7 +19,7 @@ from pbio_spark.reading.column_paths import (
     schema_to_paths,
     suggestion,
 )
-from pbio_spark.reading.resolve import rejection_to_error
+from pbio_spark.reading.plan import rejection_to_error
 
 
 def refuse_unfilled(

@@ -14,7 +14,7 @@ from pbio_spark.cli.console import assignments, printable, progress_bar, report,
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from pbio_spark.bp5.table.scan import DatasetScan
+    from pbio_spark.bp5.table.options import Bp5Options
 
 app = typer.Typer(help="Look into BP5 folders, as ADIOS2 writes them.", no_args_is_help=True, rich_markup_mode=None)
 
@@ -34,21 +34,22 @@ Settings: TypeAlias = Annotated[
 ]
 
 
-def _scan(folders: list[str], settings: list[str] | None, **given: str | None) -> DatasetScan:
+def _options(settings: list[str] | None, **given: str | None) -> Bp5Options:
     from pbio_spark.bp5.table.options import parse_bp5_options
-    from pbio_spark.bp5.table.scan import scan_datasets
     from pbio_spark.options.options import Scope
 
     options = {name: value for name, value in given.items() if value is not None}
     options |= assignments(settings or [], "mode=PERMISSIVE")
-    return scan_datasets(folders, parse_bp5_options({"recursiveFileLookup": "true", **options}, Scope.READ))
+    return parse_bp5_options({"recursiveFileLookup": "true", **options}, Scope.READ)
 
 
-def _batches(scan: DatasetScan) -> Iterator[pa.RecordBatch]:
-    from pbio_spark.bp5.table.api import scan_to_batches
+def _batches(folders: list[str], options: Bp5Options) -> Iterator[pa.RecordBatch]:
+    from pbio_spark.bp5.table.table import Bp5Table
+    from pbio_spark.tables.api import scan_table
 
+    scan = scan_table(Bp5Table(folders, options, folds_case=False))
     with progress_bar() as bar:
-        yield from scan_to_batches(scan, checked=False, each=lambda tasks: bar.track(tasks, description="reading"))
+        yield from scan.to_reader(lambda tasks: bar.track(tasks, description="reading"))
 
 
 @app.command()
@@ -64,7 +65,7 @@ def ls(
     from pbio_spark.values.python_rows import sound_rows
 
     for name in ("variables", "attributes") if attributes else ("variables",):
-        batches = list(_batches(_scan(folders, option, rows=name)))
+        batches = list(_batches(folders, _options(option, rows=name)))
         headers = tuple(batches[0].schema.names) if batches else ()
         rows = [
             tuple(printable(_shown(value)) for value in row.values()) for batch in batches for row in sound_rows(batch)
@@ -85,10 +86,10 @@ def schema(folders: Folders, species: Species = None, mesh: Mesh = None, option:
     Example:
       pbio bp5 schema run.bp
     """
-    from pbio_spark.bp5.table.plan import scan_to_schema
+    from pbio_spark.bp5.table.table import Bp5Table
     from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
 
-    print(printable(arrow_to_ddl(scan_to_schema(_scan(folders, option, species=species, mesh=mesh)))))
+    print(printable(arrow_to_ddl(Bp5Table(folders, _options(option, species=species, mesh=mesh)).schema())))
 
 
 @app.command()
@@ -112,8 +113,8 @@ def cat(
     from pbio_spark.values.json_lines import row_to_line
     from pbio_spark.values.python_rows import sound_rows
 
-    scan = _scan(folders, option, rows=rows, variables=variables, species=species, mesh=mesh)
-    for row in islice(chain.from_iterable(map(sound_rows, _batches(scan))), number):
+    options = _options(option, rows=rows, variables=variables, species=species, mesh=mesh)
+    for row in islice(chain.from_iterable(map(sound_rows, _batches(folders, options))), number):
         print(row_to_line(_plain(row)))
 
 
@@ -138,8 +139,9 @@ def verify(folders: Folders) -> None:
     """
     from pbio_spark.bp5.errors import VERIFY
     from pbio_spark.bp5.table.check import problems
+    from pbio_spark.bp5.table.scan import scan_datasets
 
-    scan = _scan(folders, None, mode="PERMISSIVE", ignoreCorruptFiles="true")
+    scan = scan_datasets(folders, _options(None, mode="PERMISSIVE", ignoreCorruptFiles="true"))
     failed = bool(scan.skipped)  # the scan has said why
     with progress_bar() as bar:
         for one in scan.found:

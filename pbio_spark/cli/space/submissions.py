@@ -21,10 +21,11 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.merge import merge
-from pbio_spark.reading.compile import plan_read
+from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import BatchLimits, FilePart, ReadPlan, Selection
-from pbio_spark.reading.resolve import Request, find_route
+from pbio_spark.reading.plan import FilePart, ReadPlan
+from pbio_spark.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.reading.request import BatchLimits, ReadRequest, Selection
 from pbio_spark.values.python_rows import batch_to_rows, time_to_text
 from pbio_spark.values.rows import rows_to_batch
 from pbio_spark.wire import Item, ItemKind
@@ -66,7 +67,8 @@ def _records(paths: list[str], channel: Channel, units: dict[Path, str]) -> Iter
         schema = record_to_arrow(merge(one.record for one in coming))
         if form is None:
             check_written_units(schema, own.record, units)
-        return plan_read(Selection(schema), known, coming=coming, limits=BatchLimits(most_bytes=BATCH_BYTES))
+        request = ReadRequest(Selection(schema), limits=BatchLimits(most_bytes=BATCH_BYTES))
+        return ReadPlanner(request).plan(InputSummary(coming, known))
 
     for path in paths:
         with scanner_of(path) as scanner, opened(path) as file:
@@ -84,7 +86,9 @@ def _part(path: str, records: Iterator[Item]) -> FilePart:
 def _store_route(form: Format, known: Sequence[Format], channel: Channel) -> bool:
     """Whether transforms lead from a format to a channel's type; the space gets the formats on their way."""
     own, store = channel.format, channel.space.formats
-    route = find_route(form, Request(((own.name, own.record),), policy=WHOLE), (own, *known), store)
+    route = ReadPlanner(ReadRequest(reader_types=(own.record,), policy=WHOLE), Catalogue([own, *known], store)).resolve(
+        form
+    )
     passed = () if isinstance(route, Rejection) else {key for hop in route.hops for key in (hop.source, hop.target)}
     for one in known:
         if one.id.hex() in passed:

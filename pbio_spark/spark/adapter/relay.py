@@ -10,7 +10,7 @@ import base64
 import json
 import pickle
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
@@ -27,6 +27,7 @@ from pbio_spark.spark.arrow import spark_to_arrow
 from pbio_spark.spark.errors import OURS
 from pbio_spark.spark.reader import BatchReader
 from pbio_spark.spark.table import TableSource
+from pbio_spark.tables.base import Scan
 
 
 def relayed(pickled_source: bytes, query_json: bytes, note: bytes) -> TableSource:
@@ -64,7 +65,7 @@ def asked(question_json: bytes) -> DataSource:
 
 class _Answer(DataSource):
     def reader(self, schema: StructType) -> BatchReader:
-        return BatchReader(iter, [(_encode(self.options), ())], 0, None)
+        return BatchReader(Scan(pa.schema([]), iter, [(_encode(self.options), ())]))
 
 
 def _encode(answer: dict[str, Any]) -> str:
@@ -95,20 +96,22 @@ class Relayed:
     snapshot: Any
     keeps_snapshot: bool
 
-    def plan(self, source: TableSource, table: pa.Schema, result: StructType) -> BatchReader:
-        """The reader of the query's result. Raises what the source raises, and PBIO_UNSUPPORTED_OPERATION."""
+    def plan(self, source: TableSource, table: pa.Schema, result: StructType) -> Scan:
+        """The scan of the query's result. Raises what the source raises, and PBIO_UNSUPPORTED_OPERATION."""
         sent = pa.schema([]) if self.is_count or self.is_empty else spark_to_arrow(result)
         own = pa.schema([field for field in sent if field.name in self.table.names])
         if own != sent and not source.has_record_files:
             raise guards.refusal("FileMetadata")
-        scan = source.plan(table, Pushdown(own, filters_to_predicate(self.filters, table)), self.snapshot)
-        read = scan.read_task if own == sent else partial(read_with_file_columns, scan.read_task, sent)
+        scan = source.scan(
+            table, Pushdown(own, filters_to_predicate(self.filters, table)), self.parallelism, self.snapshot
+        )
+        read = scan.read if own == sent else partial(read_with_file_columns, scan.read, sent)
         answer = _encode({"size": scan.size, "partitioning": scan.partitioning})
         note: Any = (answer, scan.snapshot if self.keeps_snapshot else None)
         # Spark adds up the counts, and the sum of none would be null.
         tasks = [*(scan.tasks or [(None, ())] * self.is_count), note]
         read = partial(_read_result, read, self.limit, self.is_count, self.is_empty)
-        return BatchReader(read, tasks, scan.size, scan.snapshot)
+        return replace(scan, schema=sent, read=read, tasks=tasks)
 
 
 def _read_result(

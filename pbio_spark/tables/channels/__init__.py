@@ -1,6 +1,7 @@
-"""The log of a channel space -> the parts that tasks read.
+"""Channels as a table.
 
+table     `ChannelTable`
 log       options -> a follower of the log of the named channels
-plan      events -> partitions -> batches
+tasks     events -> tasks -> batches
 follower  from one offset of a stream to the next
 """

@@ -7,15 +7,21 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
 
-import pyarrow as pa
-
-from pbio_spark.channels import ANONYMOUS, LogOffset, Position, StreamSubscriber, json_to_offset, offset_to_json
+from pbio_spark.channels import (
+    ANONYMOUS,
+    LogOffset,
+    Position,
+    StreamSubscriber,
+    json_to_offset,
+    offset_to_json,
+)
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
+from pbio_spark.reading.request import ReadRequest
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.tables.base import Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.channels.log import ChannelLog
-from pbio_spark.tables.channels.plan import ChannelPlanner, read_stretches
+from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
 
 LONGEST_PAUSE = 0.5
 """The longest wait, in seconds, between checks for the next commit, where each takes a request to a server."""
@@ -28,30 +34,19 @@ READER = "reader"
 class ChannelFollower(Follower):
     """Plans the batches of a stream of channels; the first call opens the log."""
 
-    def __init__(
-        self, root: str, options: Options, schema: pa.Schema, *, is_projection: bool, attached: Callable[[], None]
-    ) -> None:
-        """
-        Args:
-            is_projection: the user named the columns.
-            attached: called once sources run the code of the stream, from when on `close` matters.
-        """
+    def __init__(self, root: str, options: Options, request: ReadRequest) -> None:
         self._root = root
         self._options = options
         self.limits = TriggerLimits(options.max_records_per_trigger, options.max_bytes_per_trigger)
-        self._schema = schema
-        self._is_projection = is_projection
-        self._opened: tuple[ChannelLog, ChannelPlanner, StreamSubscriber | None] | None = None
-        self._attached = attached
+        self._request = request
+        self._opened: tuple[ChannelLog, ChannelTasks, StreamSubscriber | None] | None = None
         self._is_bounded = False
         self._end: Position | None = None
         self._backoff, self._pause = Backoff(0.01, LONGEST_PAUSE), 0.0
         self._made: Offset | None = None
         self._has_moved = False
 
-    def _open(
-        self, said: Mapping[str, Any] | None = None
-    ) -> tuple[ChannelLog, ChannelPlanner, StreamSubscriber | None]:
+    def _open(self, said: Mapping[str, Any] | None = None) -> tuple[ChannelLog, ChannelTasks, StreamSubscriber | None]:
         """The log; `said` is the offset at which the first batch of a run begins, if the query ran before."""
         if self._opened is None:
             reader = said.get(READER) if isinstance(said, Mapping) else None  # it may be of another source
@@ -63,8 +58,7 @@ class ChannelFollower(Follower):
                 )
             log, name = ChannelLog(self._root, self._options, reader), self._options.subscriber
             try:
-                planner = ChannelPlanner(log, self._options, self._schema, is_projection=self._is_projection)
-                planner.check_types()
+                planner = ChannelTasks(log, self._options, self._request)
             except BaseException:
                 if log.eager is not None and log.eager.is_new:
                     log.eager.leave()
@@ -73,7 +67,7 @@ class ChannelFollower(Follower):
             if self._is_bounded:
                 self._end = log.now()
             if log.eager is not None:
-                self._attached()
+                self.on_attach()
         return self._opened
 
     def _to_json(self, offset: LogOffset) -> Offset:
@@ -137,10 +131,10 @@ class ChannelFollower(Follower):
         pieces = log.pieces(self._resumed(start), last.position)
         # A failed batch is planned again without announcing its formats: the user has seen why it failed.
         known = first.formats if end == self._made else None
-        read = partial(read_stretches, self._root, fail_on_loss=self._options.fail_on_data_loss)
+        read = partial(read_events, self._root, fail_on_loss=self._options.fail_on_data_loss)
         return [
-            partial(read, {number: planner.plans[number] for number in reading.numbers}, reading)
-            for reading in planner.partitions(pieces, is_stream=True, known=known)
+            partial(read, {type_id: planner.plans[type_id] for type_id, _ in task.ranges}, task)
+            for task in planner.partitions(pieces, known=known)
         ]
 
     def close(self, is_final: Callable[[], bool]) -> None:

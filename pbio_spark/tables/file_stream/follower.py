@@ -14,6 +14,7 @@ from dataclasses import replace
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.options.options import Options
+from pbio_spark.reading.planner import InputSummary
 from pbio_spark.tables.file_stream.advance import Advance, advance, formats_before
 from pbio_spark.tables.file_stream.digest import Digest, Mark, read_marks
 from pbio_spark.tables.file_stream.folders import Folders
@@ -23,7 +24,6 @@ from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged, stat_fi
 from pbio_spark.tables.files.indexing import HEAD
 from pbio_spark.tables.files.raw import check_finished
 from pbio_spark.tables.files.splits import FILE_ERRORS
-from pbio_spark.tables.query.plan import InputSummary
 from pbio_spark.tables.query.schema import announce, is_wanted, new_format, several_formats
 from pbio_spark.wire import TruncatedError
 
@@ -54,7 +54,7 @@ class FileFollower:
         self._told: set[tuple[str, int]] = set()
         self._fixed: dict[str, int] | None = None
         """The final sizes of files, by ID or else path, once files are considered complete."""
-        self.coming = InputSummary((), ())
+        self.summary = InputSummary()
         """The formats of the most recently planned batch."""
         self._new: tuple[Format, ...] = ()
         """The new formats in the most recently planned batch."""
@@ -340,7 +340,7 @@ class FileFollower:
         """The names of the formats that the stream reads, if not given: those seen so far, and new ones."""
         used = dict.fromkeys(f for found in taken.values() for f in found.used if is_wanted(f, self._options))
         described = dict.fromkeys(form for found in taken.values() for form in found.formats.values())
-        self.coming = InputSummary(tuple(used), described, units=start.units)
+        self.summary = InputSummary(tuple(used), described, units=start.units)
         met = dict.fromkeys(start.formats)
         new = tuple(form for form in used if form.id not in met) if met else ()
         for form in new:

@@ -11,7 +11,9 @@ from typing import BinaryIO
 import pyarrow as pa
 
 from pbio_spark.options.options import Options
+from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.storage.locations import among
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.base import Follower, Offset, Task, TriggerLimits
@@ -30,7 +32,7 @@ from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.planning import Split, pack
 from pbio_spark.tables.files.raw import list_with_layouts
 from pbio_spark.tables.files.splits import read_splits
-from pbio_spark.tables.query.plan import InputSummary, QueryPlanner
+from pbio_spark.tables.query.request import options_to_catalogue, options_to_pushdown, options_to_request
 from pbio_spark.tables.query.schema import is_wanted
 
 ATTEMPTS = 5
@@ -60,7 +62,11 @@ class FileStream(Follower):
         self._paths = paths
         self._follower = FileFollower(paths, options)
         self.limits = TriggerLimits(options.max_files_per_trigger, options.max_bytes_per_trigger, "files")
-        self._planner = QueryPlanner(options, schema, is_projection=True, is_stream=True, is_open=True)
+        options_to_pushdown(options, schema, None)  # a wrong predicate is refused before the first file
+        self._schema = schema
+        self._planners: dict[tuple[str, ...], ReadPlanner] = {}
+        """By the names of the `k=v` folders, which decide the columns that records fill."""
+        self._catalogue: Catalogue | None = None
         self._latest: Offset | None = None
         """The most recent offset that was planned."""
         self._migrated: tuple[object, Progress] | None = None
@@ -76,7 +82,7 @@ class FileStream(Follower):
         latest = self._follower.latest(before, limits.items, limits.size)
         if latest is before:
             return start
-        self._latest = progress_to_json(replace(latest, units=self._planner.units(self._follower.coming)))
+        self._latest = progress_to_json(replace(latest, units=self._planner_for(()).find_units(self._follower.summary)))
         return self._latest
 
     def available(self, end: Offset) -> Offset:
@@ -121,13 +127,20 @@ class FileStream(Follower):
             stat=stat,
         )
 
+    def _planner_for(self, folders: tuple[str, ...]) -> ReadPlanner:
+        if folders not in self._planners:
+            self._catalogue = self._catalogue or options_to_catalogue(self._options)
+            request = options_to_request(self._options, self._schema, is_projection=True, folders=folders)
+            self._planners[folders] = ReadPlanner(replace(request, is_stream=True, is_open=True), self._catalogue)
+        return self._planners[folders]
+
     def _plan_for(self, splits: Sequence[Split], progress: Progress) -> ReadPlan:
         """The plan for these splits. A file is never divided, so that its records stay in order."""
-        folders = [name for name, _ in splits[0].file.partition]
+        folders = tuple(name for name, _ in splits[0].file.partition)
         known = dict.fromkeys(f for split in splits for f in split.formats)
         formats = [f for f in known if is_wanted(f, self._options)]
         size = sum(split.end - split.start for split in splits)
-        plan = self._planner.plan(InputSummary(formats, known, size, units=progress.units), folders)
+        plan = self._planner_for(folders).plan(InputSummary(formats, known, size, units=progress.units))
         if progress.names and plan.selection.request is None:
             return replace(plan, selection=replace(plan.selection, only_name=progress.names[0]))
         return plan

@@ -1,5 +1,6 @@
-"""Files -> splits -> batches, for Spark, `read_arrow` and the command line.
+"""Files of records as a table: files -> splits -> batches.
 
+table          `FileTable`
 listing        paths -> files
 partitions     `k=v` folders -> columns
 indexing       files -> what is known without decoding: formats, places to split

@@ -31,16 +31,17 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.options.options import Options, fails_on_truncation
 from pbio_spark.reading.chunks import Chunker, Resumption
-from pbio_spark.reading.plan import BatchLimits
 from pbio_spark.reading.ranges import RangeFinder
 from pbio_spark.reading.raw import RawChunker
+from pbio_spark.reading.request import BatchLimits
 from pbio_spark.storage.compressed import decompressed, frames_of
 from pbio_spark.storage.files import opened_as_stored
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.version import FileVersion
+from pbio_spark.tables.base import PARTITION_BYTES
 from pbio_spark.tables.files.listing import ListedFile, list_files
 from pbio_spark.tables.files.raw import raw_file_index
-from pbio_spark.tables.query.naming import store_of
+from pbio_spark.tables.query.request import store_of
 from pbio_spark.versions import LaterVersionError
 from pbio_spark.wire import IndexCheck, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.hints.sidecar import (
@@ -52,8 +53,6 @@ from pbio_spark.wire.hints.sidecar import (
     read_sidecar,
 )
 
-PARTITION_BYTES = 128 << 20
-"""How many bytes of files one task reads by default, as in Spark."""
 HEAD = 1 << 20
 """How far into a file its head formats are searched, in bytes."""
 ITEMS, FIRST_ITEMS = 160_000, 1_000

@@ -13,20 +13,19 @@ from itertools import compress
 
 import pyarrow as pa
 
-from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.options.options import Options
 from pbio_spark.pushdown.predicates import TRUE, rewritten
 from pbio_spark.pushdown.pruning import Pushdown
-from pbio_spark.reading.plan import CORRUPT_TYPE, METADATA_TYPE, ReadPlan
-from pbio_spark.tables.files.indexing import PARTITION_BYTES, cuts, index_files, indexes_to_formats
+from pbio_spark.reading.plan import METADATA_TYPE, ReadPlan
+from pbio_spark.tables.base import PARTITION_BYTES
+from pbio_spark.tables.files.indexing import cuts, index_files, indexes_to_formats
 from pbio_spark.tables.files.listing import ListedFile, refuse_folder_of_spaces
 from pbio_spark.tables.files.partitions import may_have_rows, partition_schema, with_tested_folders
 from pbio_spark.tables.files.raw import check_lengths, list_with_layouts
 from pbio_spark.tables.files.skipping import Pruner, Skip, counted_rows, joined, log_skips, with_skips
-from pbio_spark.tables.query.plan import options_to_pushdown
-from pbio_spark.tables.query.request import is_request
-from pbio_spark.tables.query.schema import check_names, infer_schema, wanted_formats
+from pbio_spark.tables.query.request import options_to_pushdown
+from pbio_spark.tables.query.schema import infer_schema, wanted_formats, with_special_columns
 from pbio_spark.tables.task_sizes import LEAST_BYTES, count_tasks, distribute, pack_in_order
 from pbio_spark.wire.hints.sidecar import ChecksumBlock, FileIndex, SplitPoint
 
@@ -221,7 +220,8 @@ def scan_files(
     known = options_to_pushdown(replace(options, predicate=of_folders), table, pushdown) or Pushdown(table)
     are_read = may_have_rows(files, known.predicate, table)
     unread = frozenset(file.path for file, is_read in zip(files, are_read, strict=True) if not is_read)
-    file_indexes = index_files(files, options, all_formats=schema is None or is_request(options), unread=unread)
+    has_routes = bool(options.reader_format or options.transforms or options.filter or options.transform)
+    file_indexes = index_files(files, options, all_formats=schema is None or has_routes, unread=unread)
     formats = tuple(wanted_formats(file_indexes, options))
     return FileScan(options, _with_frames(files, file_indexes), tuple(file_indexes), formats, unread)
 
@@ -242,26 +242,3 @@ def scan_to_schema(scan: FileScan) -> pa.Schema:
     options = scan.options
     columns = [*infer_schema(scan.formats, options, scan.described), *partition_schema(scan.files)]
     return with_special_columns(columns, options, METADATA_TYPE)
-
-
-def with_special_columns(columns: Iterable[pa.Field], options: Options, metadata_type: pa.StructType) -> pa.Schema:
-    """The schema of columns, with those that options request. Raises what `check_names` raises."""
-    columns = list(columns)
-    if options.mode == "PERMISSIVE":
-        columns.append(pa.field(options.column_name_of_corrupt_record, CORRUPT_TYPE))
-    if options.metadata_column is not None:
-        columns.append(pa.field(options.metadata_column, metadata_type))
-    schema = pa.schema(columns)
-    own = {
-        options.metadata_column: "metadataColumn",
-        options.column_name_of_corrupt_record: "columnNameOfCorruptRecord",
-    }
-    try:
-        check_names(schema)
-    except PbioError as error:
-        made = [option for name, option in own.items() if f"$.{name}" == error.field]
-        if made:
-            error.reason = f"the column of the option {made[0]} has the same name as another, ignoring case"
-            error.hint = f"give another name with {made[0]}"
-        raise
-    return schema

@@ -16,8 +16,7 @@ import numpy as np
 import numpy.typing as npt
 
 from morph import Rejection
-from pbio_spark.reading.compile import plan_to_block_filter
-from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.reading.plan import ReadPlan, plan_to_block_filter
 from pbio_spark.reading.raw import RawLayout
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
@@ -56,7 +55,7 @@ class Pruner:
         self._selection = plan.selection
         self._excluding = cache(partial(plan_to_block_filter, plan))
         request = plan.selection.request
-        self._selects = bool(plan.stored) or (request is not None and not request.ordered)
+        self._selects = bool(plan.stored) or (request is not None and not request.context.ordered)
 
     def excluded_blocks(self, file_index: FileIndex) -> npt.NDArray[np.bool_]:
         """The blocks of a file that yield no rows, as far as a file index can tell."""

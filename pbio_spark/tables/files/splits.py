@@ -1,4 +1,4 @@
-"""The compiled plan of reading files, and splits -> batches, for Spark's reader and `read_arrow`."""
+"""What a task does with files: splits -> batches."""
 
 from __future__ import annotations
 
@@ -13,18 +13,17 @@ import pyarrow as pa
 
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
-from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import BatchLimits, FilePart, ReadPlan
+from pbio_spark.reading.plan import FilePart, ReadPlan
+from pbio_spark.reading.request import BatchLimits
 from pbio_spark.storage.compressed import frames_of
 from pbio_spark.storage.files import opened, opened_as_stored
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.changed import check_planned, check_size, check_sums, check_unchanged
 from pbio_spark.tables.files.format_lookup import EarlierFormats
-from pbio_spark.tables.files.partitions import folder_names, partition_values, with_tested_folders
-from pbio_spark.tables.files.planning import FileScan, Split
+from pbio_spark.tables.files.partitions import partition_values
+from pbio_spark.tables.files.planning import Split
 from pbio_spark.tables.files.skipping import is_as_listed, is_as_planned, kept_parts
-from pbio_spark.tables.query.plan import InputSummary, QueryPlanner
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -36,41 +35,6 @@ FILE_ERRORS = frozenset(
     | {"PBIO_FORMAT_CONFLICT", "PBIO_CHECKSUM", "PBIO_BAD_COMPRESSION"}
 )
 """The errors that `ignoreCorruptFiles` tolerates: not an FFS file, broken formats, wrong checksums, corrupt frames."""
-
-
-def scan_to_plan(
-    scan: FileScan, schema: pa.Schema, *, is_projection: bool, pushdown: Pushdown | None = None
-) -> ReadPlan:
-    """The plan of reading the files of a scan, compiled and checked.
-
-    Args:
-        is_projection: the user named the columns.
-        pushdown: what the query needs of them.
-
-    Raises what `QueryPlanner.plan` raises.
-    """
-    pushdown = pushdown or Pushdown(schema)
-    schema = with_tested_folders(schema, scan.files, scan.options.predicate)
-    planner = QueryPlanner(scan.options, schema, is_projection, pushdown=pushdown)
-    try:
-        return _plan(scan, planner)
-    except PbioError as error:
-        needed = schema if planner.pushdown is None else planner.pushdown.needed(schema)
-        if error.code in ("PBIO_INCOMPATIBLE_TYPE", "PBIO_REJECTED") and not is_projection and needed != schema:
-            # The whole table has no answer, for example because of the units of a column that the query leaves out.
-            return scan_to_plan(scan, needed, is_projection=False, pushdown=pushdown)
-        if error.code != "PBIO_UNFILLED" or scan.is_whole:
-            raise
-        scan = scan.walked()  # expensive, but it may find a format that fills the column
-        return _plan(
-            scan, QueryPlanner(scan.options, schema, is_projection, is_open=not scan.is_whole, pushdown=pushdown)
-        )
-
-
-def _plan(scan: FileScan, planner: QueryPlanner) -> ReadPlan:
-    size = sum(file.size for file in scan.files)
-    counts = scan.counts if scan.is_whole else None
-    return planner.plan(InputSummary(scan.formats, scan.described, size, counts), folder_names(scan.files))
 
 
 def open_split(split: Split) -> AbstractContextManager[BinaryIO]:

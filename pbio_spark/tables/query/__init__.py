@@ -1,8 +1,5 @@
-"""What a query wants from the available formats.
+"""What the options of a query ask for.
 
-naming    the name of a record type in options -> a format of that type
-request   options -> a request for MaxMatch
-schema    formats -> the wanted ones, and their columns
-plan      the plan of reading
-unfilled  columns that nothing fills, and useless names and programs
+request  options -> a `ReadRequest` and a `Catalogue`
+schema   the formats of the input -> the wanted ones, and their columns
 """

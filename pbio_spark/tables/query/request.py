@@ -1,249 +1,141 @@
-"""Options on record types and E-code -> `Request` for MaxMatch."""
+"""Options -> the request and the catalogue of a `ReadPlanner`."""
 
 from __future__ import annotations
 
-import logging
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from datetime import UTC, tzinfo
+from typing import Protocol
+from uuid import uuid4
 
 import pyarrow as pa
 
-from ecode.suggest import did_you_mean
-from ecode.types import Record
-from morph import MorphError, Policy, Transform, compile_transform
-from morph.transforms import record_to_meaning
+from morph import Policy
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
-from pbio_spark.formats.arrow.metadata import has_notes
-from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.formats.merge import merge
-from pbio_spark.options.options import Options
-from pbio_spark.reading.resolve import Request, records_to_targets
-from pbio_spark.tables.query.naming import (
-    find_format,
-    find_formats,
-    is_known,
-    known_formats,
-    record_to_known,
-    refuse_name,
-)
-
-log = logging.getLogger("pbio_spark.source")
-
-
-def is_request(options: Options) -> bool:
-    """Whether options request more than columns."""
-    return bool(options.reader_format or options.transforms or options.filter or options.transform)
+from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
+from pbio_spark.formats.arrow.schema import Presentation
+from pbio_spark.formats.store import FormatStore
+from pbio_spark.kafka.stores import open_store
+from pbio_spark.options.options import Options, declared_formats
+from pbio_spark.pushdown.binding import bound
+from pbio_spark.pushdown.predicates import Predicate, all_of
+from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.reading.plan import CORRUPT_TYPE, METADATA_TYPE
+from pbio_spark.reading.request import BatchLimits, ErrorPolicy, ReadRequest, Selection
 
 
 def options_to_request(
     options: Options,
-    columns: pa.Schema | None,
-    formats: Sequence[Format],
+    schema: pa.Schema,
     *,
-    is_stream: bool = False,
-    channel: Record | None = None,
-    described: Sequence[Format] = (),
-) -> Request | None:
-    """The request of a reader to MaxMatch.
+    is_projection: bool,
+    pushdown: Pushdown | None = None,
+    folders: Sequence[str] = (),
+    metadata_type: pa.StructType = METADATA_TYPE,
+) -> ReadRequest:
+    """What options ask for.
 
     Args:
-        columns: of records, if the user named them; they are then a projection.
-        formats: known ones. Programs without a `readerFormat` are written for their union; in streams a filter is
-            written for `columns`, and a transform needs a `readerFormat`.
-        channel: the type of the channel that the records come from: it is the wanted type if neither `readerFormat` nor
-            columns give one, and programs are written for it. Unknown formats may appear.
-        described: all formats that options may name, including those without records or excluded by `formatName`.
+        schema: the columns of the table, special ones included.
+        is_projection: whether the user named them.
+        pushdown: what the query needs of them, besides the option `predicate`; None for everything.
+        folders: the names of the `k=v` folders of the files.
+        metadata_type: the possible parts of the metadata column.
 
-    Raises PBIO_NO_SCHEMA, PBIO_BAD_OPTION, and what `reader_types`, `own_transforms` and `merge` raise.
+    Raises PBIO_INCOMPATIBLE_TYPE if a special column has a wrong type, and what `options_to_pushdown` raises.
     """
-    carries = channel is not None or any(map(carries_transforms, formats))
-    for said in options.reader_format if is_stream else ():
-        if isinstance(said, str):
-            refuse_name(said, options)
-    targets = reader_types(options, formats, described)
-    if options.transform is not None:
-        _check_types_of_transform(columns, targets, channel, is_stream=is_stream)
-    if channel is not None and not targets and (columns is None or options.filter or options.transform):
-        targets = ((channel.name, channel),)
-    if not (is_request(options) or targets or (columns is not None and (carries or has_notes(columns)))):
-        return None
-    if not is_stream:
-        _check_weights(options, [*(record for _, record in targets), *(form.record for form in formats)])
-    wanted = None
-    if columns is not None:
-        # A program can fill a structure in place, but cannot make a pointer to one.
-        wanted = arrow_to_record(_in_place(columns) if options.transform is not None else columns, "columns")
-    typed = None
-    if not targets and (options.filter or options.transform) and formats and not is_stream:
-        typed = merge([form.record for form in formats])
-    transforms, named = own_transforms(
-        options, formats, described, [record for _, record in targets], is_stream=is_stream
-    )
-    return Request(
-        targets,
-        wanted,
-        typed,
-        _policy(options, is_channel=channel is not None),
-        transforms,
-        options.filter or None,
-        options.transform or None,
+    pushdown = options_to_pushdown(options, schema, pushdown)
+    selection = _options_to_selection(options, schema, folders, metadata_type)
+    is_union = options.merge_schema and not (is_projection or options.reader_format)
+    is_tail_error = options.truncated_tail in (None, "error")
+    return ReadRequest(
+        selection=replace(selection, query=uuid4().hex) if is_union else selection,
+        is_projection=is_projection,
+        reader_types=options.reader_format,
+        policy=Policy(options.diff_threshold, options.mismatch_threshold, tuple(options.field_weights.items())),
+        transforms=options.transforms,
+        filter=options.filter or None,
+        transform=options.transform or None,
+        pushdown=pushdown,
         on_reject=options.on_reject,
-        described=named,
+        on_unfilled=options.on_unfilled,
+        errors=ErrorPolicy(
+            options.mode, "error" if is_tail_error else "ignore", options.ignore_corrupt_files, options.resync
+        ),
+        limits=BatchLimits(options.records_per_batch, options.max_batch_bytes),
     )
 
 
-def _policy(options: Options, *, is_channel: bool) -> Policy:
-    """On a channel names do not matter, and all that it took reaches its own type."""
-    return Policy(
-        options.diff_threshold,
-        options.mismatch_threshold,
-        tuple(options.field_weights.items()),
-        same_name=not is_channel,
-        unwritten_is_missing=not is_channel or bool(options.reader_format),
+def options_to_catalogue(options: Options, formats: Iterable[Format] = ()) -> Catalogue:
+    """A catalogue of some formats, with those of `cHeader` and `formatStore`. Raises what `open_store` raises."""
+    return Catalogue(formats, store_of(options), declared_formats(options))
+
+
+def store_of(options: Options) -> FormatStore | None:
+    """The format store that options name, if any. Raises what `open_store` raises."""
+    if options.format_store is None:
+        return None
+    return open_store(options.format_store, options.kafka, options.format_wait)
+
+
+def presentation_of(options: Options) -> Presentation:
+    return Presentation(
+        options.char_arrays_as, options.unsigned_long_as, options.encoding, options.recursive_field_max_depth
     )
 
 
-def _check_types_of_transform(
-    columns: pa.Schema | None, targets: Sequence[object], channel: Record | None, *, is_stream: bool
-) -> None:
-    """Check that a transform has a known source and target type."""
-    if columns is None:
-        raise PbioError(
-            "PBIO_NO_SCHEMA",
-            "the option transform makes columns, but no schema names them",
-            hint="name them with .schema(...)",
-        )
-    if is_stream and not targets and channel is None:
-        raise PbioError(
-            "PBIO_BAD_OPTION",
-            "a stream's transform needs a fixed input type, since later versions are not known yet",
-            hint="name the type of its `input` with readerFormat",
-        )
+class PredicateOptions(Protocol):
+    """The options that select rows."""
+
+    @property
+    def predicate(self) -> Predicate | None: ...
+    @property
+    def time_zone(self) -> tzinfo | None: ...
 
 
-def _check_weights(options: Options, types: Sequence[Record]) -> None:
-    """Raise PBIO_BAD_OPTION for the weight of an unknown field."""
-    names = list(dict.fromkeys(field.name for record in types for field in record.fields))
-    for path in options.field_weights if types else ():
-        if path not in names and path.partition(".")[0] not in names:
-            raise PbioError(
-                "PBIO_BAD_OPTION",
-                f"option 'fieldWeights' names a field {path!r}, which no type has",
-                hint=did_you_mean(path, names),
-            )
+def options_to_pushdown(options: PredicateOptions, table: pa.Schema, asked: Pushdown | None) -> Pushdown | None:
+    """What a query needs of a table, with the option `predicate`; None for all of it. Raises what `bound` raises."""
+    pushdown = asked or Pushdown(table)
+    if options.predicate is not None:
+        own = bound(options.predicate, table, options.time_zone or UTC)
+        pushdown = replace(pushdown, predicate=all_of([own, pushdown.predicate]))
+    return None if pushdown == Pushdown(table) else pushdown
 
 
-def _in_place(schema: pa.Schema) -> pa.Schema:
-    """The columns, with all structures not null."""
-
-    def field(of: pa.Field) -> pa.Field:
-        return of.with_type(type_(of.type)).with_nullable(of.nullable and not pa.types.is_struct(of.type))
-
-    def type_(of: pa.DataType) -> pa.DataType:
-        if pa.types.is_struct(of):
-            return pa.struct([field(part) for part in of])
-        if pa.types.is_map(of):
-            return pa.map_(field(of.key_field), field(of.item_field))
-        return pa.list_(field(of.value_field)) if pa.types.is_list(of) else of
-
-    return pa.schema([field(column) for column in schema])
-
-
-def reader_types(
-    options: Options, formats: Sequence[Format], described: Sequence[Format] = ()
-) -> tuple[tuple[str, Record], ...]:
-    """The record types that `readerFormat` names, each under its name, made unique. Raises PBIO_UNKNOWN_FORMAT."""
-    return records_to_targets(
-        said if isinstance(said, Record) else find_format(said, options, formats, described).record
-        for said in options.reader_format
+def _options_to_selection(
+    options: Options, schema: pa.Schema, folders: Sequence[str], metadata_type: pa.StructType
+) -> Selection:
+    corrupt, metadata = options.column_name_of_corrupt_record, options.metadata_column
+    check_special(schema, corrupt, CORRUPT_TYPE, "columnNameOfCorruptRecord")
+    check_special(schema, metadata, metadata_type, "metadataColumn")
+    by_folded = {name.lower(): name for name in schema.names}
+    return Selection(
+        schema=schema,
+        presentation=presentation_of(options),
+        aliases=options.field_aliases,
+        defaults=options.defaults,
+        names=options.format_name,
+        ids=options.format_id,
+        corrupt_column=corrupt if corrupt in schema.names else None,
+        metadata_column=metadata if metadata in schema.names else None,
+        partition_columns=tuple(by_folded[name.lower()] for name in folders if name.lower() in by_folded),
     )
 
 
-def union_of_targets(options: Options, formats: Sequence[Format], described: Sequence[Format] = ()) -> Record | None:
-    """The record type with the fields of all targets; None without targets."""
-    types = [record for _, record in reader_types(options, formats, described)]
-    return merge(types) if types else None
-
-
-def own_transforms(
-    options: Options,
-    formats: Sequence[Format],
-    described: Sequence[Format],
-    targets: Sequence[Record],
-    *,
-    is_stream: bool,
-) -> tuple[tuple[Transform, ...], tuple[Format, ...]]:
-    """The transforms of the options, and formats of the record types that they name.
-
-    Args:
-        formats, described: see `options_to_request`.
-        targets: wanted types, which need not be in any file.
-        is_stream: records of a transform's source type may appear later; it is left out until then.
-
-    Raises PBIO_UNKNOWN_FORMAT, PBIO_BAD_TYPE; PBIO_BAD_PROGRAM for a transform that does not compile, keeps state, or
-    leads from a record type to itself; PBIO_BAD_OPTION for two between the same types, or one without a source.
-    """
-    known = known_formats(options, formats, described)
-    wanted = [record_to_known(record, known) for record in targets]
-    made: dict[tuple[Record, Record], Transform] = {}
-    named: list[Format] = []
-    for said, to, program in options.transforms:
-        if not said:
-            raise PbioError(
-                "PBIO_BAD_OPTION",
-                f"a transform of the option 'transforms', to {to!r}, lacks its `from`",
-                hint='add the type or format that the program reads: {"from": ..., "to": ..., "code": ...}',
-            )
-        try:
-            if is_stream:
-                refuse_name(said, options)
-                refuse_name(to, options, [record.name for record in targets])
-            if is_stream and not is_known(said, options, formats, described):
-                log.info("the transform from %r to %r waits for records of its type", said, to)
-                continue
-            news = find_formats(said, options, formats, described, alike=True)
-            # The reader's own name takes precedence.
-            own = [form for form in wanted if form.name == to]
-            old = own[0] if len(own) == 1 else find_format(to, options, formats, described, wanted)
-        except PbioError as error:
-            raise PbioError(
-                error.code, error.reason, field=f"transforms, from {said!r} to {to!r}", hint=error.hint or ""
-            ) from None
-        for new in news:
-            transform = Transform(new.id.hex(), old.id.hex(), program, is_own=True)
-            _check_transform(transform, new.record, old.record, f"from {said!r} to {to!r}")
-            ends = record_to_meaning(new.record), record_to_meaning(old.record)
-            if made.setdefault(ends, transform).ecode != program:
-                raise PbioError(
-                    "PBIO_BAD_OPTION",
-                    f"option 'transforms' has two programs from {said!r} to {to!r}",
-                    hint="leave one of them out",
-                )
-        named += [*news, old]
-    return tuple(made.values()), tuple(dict.fromkeys(named))
-
-
-def _check_transform(transform: Transform, new: Record, old: Record, what: str) -> None:
-    """Raise PBIO_BAD_PROGRAM for a user's transform that is useless."""
-    if record_to_meaning(new) == record_to_meaning(old):
+def check_special(schema: pa.Schema, name: str | None, type_: pa.StructType, option: str) -> None:
+    """Check that a special column has its type, or is a structure of some of its parts."""
+    if name is None or name not in schema.names:
+        return
+    asked = schema.field(name).type
+    known = {part.name: part.type for part in type_}
+    is_part = pa.types.is_struct(asked) and all(known.get(part.name) == part.type for part in asked)
+    if not (is_part or (type_ is CORRUPT_TYPE and pa.types.is_binary(asked))):
         raise PbioError(
-            "PBIO_BAD_PROGRAM",
-            f"the transform {what} leads from a record type to itself: no record ever needs it",
-            hint="`from` is the type that records have, `to` the one that they become; name versions as "
-            f"{new.name}@1, or types as JSON",
-        )
-    try:
-        program = compile_transform(transform.ecode, new, old, is_own=True)
-    except MorphError as error:
-        raise PbioError(
-            "PBIO_BAD_PROGRAM",
-            f"the transform {what} {error.reason.removeprefix('the transform ')}",
-            hint=error.hint,
-        ) from error
-    if program.statics:
-        raise PbioError(
-            "PBIO_BAD_PROGRAM",
-            f"the transform {what} keeps state ({', '.join(program.statics)}), but the records of a read have no order",
-            hint="keep state in Spark",
+            "PBIO_INCOMPATIBLE_TYPE",
+            f"the column of the option {option} cannot be {asked}",
+            field=f"$.{name}",
+            hint=f"it is {arrow_to_ddl(pa.schema([pa.field(name, type_)]))}, or some parts of that"
+            + (", or BINARY for the bytes alone" if type_ is CORRUPT_TYPE else ""),
         )

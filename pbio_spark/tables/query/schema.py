@@ -12,11 +12,12 @@ from ecode.suggest import did_you_mean
 from ecode.types import Record, Struct
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
+from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.merge import merge
 from pbio_spark.options.options import Options, declared_formats
 from pbio_spark.reading.names import renamed
-from pbio_spark.tables.query.request import union_of_targets
+from pbio_spark.reading.plan import CORRUPT_TYPE
+from pbio_spark.tables.query.request import options_to_catalogue, presentation_of
 from pbio_spark.wire.hints.sidecar import FileIndex
 
 log = logging.getLogger("pbio_spark.source")
@@ -102,8 +103,9 @@ def infer_schema(formats: Sequence[Format], options: Options, described: Sequenc
             "there is no file, or no file has a format",
             hint="check the path; or name the columns with .schema(...)",
         )
-    union = union_of_targets(options, formats, described)
-    if union is None:
+    if options.reader_format:
+        union = merge(options_to_catalogue(options, (*described, *formats)).find_types(options.reader_format, formats))
+    else:
         union = merge([f.record for f in formats]) if options.merge_schema else formats[-1].record
         if any(form.record != formats[0].record for form in formats):
             union = _without_defaults(union)
@@ -114,12 +116,6 @@ def _without_defaults(record: Record) -> Record:
     """In a union, a field that a version lacks is null, also if the inferred columns are given as a schema."""
     plain = ([replace(f, notes=replace(f.notes, default=None)) for f in struct.fields] for struct in record.structs)
     return Record(tuple(Struct(s.name, tuple(fields)) for s, fields in zip(record.structs, plain, strict=True)))
-
-
-def presentation_of(options: Options) -> Presentation:
-    return Presentation(
-        options.char_arrays_as, options.unsigned_long_as, options.encoding, options.recursive_field_max_depth
-    )
 
 
 def check_names(schema: pa.Schema) -> None:
@@ -148,3 +144,26 @@ def _children(arrow: pa.DataType) -> Iterable[pa.Field]:
     while pa.types.is_list(arrow):
         arrow = arrow.value_type
     return list(arrow) if pa.types.is_struct(arrow) else ()
+
+
+def with_special_columns(columns: Iterable[pa.Field], options: Options, metadata_type: pa.StructType) -> pa.Schema:
+    """The schema of columns, with those that options request. Raises what `check_names` raises."""
+    columns = list(columns)
+    if options.mode == "PERMISSIVE":
+        columns.append(pa.field(options.column_name_of_corrupt_record, CORRUPT_TYPE))
+    if options.metadata_column is not None:
+        columns.append(pa.field(options.metadata_column, metadata_type))
+    schema = pa.schema(columns)
+    special = {
+        options.metadata_column: "metadataColumn",
+        options.column_name_of_corrupt_record: "columnNameOfCorruptRecord",
+    }
+    try:
+        check_names(schema)
+    except PbioError as error:
+        options_named = [option for name, option in special.items() if f"$.{name}" == error.field]
+        if options_named:
+            error.reason = f"the column of the option {options_named[0]} has the same name as another, ignoring case"
+            error.hint = f"give another name with {options_named[0]}"
+        raise
+    return schema

@@ -25,7 +25,7 @@ from pbio_spark.options.parse import locations_of
 from pbio_spark.storage.errors import into_what_is_there, translated
 from pbio_spark.storage.files import open_to_write
 from pbio_spark.storage.locations import is_local, locate
-from pbio_spark.tables.query.naming import store_of
+from pbio_spark.tables.query.request import store_of
 from pbio_spark.tables.write.write_format import formats_to_write
 from pbio_spark.values.frames import as_batches
 from pbio_spark.values.objects import as_mapping, of_ctypes

@@ -19,7 +19,7 @@ from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import AZURE, like, locate
 from pbio_spark.tables.files.indexing import index_files, paths_to_formats
 from pbio_spark.tables.files.listing import ListedFile, list_files
-from pbio_spark.tables.query.naming import find_format, store_of
+from pbio_spark.tables.query.request import options_to_catalogue, store_of
 from pbio_spark.tables.query.schema import check_names, formats_with_records, infer_schema
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ def formats_to_write(options: Options, schema: pa.Schema, target: str | None) ->
     form = record_to_format(columns_to_record(schema, name_of(options), nulls_of(options)), machine_of(options))
     priors: list[Format] = []
     for _, prior, program in options.transforms:
-        priors.append(find_format(prior, options, ()))
+        priors.append(options_to_catalogue(options).find(prior))
         form = evolve(priors[-1], form, program)
     return (form, *priors)
 
@@ -157,7 +157,7 @@ def _find(options: Options, said: str, target: str | None) -> tuple[Format, tupl
         stored = tuple(store_of(options) or ())
         there = paths_to_formats((target,)) if target is not None and _is_there(target) else ()
         known = tuple(dict.fromkeys((*stored, *there)))
-        return find_format(said, options, known), known
+        return options_to_catalogue(options, known).find(said, known), known
     path, which = split_choice(said, _is_there)
     path = like(path, said)
     if not _is_there(path):

@@ -24,7 +24,8 @@ from pbio_spark.formats.store import MemoryStore
 from pbio_spark.reading.compile import compile_converter
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import CORRUPT_TYPE, METADATA_TYPE, FilePart, ReadPlan
-from pbio_spark.reading.resolve import Request, find_route
+from pbio_spark.reading.request import BoundRequest
+from pbio_spark.reading.resolve import find_route
 from pbio_spark.wire import FileWriter
 from tests.plans import changed, plan_of
 
@@ -74,7 +75,7 @@ def rows(plan: ReadPlan, data: bytes) -> list[dict[str, Any]]:
 
 def reading(target: Record, formats: tuple[Format, ...], **request: Any) -> ReadPlan:
     request = {"targets": (("mine", target),), "policy": Policy(mismatch_threshold=1.0)} | request
-    return plan_of(record_to_arrow(target), store=MemoryStore(formats), request=Request(**request))
+    return plan_of(record_to_arrow(target), store=MemoryStore(formats), request=BoundRequest(**request))
 
 
 @pytest.mark.parametrize("machine", ["le64", "be64", "be32", "le32"])
@@ -119,11 +120,11 @@ def test_a_filter_is_typed_against_the_target() -> None:
 def test_formats_of_one_request_have_one_filter() -> None:
     first, second = Format.of(REV1, "le64"), Format.of(REV1, "be64")
 
-    def filters(request: Request, *formats: Format) -> list[Any]:
+    def filters(request: BoundRequest, *formats: Format) -> list[Any]:
         routes = [find_route(form, request, (), None) for form in formats]
         return [route.filter for route in routes if isinstance(route, RecordRoute)]
 
-    many = Request(input_type=REV1, filter="{ return input.n > 5; }")
+    many = BoundRequest(input_type=REV1, filter="{ return input.n > 5; }")
     few = replace(many, filter="{ return input.n > 50; }")
     a, b, c, d = *filters(many, first, second), *filters(few, first, second)
     assert (a is b, c is d, a is c) == (True, True, False)
@@ -165,7 +166,7 @@ def test_what_a_carried_transform_returns_drops_nothing(end: str) -> None:
 def test_a_schema_alone_takes_what_it_can_and_loses_no_row() -> None:
     formats = generations("be32")
     schema = pa.schema([("total", pa.float64()), ("at", pa.int64())])
-    request = Request(columns=arrow_to_record(schema, "wanted"))
+    request = BoundRequest(columns=arrow_to_record(schema, "wanted"))
     plan = plan_of(schema, store=MemoryStore(formats), request=request)
     found = rows(plan, content(formats))
     assert found[:2] == [{"total": 4.0, "at": None}, {"total": 3.0, "at": None}]
@@ -176,7 +177,9 @@ def test_without_a_target_programs_see_the_record_as_it_came() -> None:
     formats = generations("be32")
     union = merge([form.record for form in formats])
     schema = pa.schema([("total", pa.float64()), ("host", pa.string())])
-    request = Request(columns=arrow_to_record(schema, "wanted"), input_type=union, filter="{ return input.at == 99; }")
+    request = BoundRequest(
+        columns=arrow_to_record(schema, "wanted"), input_type=union, filter="{ return input.at == 99; }"
+    )
     plan = plan_of(schema, formats=formats, request=request)
     values = [VALUES[0], VALUES[1], VALUES[2] | {"at": 1}, VALUES[2], VALUES[2] | {"machine": "d"}]
     data = content((formats[0], formats[1], *[formats[2]] * 3), values)
@@ -190,7 +193,7 @@ def test_without_a_target_programs_see_the_record_as_it_came() -> None:
     make = (
         "{ output.host = present(input.host) ? input.host : input.machine; output.n = input.n; return input.at != 1; }"
     )
-    request = Request(columns=arrow_to_record(made, "made"), input_type=union, transform=make)
+    request = BoundRequest(columns=arrow_to_record(made, "made"), input_type=union, transform=make)
     assert rows(plan_of(made, formats=formats, request=request), data) == [
         {"host": "a", "n": 0},
         {"host": "b", "n": 2},

@@ -47,7 +47,7 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.reading.compile import compile_converter
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import FilePart, ReadPlan
-from pbio_spark.reading.resolve import Request
+from pbio_spark.reading.request import BoundRequest, ProgramContext
 from pbio_spark.wire import FileWriter
 from tests.plans import plan_of
 
@@ -56,19 +56,19 @@ OUT = record("out", [Field("n", INT64), Field("sum", INT64), Field("text", STRIN
 STATE = record("state", [Field("n", INT64), Field("sum", INT64), Field("last", Array(INT64, (2,)))])
 COUNT = "state.n += 1; state.sum += input.x; state.last[state.n & 1] = input.x;"
 FORMS = tuple(record_to_format(EVENT, machine) for machine in ("le64", "be32"))
-FILTER = Request((("event", EVENT),), filter=f"{{ {COUNT} return state.n % 3 == 0; }}", state=STATE, ordered=True)
-BOTH = Request(
+ORDERED = ProgramContext(state=STATE, ordered=True)
+FILTER = BoundRequest((("event", EVENT),), filter=f"{{ {COUNT} return state.n % 3 == 0; }}", context=ORDERED)
+BOTH = BoundRequest(
     (("event", EVENT),),
     columns=OUT,
     filter="{ static int n; n += 1; state.n += 1; return input.x != 3; }",
     transform="""{ static int n = 100; n += 1; state.sum += input.x; output.n = n; output.sum = state.sum;
         output.text = input.s; if (input.x == 7) state.last[input.x] = 1; }""",
-    state=STATE,
-    ordered=True,
+    context=ORDERED,
 )
 
 
-def plan(request: Request, forms: tuple[Format, ...] = FORMS[:1], **more: Any) -> ReadPlan:
+def plan(request: BoundRequest, forms: tuple[Format, ...] = FORMS[:1], **more: Any) -> ReadPlan:
     schema = pa.schema([]) if request.transform is None else record_to_arrow(OUT)
     schema = schema.append(pa.field("_place", pa.struct([("ordinal", pa.int64())])))
     made = plan_of(schema, request=request, metadata_column="_place", mode="DROPMALFORMED", **more)
@@ -87,7 +87,7 @@ def content(events: list[dict[str, Any]], forms: list[Format]) -> bytes:
     return file.getvalue()
 
 
-def expected(request: Request, events: list[dict[str, Any]]) -> list[tuple[list[int], dict[str, Any]]]:
+def expected(request: BoundRequest, events: list[dict[str, Any]]) -> list[tuple[list[int], dict[str, Any]]]:
     """For each event the ordinals that came of it, and the state afterwards, by the interpreter."""
     params = [ecode.Param("input", EVENT), ecode.Param("state", STATE, ecode.Mode.STATE)]
     row = [ecode.compile(request.filter or "", params)]
@@ -107,7 +107,7 @@ def expected(request: Request, events: list[dict[str, Any]]) -> list[tuple[list[
 @pytest.mark.parametrize("request_", [FILTER, BOTH], ids=["filter", "both"])
 @pytest.mark.parametrize("most_bytes", [1 << 20, 2000, 300])
 @pytest.mark.parametrize("count", [1, 2])
-def test_each_record_changes_the_state_once_and_in_order(request_: Request, most_bytes: int, count: int) -> None:
+def test_each_record_changes_the_state_once_and_in_order(request_: BoundRequest, most_bytes: int, count: int) -> None:
     """Also where batches end early because the output is large, and where records of two formats alternate."""
     random = Random(most_bytes + count)
     events = [{"x": random.choice([1, 3, 5, 7, 11]), "s": "s" * random.choice([0, 5, 150])} for _ in range(200)]
@@ -184,10 +184,10 @@ def test_state_resumes_from_a_copy() -> None:
 
 
 def test_a_read_without_order_refuses_state() -> None:
-    hidden = replace(FILTER, state=None, filter="{ static int n; return n++; }")
+    hidden = replace(FILTER, context=ProgramContext(ordered=True), filter="{ static int n; return n++; }")
     for request in (FILTER, BOTH, hidden):
         with pytest.raises(PbioError, match="keeps state"):
-            plan(replace(request, ordered=False))
+            plan(replace(request, context=replace(request.context, ordered=False)))
 
 
 def test_a_state_that_is_not_the_programs_is_an_error() -> None:
@@ -218,7 +218,7 @@ INSIDE = """{ int i; long sum = 0;
 
 
 def test_a_parameter_block_may_be_any_record_and_change_without_compiling(monkeypatch: pytest.MonkeyPatch) -> None:
-    request = Request((("event", EVENT),), filter=INSIDE, parameters=BLOCK)
+    request = BoundRequest((("event", EVENT),), filter=INSIDE, context=ProgramContext(parameters=BLOCK))
     events = [{"x": n, "s": s} for n in range(6) for s in (None, "a", "abc")]
     data = content(events, [FORMS[0]] * len(events))
     compiled = plan(request)
@@ -247,7 +247,9 @@ def test_a_parameter_block_may_be_any_record_and_change_without_compiling(monkey
     [{"bounds": 1.0}, {"bounds": [1], "count": 2}, {"nme": "x"}, {"box": {"lo": 0.5}}, {"name": 5}, {"grid": [[1, 2]]}],
 )
 def test_a_parameter_of_another_type_is_an_error(block: dict[str, Any]) -> None:
-    (converter,) = plan(Request((("event", EVENT),), filter=INSIDE, parameters=BLOCK)).converters.values()
+    (converter,) = plan(
+        BoundRequest((("event", EVENT),), filter=INSIDE, context=ProgramContext(parameters=BLOCK))
+    ).converters.values()
     with pytest.raises(ecode.ParameterError, match="param"):
         with_parameters(converter, block)  # type: ignore[arg-type]
 
@@ -271,7 +273,7 @@ def test_a_transform_may_begin_with_a_copy_of_the_whole_record() -> None:
     schema = record_to_arrow(made)
     for machine in ("le64", "be32"):
         data = content([{name: value for name, (_, value) in fields.items()}], [record_to_format(made, machine)])
-        request = Request((("event", made),), columns=made, transform="{ output = input; output.x += 1; }")
+        request = BoundRequest((("event", made),), columns=made, transform="{ output = input; output.x += 1; }")
         given = [plan_of(schema), plan_of(schema, request=request)]
         (plain,), (copied,) = (
             [row for batch in read_batches(one, FilePart("a"), io.BytesIO(data)) for row in batch.to_pylist()]
@@ -282,7 +284,9 @@ def test_a_transform_may_begin_with_a_copy_of_the_whole_record() -> None:
 
 def test_services_are_granted_and_sampled_ones_come_with_the_batch() -> None:
     load = ecode.service("double load()", lambda: 0.0, is_sampled=True)
-    request = Request((("event", EVENT),), filter="{ return load() * 10 > input.x; }", functions=(load,))
+    request = BoundRequest(
+        (("event", EVENT),), filter="{ return load() * 10 > input.x; }", context=ProgramContext(functions=(load,))
+    )
     given = plan(request)
     (converter,) = given.converters.values()
     assert samples_of(converter) == {"load"}  # type: ignore[arg-type]
@@ -294,4 +298,4 @@ def test_services_are_granted_and_sampled_ones_come_with_the_batch() -> None:
     with pytest.raises(ecode.ParameterError, match="'load'"):
         list(read_batches(given, FilePart("a"), io.BytesIO(data)))
     with pytest.raises(PbioError, match="unknown name 'load'"):
-        plan(replace(request, functions=()))
+        plan(replace(request, context=ProgramContext()))

@@ -267,7 +267,7 @@ def test_files_are_compared_whatever_opens_them(divided: Path) -> None:
     last = reader.partitions()[-1]
     REWRITINGS["another of its size"](divided)
     with pytest.raises(PbioError, match=r"\[PBIO_FILE_CHANGED\]"):
-        list(reader.read_task(last.value[0], opener=lambda split: splits.open_split(split)))
+        list(reader.scan.read(last.value[0], opener=lambda split: splits.open_split(split)))
 
 
 @pytest.mark.parametrize("change", REWRITINGS)

@@ -19,8 +19,8 @@ from pbio_spark.formats.record_json import json_to_record, record_to_json
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import parse_options
-from pbio_spark.tables.query.request import options_to_request
 from pbio_spark.wire import FileWriter
+from tests.plans import bind
 from tests.spark.local import load
 
 V1 = json_to_record('{"sensor": {"id": "int64", "temp": "float64", "place": "string"}}')
@@ -179,7 +179,7 @@ def test_a_stream_takes_names_that_last() -> None:
     def made(source: str, target: str, *formats: Format, wanted: str = record_to_json(V2)) -> int:
         options = parse_options({"readerFormat": wanted, "transforms": option(source, target)}, Scope.STREAM)
         columns = pa.schema([("kelvin", pa.float64())])
-        request = options_to_request(options, columns, formats, is_stream=True)
+        request = bind(options, columns, formats, is_stream=True)
         assert request is not None
         return len(request.transforms)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import logging
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +20,8 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record, record_to_json
 from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import parse_options
-from pbio_spark.tables.query.plan import InputSummary, QueryPlanner
+from pbio_spark.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.tables.query.request import options_to_request
 from pbio_spark.wire import FileWriter
 from tests.spark.local import load, plan
 
@@ -266,10 +268,9 @@ def test_planning_looks_further_before_it_refuses(tmp_path: Path, caplog: pytest
 def test_a_stream_warns_once_for_more_may_come(caplog: pytest.LogCaptureFixture) -> None:
     form, schema = record_to_format(V1), pa.schema([("tmep", pa.float64())])
 
-    def planner(**options: str) -> QueryPlanner:
-        return QueryPlanner(
-            parse_options(options, Scope.STREAM), schema, is_projection=True, is_stream=True, is_open=True
-        )
+    def planner(**options: str) -> ReadPlanner:
+        request = options_to_request(parse_options(options, Scope.STREAM), schema, is_projection=True)
+        return ReadPlanner(replace(request, is_stream=True, is_open=True))
 
     stream = planner()
     stream.plan(InputSummary([form], [form]))

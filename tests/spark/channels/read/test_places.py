@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
-from pbio_spark.tables.channels.plan import pack
+from pbio_spark.tables.channels.tasks import pack
 from tests.channels.spaces import COUNT
 from tests.spark.channels.query import columns
 from tests.spark.channels.read.test_read import ALL, NOW, filled, numbers, refusal
@@ -30,9 +30,9 @@ def space(space: ChannelSpace) -> ChannelSpace:
 
 
 def test_small_groups_are_read_in_one_go_by_one_task(space: ChannelSpace) -> None:
-    assert [len(part.value[0].stretches) for part in plan(space.root, channel="counts").partitions()] == [3]
+    assert [len(part.value[0].ranges) for part in plan(space.root, channel="counts").partitions()] == [3]
     space.compact()
-    assert [len(part.value[0].stretches) for part in plan(space.root, channel="counts").partitions()] == [1]
+    assert [len(part.value[0].ranges) for part in plan(space.root, channel="counts").partitions()] == [1]
     assert numbers(space) == ALL
     assert load(space.root, channels="counts,readings", startingOffsets="5.0.1")[0]["n"] == 11
 
@@ -46,7 +46,7 @@ def test_groups_are_packed_in_the_order_of_the_log(space: ChannelSpace) -> None:
 
 def test_with_a_filter_a_task_reads_more(space: ChannelSpace, monkeypatch: pytest.MonkeyPatch) -> None:
     space.compact()
-    monkeypatch.setattr("pbio_spark.tables.channels.plan.PARTITION_BYTES", 150)
+    monkeypatch.setattr("pbio_spark.tables.channels.tasks.PARTITION_BYTES", 150)
     assert len(plan(space.root, channel="counts").partitions()) > 1
     keeps_all = "{ return 1; }"
     assert len(plan(space.root, channel="counts", filter=keeps_all).partitions()) == 1

@@ -31,7 +31,7 @@ def test_what_is_skipped_takes_no_task(counts: ChannelSpace, caplog: pytest.LogC
     caplog.set_level(logging.INFO, "pbio_spark.channels")
     options = {"channel": "counts", "maxPartitionBytes": 2_000, "filter": FILTER}
     (partition,) = plan(counts.root, **options).partitions()
-    ((_, stretch),) = partition.value[0].stretches
+    ((_, stretch),) = partition.value[0].ranges
     assert stretch.version == counts.history.catch_up().version
     assert (stretch.runs["stop"] - stretch.runs["first"]).sum() < 40
     assert "the filter skips 9" in caplog.text

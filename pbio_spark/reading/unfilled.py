@@ -8,22 +8,23 @@ error only if it looks like a mistake. What only some formats lack is a warning,
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NoReturn
 
 from ecode.errors import valid_text
 from ecode.suggest import did_you_mean
 from ecode.types import Record
-from morph import Rejection, edit_script
+from morph import Rejection, Route, edit_script
 from morph.evolution.lineages import labels_of
 from morph.evolution.renames import suspected_renames
 from morph.transforms import record_to_meaning
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
+from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import versions
-from pbio_spark.options.options import Options
+from pbio_spark.formats.merge import merge
 from pbio_spark.reading.column_paths import (
     NAMES_SHOWN,
     converter_to_unfilled,
@@ -35,9 +36,9 @@ from pbio_spark.reading.column_paths import (
     struct_at,
     suggestion,
 )
-from pbio_spark.reading.compile import route_of
-from pbio_spark.reading.plan import ReadPlan, Selection
-from pbio_spark.tables.query.schema import infer_schema
+from pbio_spark.reading.names import renamed
+from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.reading.request import ReadRequest, Selection
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -47,13 +48,13 @@ class Unfilled:
     """Reports what a query cannot fill, each once.
 
     Attributes:
-        is_projection: the user named the columns.
+        hops_of: finds the transforms on the route of a format.
         is_open: unknown formats may appear, and fill what known ones do not.
         told: warnings already given.
     """
 
-    options: Options
-    is_projection: bool
+    request: ReadRequest
+    hops_of: Callable[[ReadPlan, Format], Route]
     is_open: bool = False
     told: set[str] = field(default_factory=set)
 
@@ -75,12 +76,12 @@ class Unfilled:
 
         Raises PBIO_UNFILLED.
         """
-        if self.options.on_unfilled == "ignore":
+        if self.request.on_unfilled == "ignore":
             return
         self._check_names(plans, [form for _, form in pairs])
         if has_all:
             self._check_programs(pairs)  # an unused program may be why a column is empty
-        if self.is_projection or self.options.reader_format:
+        if self.request.is_projection or self.request.reader_types:
             self._check_columns(pairs, counts)
 
     def _check_columns(self, pairs: Sequence[tuple[ReadPlan, Format]], counts: Mapping[bytes, int] | None) -> None:
@@ -103,7 +104,7 @@ class Unfilled:
                         lacking.setdefault(path, [])
                 else:
                     having.add(path)
-        if not (self.is_projection or any(isinstance(said, Record) for said in self.options.reader_format)):
+        if not (self.request.is_projection or any(isinstance(type_, Record) for type_ in self.request.reader_types)):
             having |= lacking.keys()  # naming a type that some format has does not name its fields
         # Nor is a field misspelled that a format has but loses on its route.
         having |= {path for path in lacking if any(_has(form.record, path) for _, form in readers)}
@@ -120,17 +121,20 @@ class Unfilled:
 
     def _are_all_columns(self, readers: Sequence[tuple[Selection, Format]]) -> bool:
         """Whether the columns are just those that formats have, as of a table, whatever columns a query on it uses."""
-        if self.options.reader_format:
+        if self.request.reader_types:
             return False
+        selection = readers[0][0]
         try:
-            found = infer_schema([form for _, form in readers], self.options)
+            union = record_to_arrow(merge([form.record for _, form in readers]), selection.presentation)
         except PbioError:  # formats that cannot be merged: someone chose
             return False
-        return {name.lower() for name in found.names} == {name.lower() for name in readers[0][0].data_schema.names}
+        return set(map(str.lower, renamed(union, selection.aliases).names)) == set(
+            map(str.lower, selection.data_schema.names)
+        )
 
     def _report_never_filled(self, paths: Sequence[str], readers: Sequence[tuple[Selection, Format]]) -> None:
         columns = {path for selection, _ in readers for path in schema_to_paths(selection.data_schema)}
-        described = (one for selection, _ in readers if selection.request for one in selection.request.described)
+        described = (form for selection, _ in readers if selection.request for form in selection.request.described)
         records = [form.record for form in dict.fromkeys((*(form for _, form in readers), *described))]
         mistake = first_mistake(paths, columns, records)
         path = mistake or paths[0]
@@ -141,7 +145,7 @@ class Unfilled:
             f"no record can fill the {what}: no format has such a field, and no transform or default makes one",
             path,
             suggestion(own, known),
-            is_mistake=bool(mistake or self.options.transform),  # no sender fills what the reader's program does not
+            is_mistake=bool(mistake or self.request.transform),  # no sender fills what the reader's program does not
         )
 
     def _report_sometimes_null(
@@ -178,18 +182,18 @@ class Unfilled:
     def _check_names(self, plans: Sequence[ReadPlan], formats: Sequence[Format]) -> None:
         """Report names in `fieldAliases` and `defaults` that match nothing."""
         selections = [plan.selection for plan in plans]
-        paths = list(dict.fromkeys(path for one in selections for path in schema_to_paths(one.data_schema)))
-        targets = [record for one in selections if one.request for _, record in one.request.targets]
+        paths = list(dict.fromkeys(path for selection in selections for path in schema_to_paths(selection.data_schema)))
+        targets = [record for selection in selections if selection.request for _, record in selection.request.targets]
         types = [*(form.record for form in formats), *targets]
-        has_program = bool(self.options.filter or self.options.transform)
-        for path in self.options.defaults:
+        has_program = bool(self.request.filter or self.request.transform)
+        for path in self.request.selection.defaults:
             if path not in paths and not (has_program and any(_has(record, path) for record in types)):
                 if not types and has_program:
                     continue
                 fields = [f.name for record in types for f in record.fields] if has_program else []
                 hint = did_you_mean(path, [*paths, *fields]) or listed(paths)
                 self._fail(f"the option defaults names {path!r}, which is not a column", path, hint)
-        for path, name in self.options.field_aliases.items():
+        for path, name in self.request.selection.aliases.items():
             parent, _, own = path.rpartition(".")
             structs = [struct for record in types if (struct := struct_at(record, parent)) is not None]
             # If all formats have the column under its own name, no alias is needed.
@@ -207,7 +211,7 @@ class Unfilled:
         if request is None or not request.transforms or self.is_open:
             return
         formats = [form for _, form in pairs]
-        used = {hop for plan, form in pairs for hop in route_of(plan, form)}
+        used = {hop for plan, form in pairs for hop in self.hops_of(plan, form)}
         types = {form.id.hex(): form for form in (*request.described, *formats)}
         done = {(hop.ecode, hop.target) for hop in used}
         for transform in request.transforms:
@@ -226,8 +230,8 @@ class Unfilled:
                 )
 
     def _fail(self, reason: str, path: str, hint: str, *, is_mistake: bool = True) -> None:
-        said = self.options.on_unfilled
-        if said == "fail" or (said is None and is_mistake and not self.is_open):
+        action = self.request.on_unfilled
+        if action == "fail" or (action is None and is_mistake and not self.is_open):
             _raise(reason, path, hint)
         self._warn(reason, f"{reason}{f': {hint}' if hint else ''}")
 
@@ -288,8 +292,8 @@ def _why_unused(source: Format, formats: Sequence[Format]) -> str:
     return f"no record has its source type; {near.name} ({near.id.hex()}), the nearest, differs: {differs}"
 
 
-def _changes(said: Record, found: Record) -> list[str]:
-    return [str(edit) for edit in edit_script(said, found).changes]
+def _changes(source: Record, nearest: Record) -> list[str]:
+    return [str(edit) for edit in edit_script(source, nearest).changes]
 
 
 def _is_inside(path: str, lacking: Mapping[str, Collection[Format]], having: Collection[str]) -> bool:
@@ -313,8 +317,8 @@ def _renamed(path: str, form: Format, selection: Selection) -> str | None:
     """What a missing column may be called in a format."""
     targets = [record for _, record in selection.request.targets] if selection.request is not None else []
     for record in targets:
-        if (found := suspected_renames(form.record, record).get(path)) is not None:
-            return found
+        if (name := suspected_renames(form.record, record).get(path)) is not None:
+            return name
     if targets:
         return None
     try:

@@ -1,0 +1,173 @@
+"""`Catalogue`: the formats that a read knows, and the names by which a reader means their record types.
+
+A record type is named by the ID of any of its formats, by its name if unique, by `name@version` as in `pbio lineage`,
+or as JSON. Formats of one record type are equivalent here: naming one means all of them.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
+
+from ecode.errors import valid_text
+from ecode.suggest import did_you_mean
+from ecode.types import NO_NOTES, Record, Struct
+from morph.evolution.lineages import Relative
+from morph.in_place import in_place
+from morph.transforms import record_to_meaning
+from morph.units import Units
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.formats_to_graph import versions
+from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.record_json import json_to_record
+from pbio_spark.formats.store import FormatStore
+
+SHOWN = 8
+"""The most versions that an error lists."""
+
+
+class Catalogue:
+    """The formats that a read has met, with records or without, and the store that may have more.
+
+    Attributes:
+        store: for formats that files do not describe.
+    """
+
+    def __init__(
+        self, formats: Iterable[Format] = (), store: FormatStore | None = None, declared: Iterable[Format] = ()
+    ) -> None:
+        """`declared` are the formats of C headers, which count as read whether or not a file has their records."""
+        self.store = store
+        self._declared = tuple(declared)
+        self._formats = dict.fromkeys((*self._declared, *formats))
+
+    @property
+    def formats(self) -> tuple[Format, ...]:
+        """The formats in the order in which they were met, without those that only the store has."""
+        return tuple(self._formats)
+
+    def add(self, formats: Iterable[Format]) -> None:
+        """Learn formats. Old kinds of ID are not hashes, so a new body replaces an earlier one with the same ID."""
+        new = {form: None for form in formats if form not in self._formats}
+        if ids := {form.id for form in new}:
+            self._formats = {form: None for form in self._formats if form.id not in ids} | new
+
+    def with_stored(self) -> list[Format]:
+        """All formats in the order of `pbio lineage`: those of headers, of the files, and of the store."""
+        return list(dict.fromkeys((*self._formats, *(self.store or ()))))
+
+    def find(self, name: str, read: Iterable[Format] = (), wanted: Iterable[Format] = ()) -> Format:
+        """A format of the named record type. A record type as JSON that no format has gets a new format.
+
+        Args:
+            read: the formats whose records are read; with those of the store, they decide what a name means.
+            wanted: formats of types that only the reader has.
+
+        Raises PBIO_UNKNOWN_FORMAT, PBIO_SEVERAL_FORMATS, and PBIO_BAD_TYPE for JSON that is not a record type.
+        """
+        return self._find(name, read, list(wanted), alike=False)[0]
+
+    def find_types(self, types: Iterable[Record | str], read: Sequence[Format]) -> list[Record]:
+        """Record types, of which some are given by name. Raises what `find` raises."""
+        return [type_ if isinstance(type_, Record) else self.find(type_, read).record for type_ in types]
+
+    def find_alike(self, name: str, read: Iterable[Format]) -> list[Format]:
+        """A format of each record type that programs see as the named one: the types differ in how they write nulls."""
+        return self._find(name, read, [], alike=True)
+
+    def has(self, name: str, read: Iterable[Format]) -> bool:
+        """Whether any format has the named record type. Raises PBIO_BAD_TYPE."""
+        try:
+            return self.find_alike(name, read)[0] in self.with_stored()
+        except PbioError as error:
+            if error.code != "PBIO_UNKNOWN_FORMAT":
+                raise
+            return False
+
+    def check_lasting(self, name: str, lasting: Collection[str] = ()) -> None:
+        """Raise PBIO_BAD_OPTION for a name, unless `lasting`, whose meaning the next file of a stream may change."""
+        is_exact = name.lstrip().startswith("{") or re.fullmatch("(?:[0-9a-fA-F]{2})+", name) is not None
+        if not (is_exact or name in lasting or self.store is not None):
+            raise PbioError(
+                "PBIO_BAD_OPTION",
+                f"{name!r} may mean another record type when the next files of the stream come",
+                hint="name the type by its ID or as JSON, or keep all formats in a formatStore",
+            )
+
+    def _find(self, name: str, read: Iterable[Format], wanted: list[Format], *, alike: bool) -> list[Format]:
+        known = [*self.with_stored(), *wanted]
+        if name.lstrip().startswith("{"):
+            record = json_to_record(name)
+            seen = _seen(record)
+            same = [form for form in known if _seen(form.record) == seen] if alike else []
+            first_of_type = {record_to_meaning(form.record): form for form in reversed(same)}
+            return list(first_of_type.values())[::-1] or [record_to_known(record, known)]
+        if by_id := [form for form in known if name.lower() == form.id.hex()]:
+            return by_id[:1]
+        matches = _versions_called(name, known)
+        if len(matches) > 1:
+            deciding = {form.id.hex() for form in (*self._declared, *read, *(self.store or ()), *wanted)}
+            matches = [match for match in matches if not deciding.isdisjoint((match.key, *match.others))] or matches
+        formats = [next(form for form in known if form.id.hex() == match.key) for match in matches]
+        if len(formats) == 1 or (alike and len({_seen(form.record) for form in formats}) == 1):
+            return formats
+        raise PbioError(
+            "PBIO_SEVERAL_FORMATS",
+            f"{len(matches)} record types are called {name!r}",
+            hint=f"name one by its version or ID, or give it as JSON: {shown_versions(matches)}",
+        )
+
+
+def _versions_called(name: str, known: Sequence[Format]) -> list[Relative]:
+    """The versions with a name, or else with a label such as `sensor@2`. Raises PBIO_UNKNOWN_FORMAT for none."""
+    types = versions(tuple(known))
+    matches = [version for version in types if name in (version.name, valid_text(version.name))]
+    matches = matches or [version for version in types if name in (version.label, valid_text(version.label))]
+    if not matches:
+        near = did_you_mean(name, [text for version in types for text in (version.name, version.label)])
+        raise PbioError(
+            "PBIO_UNKNOWN_FORMAT",
+            f"no file and no store describes a format {name!r}",
+            hint=near or 'describe the record type as JSON, {"name": {"field": "type"}}, or name a formatStore',
+        )
+    return matches
+
+
+def record_to_known(record: Record, known: Sequence[Format]) -> Format:
+    """The first format of a record type, else the first that differs only in notes, else a new one."""
+    meaning, bare = record_to_meaning(record), _bare(record)
+    for form in known:
+        if record_to_meaning(form.record) == meaning:
+            return form
+    units = Units().stated_by(record)
+    fitting = (form for form in reversed(known) if _bare(form.record) == bare and not units.conflict(form.record))
+    alike = {record_to_meaning(form.record): form for form in fitting}
+    return next(iter(alike.values())) if len(alike) == 1 else record_to_format(record, "x86-64")
+
+
+def shown_versions(types: Sequence[Relative]) -> str:
+    """Versions for people, each with the ID of one format."""
+    more = f" and {len(types) - SHOWN} more" if len(types) > SHOWN else ""
+    return ", ".join(f"{version.label} ({version.key})" for version in types[:SHOWN]) + more
+
+
+def _seen(record: Record) -> Record:
+    """A record type as programs see it, with units and logical types, without pointers to numbers and null masks."""
+
+    def seen(struct: Struct) -> Struct:
+        unseen = record.struct(struct.name).null_marks
+        kept = (f for f in struct.fields if f.name not in unseen)
+        return Struct(
+            struct.name,
+            tuple(replace(f, notes=replace(NO_NOTES, logical=f.notes.logical, units=f.notes.units)) for f in kept),
+        )
+
+    return record_to_meaning(Record(tuple(map(seen, in_place(record).structs))))
+
+
+def _bare(record: Record) -> Record:
+    """A record type without notes."""
+    meant = record_to_meaning(record)
+    return Record(tuple(Struct(s.name, tuple(replace(f, notes=NO_NOTES) for f in s.fields)) for s in meant.structs))

@@ -1,0 +1,277 @@
+"""`ReadPlanner`: MaxMatch runs on the driver, and its converters go to the executors.
+
+Every read of records is planned here: files, streams, channels, subscriptions, binary columns and Kafka's values.
+
+1. The formats of the input join the `Catalogue`, and the names in the request are looked up there (`bind`).
+2. Each column gets one unit.
+3. MaxMatch finds the route of each format to the reader's type, through transforms if need be (`resolve`). Without
+   types, programs or transforms there is nothing to match, and fields fill the columns of their names.
+4. Each route is compiled to a converter, which is machine code (`compile`).
+5. Columns that nothing fills are reported, once for a query (`unfilled`).
+6. The plan is pruned to the columns and rows that the query needs.
+
+The result, a `ReadPlan`, pickles with its converters. Spark sends it to the executors, which compile nothing unless a
+task meets a format that planning has not seen (`plan_in_task`).
+
+>>> import pbio_spark as pbio
+>>> old = pbio.Format.of(pbio.parse_record({"Load": {"load": "float64"}}))
+>>> new = pbio.Format.of(pbio.parse_record({"Load": {"user": "float64", "system": "float64"}}))
+>>> new = pbio.evolve(old, new, "{ old.load = new.user + new.system; }")
+>>> planner = ReadPlanner(ReadRequest.of_type(old.record), Catalogue([old]))
+>>> planner.resolve(new).reached == old.record
+True
+>>> list(planner.plan(InputSummary([old, new])).converters) == [old.id, new.id]
+True
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+
+import pyarrow as pa
+
+from morph import Rejection, Route
+from morph.units import NO_UNITS, Units, has_units
+from pbio_spark.columns import AnyConverter, RecordRoute, SharedPlans, schema_to_symbols
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.reading.bind import bind_request
+from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.reading.compile import (
+    compile_converter,
+    plan_to_shared,
+    route_in_plan,
+    with_converters,
+    with_pushdown,
+    with_units,
+)
+from pbio_spark.reading.names import warn_of_new_columns
+from pbio_spark.reading.plan import ReadPlan, rejection_to_error
+from pbio_spark.reading.request import BoundRequest, ReadRequest, Selection
+from pbio_spark.reading.unfilled import Unfilled
+from pbio_spark.reading.walk import walk_kernel
+
+FUSED, FUSED_COLUMN = 1 << 30, 32 << 20
+"""The least bytes of records, and per column, for which fused converters are compiled if not cached. Measured: one
+takes 0.015 s per field to compile, for which the query waits, and then saves 0.1 s per GB (of strings and arrays) to 1
+s per GB (of numbers)."""
+
+
+@dataclass(frozen=True, slots=True)
+class InputSummary:
+    """What is known of the records to read.
+
+    Attributes:
+        formats: those whose records are read.
+        described: further formats that the input describes, which transforms and names may lead to.
+        size: of all records together, in bytes, against which compiling is weighed.
+        counts: how many records each format has, by its ID; None if unknown.
+        units: those that the columns had before, as a stream's offset records them; by default the planner's own.
+        channel: the type of the channel that the records come from.
+        awaits_events: whether events of the channel's type are still to come, so that its fields count as filled.
+    """
+
+    formats: Sequence[Format] = ()
+    described: Iterable[Format] = ()
+    size: int = 0
+    counts: Mapping[bytes, int] | None = None
+    units: Units | None = None
+    channel: Format | None = None
+    awaits_events: bool = False
+
+
+@dataclass(slots=True)
+class _Compiled:
+    """What has been compiled for one input: the plan of all columns, its pruned form, and that of a channel's type."""
+
+    whole: ReadPlan
+    pruned: ReadPlan | None = None
+    of_channel_type: ReadPlan | None = None
+
+
+class ReadPlanner:
+    """Plans one request: once for a batch, again and again for a stream or a subscriber.
+
+    It keeps what it has learned: the formats, their converters, the units of the columns, and the warnings given.
+    """
+
+    def __init__(self, request: ReadRequest, catalogue: Catalogue | None = None) -> None:
+        self.request = request
+        self.catalogue = catalogue or Catalogue()
+        self._units = NO_UNITS
+        self._compiled: dict[Format | None, _Compiled] = {}
+        """By the type of a channel; None stands for all other input."""
+        self._unfilled = Unfilled(request, _find_hops)
+
+    def resolve(self, form: Format, channel: Format | None = None) -> RecordRoute | Rejection:
+        """MaxMatch's answer for one format; nothing is compiled to machine code. Raises what `find_route` raises."""
+        return route_in_plan(self._prepare(InputSummary([form], channel=channel)).whole, form)
+
+    def plan(self, summary: InputSummary) -> ReadPlan:
+        """The plan of reading some records, compiled and checked.
+
+        Raises PBIO_REJECTED, PBIO_UNFILLED, PBIO_BAD_PROGRAM; PBIO_INCOMPATIBLE_TYPE, PBIO_AMBIGUOUS_NAME and
+        PBIO_NAME_COLLISION for impossible columns; and what `bind_request` raises.
+        """
+        return self.plan_together([summary])[0]
+
+    def plan_together(self, summaries: Sequence[InputSummary]) -> list[ReadPlan]:
+        """A plan for each of several channel types, whose rows make one table. Raises what `plan` raises."""
+        for summary in summaries:  # the units of all types come before those of single events
+            self._prepare(summary)
+        compiled = [self._compile(summary) for summary in summaries]
+        self._report_unfilled(summaries)
+        return [self._prune(*pair) for pair in zip(compiled, summaries, strict=True)]
+
+    def find_units(self, summary: InputSummary) -> Units:
+        """The units that the columns have once some records have come; nothing is compiled."""
+        plan = self._prepare(summary).whole
+        has_any = any(has_units(form.record) for form in summary.formats)
+        return (with_units(plan, summary.formats) if has_any else plan).selection.units
+
+    def _prepare(self, summary: InputSummary) -> _Compiled:
+        """Learn the formats of an input and bind the request. Earlier converters stay if their routes cannot change."""
+        request, catalogue, channel = self.request, self.catalogue, summary.channel
+        catalogue.add((*summary.described, *summary.formats))
+        units = self._units if summary.units is None else summary.units
+        compiled = self._compiled.get(channel)
+        if channel is None:
+            plan = self._start_plan(bind_request(request, catalogue, summary.formats, None), units)
+            if compiled is None or not _has_same_routes(compiled.whole, plan):
+                compiled = _Compiled(plan)
+        elif compiled is None:  # the store of a space has every body, so nothing that comes later changes a route
+            bound = bind_request(request, Catalogue([channel], catalogue.store), [channel], channel)
+            compiled = _Compiled(with_units(self._start_plan(bound, units), [channel]))
+            self._units = compiled.whole.selection.units
+        else:
+            compiled.whole = replace(compiled.whole, formats=catalogue.formats)
+        self._compiled[channel] = compiled
+        return compiled
+
+    def _start_plan(self, bound: BoundRequest | None, units: Units) -> ReadPlan:
+        request, catalogue = self.request, self.catalogue
+        selection = replace(request.selection, request=bound, units=units)
+        return ReadPlan(
+            selection, request.errors, request.limits, catalogue.formats, catalogue.store, walk=walk_kernel()
+        )
+
+    def _compile(self, summary: InputSummary) -> _Compiled:
+        compiled = self._compiled[summary.channel]
+        if any(form.id not in compiled.whole.converters for form in summary.formats):
+            size = 0 if self.request.pushdown else summary.size  # only the pruned plan will run
+            compiled.whole = _add_formats(compiled.whole, summary.formats, size, self.request.on_reject == "fail")
+            compiled.pruned = None
+            self._units = self._units.adding(compiled.whole.selection.units.wanted)
+        return compiled
+
+    def _prune(self, compiled: _Compiled, summary: InputSummary) -> ReadPlan:
+        """The plan for tasks: the columns that the query needs, and only the converters of this input's formats."""
+        plan, pushdown = compiled.whole, self.request.pushdown
+        if pushdown is not None:
+            table = plan.selection.schema
+            decoded = summary.size * len(pushdown.needed(table)) // max(len(table), 1)
+            plan = compiled.pruned = compiled.pruned or with_pushdown(plan, pushdown, fused=_is_fused(decoded, table))
+        selection, formats = plan.selection, summary.formats
+        is_named = bool(selection.names or selection.ids or selection.request is not None)
+        return replace(
+            plan,
+            selection=replace(selection, only_name=None if is_named or not formats else formats[0].name),
+            converters={form.id: plan.converters[form.id] for form in formats},
+            prefilters={form.id: plan.prefilters[form.id] for form in formats if form.id in plan.prefilters},
+        )
+
+    def _report_unfilled(self, summaries: Sequence[InputSummary]) -> None:
+        """Apply `on_unfilled`. A channel without events counts with its type, whose fields events will fill."""
+        if self.request.on_unfilled == "ignore":
+            return
+        plans = [self._compiled[summary.channel].whole for summary in summaries]
+        read = [(plan, form) for plan, summary in zip(plans, summaries, strict=True) for form in summary.formats]
+        types = [summary.channel for summary in summaries if summary.awaits_events and summary.channel is not None]
+        awaited = [(self._plan_channel_type(channel), channel) for channel in types]
+        if self.request.is_stream or not read:
+            self._refuse_unreachable(awaited)
+        formats = {form for _, form in read}
+        read += [(plan, form) for plan, form in awaited if form not in formats]
+        self._unfilled.is_open = self.request.is_open or not summaries
+        self._unfilled.check(read, plans, summaries[0].counts if summaries else None, has_all=not awaited)
+
+    def _plan_channel_type(self, channel: Format) -> ReadPlan:
+        compiled = self._compiled[channel]
+        compiled.of_channel_type = compiled.of_channel_type or _add_formats(compiled.whole, [channel], 0, False)
+        return compiled.of_channel_type
+
+    def _refuse_unreachable(self, awaited: Sequence[tuple[ReadPlan, Format]]) -> None:
+        """Raise PBIO_REJECTED if neither a channel's type nor any other format of its space reaches a wanted type."""
+        answers = [plan.converters[channel.id] for plan, channel in awaited]
+        rejections = [answer for answer in answers if isinstance(answer, Rejection)]
+        is_strict = self.request.on_reject == "fail" and self.request.on_unfilled != "warn"
+        if not (is_strict and rejections and len(rejections) == len(answers)):
+            return
+        for plan, _ in awaited:
+            for form in self.catalogue.store or ():
+                with suppress(PbioError):  # it may belong to another channel
+                    if not isinstance(route_in_plan(plan, form), Rejection):
+                        return
+        raise rejection_to_error(rejections[0])
+
+
+def plan_in_task(
+    plan: ReadPlan, form: Format, file: str, shared: SharedPlans | None
+) -> tuple[ReadPlan, AnyConverter | Rejection, SharedPlans]:
+    """Compile a format that planning has not seen, on an executor. Raises what `compile_converter` raises.
+
+    Returns the plan with the units that the format adds, its converter, and what the next call can share with it.
+    """
+    selection = plan.selection
+    if selection.query:
+        warn_of_new_columns(
+            selection.query, file, form, selection.reader_schema, selection.presentation, selection.aliases
+        )
+    shared = shared or plan_to_shared(plan)
+    plan = with_units(plan, [form])
+    return plan, compile_converter(plan, form, shared, fused=False), shared
+
+
+def _has_same_routes(earlier: ReadPlan, plan: ReadPlan) -> bool:
+    """Whether a new plan would compile the converters that an earlier one has."""
+    requests = [each.selection.request and replace(each.selection.request, units=NO_UNITS) for each in (earlier, plan)]
+    has_same_units = earlier.selection.units.wanted == plan.selection.units.wanted
+    return earlier.formats == plan.formats and requests[0] == requests[1] and has_same_units
+
+
+def _add_formats(plan: ReadPlan, formats: Sequence[Format], size: int, is_strict: bool) -> ReadPlan:
+    """A plan with the converters of more formats; `is_strict` raises PBIO_REJECTED for one without a route."""
+    selection = plan.selection
+    targets = selection.request.targets if selection.request else ()
+    types = (*(form.record for form in formats), *(record for _, record in targets))
+    symbols = {**selection.symbols, **schema_to_symbols(selection.data_schema, types, selection.aliases)}
+    plan = replace(plan, selection=replace(selection, symbols=symbols))
+    new = [form for form in formats if form.id not in plan.converters]
+    for form in new:
+        _check_collision(form, selection)
+    return with_converters(plan, new, fused=_is_fused(size, selection.data_schema), is_strict=is_strict)
+
+
+def _find_hops(plan: ReadPlan, form: Format) -> Route:
+    route = route_in_plan(plan, form)
+    return () if isinstance(route, Rejection) else route.hops
+
+
+def _is_fused(size: int, columns: pa.Schema) -> bool:
+    return size >= max(FUSED, FUSED_COLUMN * len(columns))
+
+
+def _check_collision(form: Format, selection: Selection) -> None:
+    """Raise PBIO_NAME_COLLISION if a special column has the name of a field."""
+    special = {selection.corrupt_column, selection.metadata_column, *selection.partition_columns} - {None}
+    for field in form.record.fields:
+        if field.name in special and not field.notes.hidden:
+            raise PbioError(
+                "PBIO_NAME_COLLISION",
+                f"the column {field.name!r} is a field of the records, but the source adds a column of that name",
+                format=form.name,
+                hint='rename the field with the option fieldAliases, {"other name": "field"}, the column with '
+                "metadataColumn or columnNameOfCorruptRecord, or the folders of the files",
+            )

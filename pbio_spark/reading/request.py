@@ -1,0 +1,209 @@
+"""What a reader asks for: `ReadRequest` and its parts. The planner turns it into a `ReadPlan`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Literal, TypeAlias
+
+import pyarrow as pa
+
+import ecode
+from ecode.types import Default, Record
+from morph import PAPER, Policy, Transform
+from morph.units import NO_UNITS, Units
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.mapping import ColumnSpec
+from pbio_spark.formats.arrow.schema import DEFAULT, Presentation, record_to_arrow
+from pbio_spark.pushdown.pruning import Pushdown
+
+PARAMETERS = "param"
+"""The name by which programs know their parameter block."""
+
+STATE = "state"
+"""The name by which programs know the record that they keep from event to event."""
+
+
+OnReject: TypeAlias = Literal["fail", "drop", "corrupt"]
+
+
+@dataclass(frozen=True, slots=True)
+class Selection:
+    """Which records are read, and the columns that they become.
+
+    Attributes:
+        schema: of the batches; all columns except the special ones below are fields of records.
+        presentation, aliases, defaults, symbols: see `ColumnSpec`.
+        names, ids: of the formats whose records are read; empty means all.
+        only_name: the only name that formats may have; None if `names` or `ids` select formats.
+        corrupt_column: of CORRUPT_TYPE, parts of it, or binary.
+        metadata_column: of METADATA_TYPE or parts of it.
+        partition_columns: whose values the `FilePart` gives.
+        request: what the reader wants beyond the fields of records; the planner sets it.
+        query: a name for the query, if its columns should be all those of the formats seen in planning: other fields
+            then cause a warning.
+        units: of the columns, as far as they are settled; see `with_units`.
+        unpruned: the reader's columns from fields of records, if `schema` has only those that a query needs.
+    """
+
+    schema: pa.Schema
+    presentation: Presentation = DEFAULT
+    aliases: Mapping[str, str] = field(default_factory=dict)
+    defaults: Mapping[str, Default] = field(default_factory=dict)
+    symbols: Mapping[str, tuple[tuple[str, int], ...]] = field(default_factory=dict)
+    names: tuple[str, ...] = ()
+    ids: tuple[bytes, ...] = ()
+    only_name: str | None = None
+    corrupt_column: str | None = None
+    metadata_column: str | None = None
+    partition_columns: tuple[str, ...] = ()
+    request: BoundRequest | None = None
+    query: str = ""
+    units: Units = NO_UNITS
+    unpruned: pa.Schema | None = None
+
+    @property
+    def reader_schema(self) -> pa.Schema:
+        """The columns from fields of records that the reader has, whichever a query needs."""
+        return self.data_schema if self.unpruned is None else self.unpruned
+
+    @property
+    def columns(self) -> ColumnSpec:
+        """Data columns, with their aliases and defaults."""
+        return ColumnSpec(self.data_schema, self.presentation, self.aliases, self.defaults, self.symbols)
+
+    @property
+    def data_schema(self) -> pa.Schema:
+        """The columns from fields of records."""
+        special = {self.corrupt_column, self.metadata_column, *self.partition_columns}
+        return pa.schema([f for f in self.schema if f.name not in special])
+
+    def has(self, form: Format) -> bool:
+        """Whether records of a format are read."""
+        return (not self.names or form.is_called(self.names)) and (not self.ids or form.id in self.ids)
+
+
+@dataclass(frozen=True, slots=True)
+class ErrorPolicy:
+    """What happens to bad records and damaged files.
+
+    Attributes:
+        mode: for a bad record. PERMISSIVE makes it a row of nulls, with the corrupt-record column if there is one.
+        tail: whether a file that ends inside a record is an error (a bad record) or just ends there; or that the part
+            must end at an item boundary: if not, the plan was wrong, which is an error in every mode.
+        ignore_corrupt_files: whether damage between records is only logged, without an error or a row.
+        resync: whether to search for sound records after damage if no index or file index names them.
+    """
+
+    mode: Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"] = "FAILFAST"
+    tail: Literal["error", "ignore", "planned"] = "error"
+    ignore_corrupt_files: bool = False
+    resync: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class BatchLimits:
+    """The most records, and the most bytes of a file, that are read at once. One record may be larger."""
+
+    most_records: int = 32768
+    most_bytes: int = 16 << 20
+
+
+@dataclass(frozen=True, slots=True)
+class ProgramContext:
+    """What the filter and the transform of a derived channel have besides their input.
+
+    Attributes:
+        output: the type that the transform writes; by default that of the columns.
+        parameters: the type of the parameter block, `param`, whose values come with each read.
+        state: the type of the record `state`, which the programs share and keep from record to record.
+        ordered: whether records come in order, so that programs may keep state.
+        functions: services that they may call.
+        work: units of work that all programs together may take for a record; None for E-code's own limit.
+    """
+
+    output: Record | None = None
+    parameters: Record | None = None
+    state: Record | None = None
+    ordered: bool = False
+    functions: tuple[ecode.Function, ...] = ()
+    work: int | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class ReadRequest:
+    """Everything that a reader states, whether it is a query, a subscriber or a channel that checks its events.
+
+    Attributes:
+        selection: the records and the columns.
+        is_projection: whether the user named the columns; otherwise they were inferred.
+        reader_types: the wanted record types, or their names in the catalogue. With any, MaxMatch may reject a format.
+        policy: of MaxMatch, for `reader_types`.
+        transforms: the reader's own, as (from, to, E-code); the ends are names in the catalogue.
+        filter: E-code that says which records are kept; its parameter is `input`.
+        transform: E-code that makes the columns, `output`, from `input`; returning 0 leaves the record out.
+        pushdown: what the query needs of the columns; None for all rows and columns.
+        on_reject: what records do that reach no wanted type: fail the query, be left out, or be bad records.
+        on_unfilled: what a column does that nothing fills; None fails only if that looks like a mistake.
+        is_stream: whether formats that the request names may appear later.
+        is_open: whether unknown formats may appear, and fill what the known ones do not.
+    """
+
+    selection: Selection = field(default_factory=lambda: Selection(pa.schema([])))
+    is_projection: bool = False
+    reader_types: tuple[Record | str, ...] = ()
+    policy: Policy = PAPER
+    transforms: tuple[tuple[str, str, str], ...] = ()
+    filter: str | None = None
+    transform: str | None = None
+    context: ProgramContext = ProgramContext()
+    pushdown: Pushdown | None = None
+    on_reject: OnReject = "fail"
+    on_unfilled: Literal["fail", "warn", "ignore"] | None = "ignore"
+    errors: ErrorPolicy = ErrorPolicy()
+    limits: BatchLimits = BatchLimits()
+    is_stream: bool = False
+    is_open: bool = False
+
+    @classmethod
+    def of_type(cls, record: Record, **attributes: Any) -> ReadRequest:
+        """The request for all fields of one record type."""
+        return cls(Selection(record_to_arrow(record)), reader_types=(record,), **attributes)
+
+
+@dataclass(frozen=True, slots=True)
+class BoundRequest:
+    """The part of a `ReadRequest` that decides routes, with its names looked up. Tasks get it inside the plan.
+
+    Attributes:
+        targets: the wanted record types by name; without one, `columns` is a projection that rejects nothing.
+        columns: the record type of the wanted columns; None if they were inferred from the formats themselves.
+        input_type: what `filter` and `transform` see where there are no targets, filled from the record as it came;
+            without it, `filter` sees `columns`.
+        transforms: the reader's own, beside those that formats carry; keys are hexadecimal IDs.
+        described: formats that these name, which no file need have.
+        units: those of the reader's columns, which a route must reach.
+    """
+
+    targets: tuple[tuple[str, Record], ...] = ()
+    columns: Record | None = None
+    input_type: Record | None = None
+    policy: Policy = PAPER
+    transforms: tuple[Transform, ...] = ()
+    filter: str | None = None
+    transform: str | None = None
+    context: ProgramContext = ProgramContext()
+    on_reject: OnReject = "fail"
+    described: tuple[Format, ...] = ()
+    units: Units = NO_UNITS
+
+
+def records_to_targets(records: Iterable[Record]) -> tuple[tuple[str, Record], ...]:
+    """The targets of a request: wanted record types, each under its own name, made unique."""
+    named: dict[str, Record] = {}
+    for record in records:
+        name = record.name
+        while name in named:
+            name += "'"
+        named[name] = record
+    return tuple(named.items())

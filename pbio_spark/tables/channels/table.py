@@ -1,0 +1,103 @@
+"""`ChannelTable`: the events of channels in one space as a `Table`."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+
+import pyarrow as pa
+
+from pbio_spark.channels import EVENT_TYPE, OF_BATCHES, EventRange, Position
+from pbio_spark.errors import PbioError
+from pbio_spark.options.options import Options
+from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.reading.request import ReadRequest
+from pbio_spark.tables.base import Follower, Scan
+from pbio_spark.tables.channels.follower import ChannelFollower
+from pbio_spark.tables.channels.log import ChannelLog, channels_hint, read_formats
+from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
+from pbio_spark.tables.query.request import options_to_request
+from pbio_spark.tables.query.schema import infer_schema, with_special_columns
+
+_log = logging.getLogger("pbio_spark.source")
+
+
+class ChannelTable:
+    """The channels that options name. The snapshot of a scan is the end of the log."""
+
+    snapshot = None
+
+    def __init__(self, paths: Sequence[str], options: Options) -> None:
+        """Raises PBIO_BAD_OPTION for several spaces."""
+        if len(paths) > 1:
+            reason = f"channels are read from one space, not from {len(paths)}"
+            raise PbioError(
+                "PBIO_BAD_OPTION", reason, hint="load each space separately, and use union on the DataFrames"
+            )
+        self._root, self._options = paths[0], options
+        self.chosen_columns: Sequence[str] = options.columns
+
+    def schema(self) -> pa.Schema:
+        """The columns of the channels' types or of `readerFormat`, and those that options request.
+
+        Raises PBIO_NO_SCHEMA without channels, PBIO_CANNOT_MERGE, and what `read_formats` and `check_names` raise.
+        """
+        options = replace(self._options, format_store=self._root)
+        space, formats = read_formats(self._root, options)
+        if not formats and not options.reader_format:
+            raise PbioError(
+                "PBIO_NO_SCHEMA",
+                f"no channel matches {options.channel_pattern!r}",
+                file=self._root,
+                hint="give the columns with .schema(...) or readerFormat; "
+                + channels_hint([info.name for info in space.channels()]),
+            )
+        return with_special_columns(infer_schema(formats, options), options, EVENT_TYPE)
+
+    def scan(
+        self,
+        schema: pa.Schema,
+        pushdown: Pushdown,
+        *,
+        is_projection: bool,
+        parallelism: int = 0,
+        snapshot: Position | None = None,
+    ) -> Scan:
+        """Raises what `ChannelLog` and `ChannelTasks` raise."""
+        root, options = self._root, self._options
+        request = self._request(schema, is_projection, pushdown)
+        log = ChannelLog(root, options, OF_BATCHES)
+        is_new_code = log.eager is not None and log.eager.is_new
+        try:
+            end = log.end if snapshot is None else snapshot
+            planner = ChannelTasks(log, options, request)
+            tasks = planner.partitions(self._find_events(log, end), parallelism=parallelism)
+        except BaseException:
+            if log.eager is not None and is_new_code:
+                log.eager.leave()
+            raise
+        if is_new_code:
+            _log.warning("%s: sources run this code for %r from now on, so it has no events yet", root, options.channel)
+        read = partial(read_events, root, planner.plans, fail_on_loss=options.fail_on_data_loss)
+        return Scan(pushdown.schema, read, [(task, ()) for task in tasks], sum(task.bytes for task in tasks), end)
+
+    def stream(self, schema: pa.Schema, *, is_projection: bool) -> Follower:
+        request = replace(self._request(schema, is_projection, None), is_stream=True, is_open=True)
+        return ChannelFollower(self._root, self._options, request)
+
+    def _request(self, schema: pa.Schema, is_projection: bool, pushdown: Pushdown | None) -> ReadRequest:
+        options = self._options
+        return options_to_request(
+            options, schema, is_projection=is_projection, pushdown=pushdown, metadata_type=EVENT_TYPE
+        )
+
+    def _find_events(self, log: ChannelLog, latest: Position) -> list[EventRange]:
+        """The events between `startingOffsets` and `endingOffsets`. Raises PBIO_BAD_OPTION if they are exchanged."""
+        starting, ending = self._options.starting_offsets, self._options.ending_offsets
+        first, end = log.first("earliest"), latest if isinstance(ending, str) else Position(*ending)
+        if isinstance(starting, tuple) and not isinstance(ending, str) and end < first.position:
+            reason = f"endingOffsets {end} comes before startingOffsets {first.position}"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint="exchange the two")
+        return list(log.pieces(first, end))

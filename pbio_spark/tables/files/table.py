@@ -1,0 +1,104 @@
+"""`FileTable`: files of records, FFS or raw, as a `Table`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+
+import pyarrow as pa
+
+from pbio_spark.errors import PbioError
+from pbio_spark.options.options import Options, refuse_inference
+from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.reading.request import ReadRequest
+from pbio_spark.tables.base import Follower, Scan
+from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.tables.files.partitions import folder_names, with_tested_folders
+from pbio_spark.tables.files.planning import FileScan, files_to_read, plan_partitions, scan_files, scan_to_schema
+from pbio_spark.tables.files.splits import read_splits
+from pbio_spark.tables.query.request import options_to_catalogue, options_to_request
+
+
+class FileTable:
+    """The files at some paths. Its snapshot is the listed files with their indexes."""
+
+    def __init__(self, paths: Sequence[str], options: Options) -> None:
+        self._paths, self._options = paths, options
+        self.chosen_columns: Sequence[str] = options.columns
+        self.snapshot: FileScan | None = None
+
+    def schema(self) -> pa.Schema:
+        """Raises what `files_to_read`, `scan_files` and `scan_to_schema` raise."""
+        self.snapshot = scan_files(files_to_read(self._paths, self._options), self._options)
+        return scan_to_schema(self.snapshot)
+
+    def scan(
+        self,
+        schema: pa.Schema,
+        pushdown: Pushdown,
+        *,
+        is_projection: bool,
+        parallelism: int = 0,
+        snapshot: Sequence[ListedFile] | None = None,
+    ) -> Scan:
+        """Raises what `scan_files`, `ReadPlanner.plan` and `plan_partitions` raise."""
+        options, indexed = self._options, self.snapshot
+        if indexed is None:
+            files = files_to_read(self._paths, options) if snapshot is None else snapshot
+            indexed = scan_files(files, options, schema, pushdown)
+        plan = _plan_read(indexed, schema, is_projection=is_projection, pushdown=pushdown)
+        partitions = plan_partitions(indexed.files, indexed.file_indexes, options, plan, parallelism)
+        tasks = [(splits, [split.file.path for split in splits]) for splits in partitions]
+        opened = {path for _, paths in tasks for path in paths}
+        if spared := [file.path for file in indexed.files if file.size and file.path not in opened]:
+            # The first task notes the files that the query need not read.
+            tasks = tasks or [((), [])]
+            tasks[0][1].extend(spared)
+        size = sum(split.bytes for splits in partitions for split in splits)
+        read = partial(read_splits, plan, options=options)
+        name = ", ".join(dict.fromkeys(form.name for form in indexed.formats))
+        return Scan(plan.schema, read, tasks, size, indexed.files, folder_names(indexed.files), name)
+
+    def stream(self, schema: pa.Schema, *, is_projection: bool) -> Follower:
+        """Raises PBIO_NO_SCHEMA for columns that only today's files gave, unless `schemaInference` asks for them."""
+        from pbio_spark.tables.file_stream.stream import FileStream
+
+        options = self._options
+        if not (is_projection or options.reader_format or options.c_header is not None):
+            refuse_inference(options.schema_inference)
+        return FileStream(self._paths, options, schema)
+
+
+def _plan_read(scan: FileScan, schema: pa.Schema, *, is_projection: bool, pushdown: Pushdown) -> ReadPlan:
+    """The plan of reading the files of a scan, compiled and checked.
+
+    Args:
+        is_projection: the user named the columns.
+        pushdown: what the query needs of them.
+
+    Raises what `ReadPlanner.plan` raises.
+    """
+    schema = with_tested_folders(schema, scan.files, scan.options.predicate)
+    request = options_to_request(
+        scan.options, schema, is_projection=is_projection, pushdown=pushdown, folders=folder_names(scan.files)
+    )
+    try:
+        return _plan(scan, request)
+    except PbioError as error:
+        needed = schema if request.pushdown is None else request.pushdown.needed(schema)
+        if error.code in ("PBIO_INCOMPATIBLE_TYPE", "PBIO_REJECTED") and not is_projection and needed != schema:
+            # The whole table has no answer, for example because of the units of a column that the query leaves out.
+            return _plan_read(scan, needed, is_projection=False, pushdown=pushdown)
+        if error.code != "PBIO_UNFILLED" or scan.is_whole:
+            raise
+        scan = scan.walked()  # expensive, but it may find a format that fills the column
+        return _plan(scan, replace(request, is_open=not scan.is_whole))
+
+
+def _plan(scan: FileScan, request: ReadRequest) -> ReadPlan:
+    size, counts = sum(file.size for file in scan.files), scan.counts if scan.is_whole else None
+    planner = ReadPlanner(request, options_to_catalogue(scan.options))
+    return planner.plan(InputSummary(scan.formats, scan.described, size, counts))

@@ -24,6 +24,7 @@ from ecode.typed import (
     Assign,
     Block,
     Break,
+    Choice,
     Compare,
     CompoundAssign,
     Constant,
@@ -151,7 +152,7 @@ class _Writes:
         paths = list(written_paths(node, self._structs))
         if not paths:
             return
-        place, operations = _assigned(node) or (None, ())
+        place, operations = _assigned(_without_check(node)) or (None, ())
         yield Write(paths[0], None if place is None else _input_path(place), operations)
         resized = node.resizes if isinstance(node, Assign | CompoundAssign) else ()
         for path in paths[1:]:
@@ -297,6 +298,18 @@ def _presence(condition: Expression) -> tuple[_Key, bool] | None:
             key = _key(place, Mode.IN)
             return (key, True) if key else None
     return None
+
+
+def _without_check(node: Typed) -> Typed:
+    """`x = value` for `x = fits ? value : 1 / 0`, which stores nothing else."""
+    if not isinstance(node, Assign):
+        return node
+    choice = node.value.value if isinstance(node.value, Convert) else node.value
+    if isinstance(choice, Choice):
+        match choice.otherwise.value if isinstance(choice.otherwise, Convert) else choice.otherwise:
+            case Arithmetic(op="/", right=Constant(value=int(0))):
+                return replace(node, value=choice.then)
+    return node
 
 
 def _assigned(node: Typed) -> tuple[Place, Operations] | None:

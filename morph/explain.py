@@ -49,7 +49,9 @@ def _headline(answer: Resolution | Rejection) -> str:
     who = f"{answer.name} {answer.incoming}".strip()
     if isinstance(answer, Rejection):
         return f"{who} is rejected: {answer.reason}"
-    way = f" through {' -> '.join(t.target for t in answer.route)}" if answer.route else ""
+    way = (
+        f" through {' -> '.join(t.target + ' (derived)' * t.is_derived for t in answer.route)}" if answer.route else ""
+    )
     return f"{who} reaches {answer.wanted}{way}: {describe(answer.comparison)}"
 
 

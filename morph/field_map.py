@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from ecode.types import Basic, Default, Field, Record
 from morph.comparison.convertible import CONVERTIBLE, Conversions, extents_fit, field_fits, shape
 from morph.errors import check_pairs
+from morph.units import Path, field_at
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,6 +98,12 @@ def can_fill(have: Field, want: Field, conversions: Conversions = CONVERTIBLE) -
     if isinstance(one.core, Basic) and isinstance(other.core, Basic):
         return field_fits(have, want, conversions)
     return False
+
+
+def fills_by_name(source: Record, wanted: Record, path: Path, conversions: Conversions = CONVERTIBLE) -> bool:
+    """Whether a field of one record type fills that of the same path in another."""
+    pairs = ((field_at(source, path[:depth]), field_at(wanted, path[:depth])) for depth in range(1, len(path) + 1))
+    return all(have is not None and want is not None and can_fill(have, want, conversions) for have, want in pairs)
 
 
 def _inner_pair(have: Field, want: Field) -> Iterator[tuple[str, str]]:

@@ -22,15 +22,15 @@ from types import MappingProxyType
 from ecode.suggest import did_you_mean
 from ecode.types import Record
 from morph.comparison.ffs_rule import ffs_match
-from morph.effects import unwritten_paths
+from morph.effects import Copy, Unwritten, effect_at, unwritten_paths
 from morph.errors import MorphError, Problem
 from morph.explain import FIELDS_SHOWN, describe
-from morph.field_map import StructMap, map_fields
+from morph.field_map import StructMap, fills_by_name, map_fields
 from morph.matcher import Matcher
 from morph.policy import PAPER, Policy, Rule
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
 from morph.transforms import Key, Route, Transform, TransformGraph, nominal_cost, record_to_meaning
-from morph.units import NO_UNITS, Path, Units, has_units, record_to_paths
+from morph.units import NO_UNITS, Path, Units, field_at, has_units, record_to_paths
 from morph.written import without_fields
 
 NO_PROBLEMS: Mapping[Transform, Problem] = MappingProxyType({})
@@ -83,7 +83,7 @@ class Resolver:
             )
         if self.policy.rule is Rule.FFS:
             return self._by_ffs(incoming, record)
-        return self._by_paper(incoming, record, unusable)
+        return self._with_inverses(self._by_paper(incoming, record, unusable), unusable)
 
     def _by_paper(self, incoming: Key, record: Record, unusable: Mapping[Transform, Problem]) -> Resolution | Rejection:
         """Routes compete by their types, and the best one is then held to the thresholds by what it really writes.
@@ -136,6 +136,99 @@ class Resolver:
             fields,
             self._wanted(unwritten[route], winner),
         )
+
+    def _with_inverses(
+        self, written: Resolution | Rejection, unusable: Mapping[Transform, Problem]
+    ) -> Resolution | Rejection:
+        """The answer of the written transforms, unless a route with derived ones gives the reader more."""
+        is_perfect = isinstance(written, Resolution) and written.comparison.is_perfect
+        if not self.graph.has_transforms or (
+            isinstance(written, Resolution) and is_perfect and self._is_final(written)
+        ):
+            return written
+        wrong, problems = dict(unusable), list[Problem]()
+        while routes := self.graph.derived_routes(written.incoming, self.policy.max_hops, wrong):
+            by_type, _ = self._candidates(self._exact(routes) if is_perfect else routes, {})
+            for candidate in (candidate for candidate in by_type if candidate.verdict is Verdict.ACCEPTED):
+                if isinstance(written, Resolution) and not _may_improve(candidate, written):
+                    continue
+                if failures := self._unusable(routes[candidate.reached]):
+                    wrong |= failures
+                    problems += failures.values()
+                    break
+                if not (route := self._without_guesses(routes[candidate.reached])):
+                    continue
+                answer = self._by_route(written, candidate, route)
+                if answer.considered[0].verdict is not Verdict.ACCEPTED or not self._filled(answer):
+                    continue
+                if isinstance(written, Rejection) or self._improves(answer, written, candidate.comparison.is_perfect):
+                    return answer
+            else:
+                break
+        return replace(written, problems=tuple(dict.fromkeys((*written.problems, *problems))))
+
+    def _is_final(self, answer: Resolution) -> bool:
+        return bool(answer.route or self._exact({answer.incoming: ()}))
+
+    def _without_guesses(self, route: Route) -> Route:
+        """The route, making nothing of fields that earlier transforms leave unwritten, which would read as zero;
+        empty if a written transform computes with them."""
+        hops = route[:1]
+        for hop in route[1:]:
+            before, after, own = self.graph.effects(hops), self.graph.effects((*hops, hop)), self.graph.effects((hop,))
+            guessed = [
+                path
+                for path in own.keys() - {path[:-1] for path in own}
+                if (hop.is_derived or not isinstance(after[path], Unwritten))
+                and any(isinstance(effect_at(before, source), Unwritten) for source in own[path].sources)
+                and not ((field := field_at(self.graph.known(hop.target), path)) and field.notes.hidden)
+            ]
+            if guessed and not hop.is_derived:
+                return ()
+            hops += (replace(hop, upgrade=(*hop.upgrade, *((".".join(path), None) for path in sorted(guessed)))),)
+        return hops
+
+    def _by_route(self, written: Resolution | Rejection, candidate: Candidate, route: Route) -> Resolution:
+        """A route with derived transforms, judged by the fields that it writes."""
+        unwritten = self._unwritten(route)
+        scores, _ = self._scores_of(candidate.reached, unwritten)
+        own = replace(next((score for score in scores if score.wanted == candidate.wanted), scores[0]), hops=len(route))
+        considered = (own, *written.considered)
+        return Resolution(
+            written.incoming,
+            written.name,
+            considered[:SHOWN],
+            written.passed_over + len(considered[SHOWN:]),
+            written.problems,
+            route,
+            own.wanted,
+            own.comparison,
+            self._fields(own.reached, own.wanted),
+            self._wanted(unwritten, own),
+        )
+
+    def _improves(self, derived: Resolution, written: Resolution, is_exact: bool) -> bool:
+        """Inverses that lead straight to the wanted type say what its fields mean, and so they win if they do anything
+        but copy namesakes. Other routes must fill more fields, and lose none."""
+        if derived.wanted != written.wanted:
+            return derived.comparison.mismatch_ratio < written.comparison.mismatch_ratio
+        filled, before = self._filled(derived), self._filled(written)
+        if not is_exact or not all(hop.is_derived for hop in derived.route):
+            return filled > before
+        effects = self.graph.effects(derived.route)
+        return filled != before or bool(written.route) or any(effect_at(effects, path) != Copy(path) for path in filled)
+
+    def _filled(self, answer: Resolution) -> set[Path]:
+        """The wanted fields that get values, without those that only consist of others."""
+        reached, wanted = self.graph.known(answer.reached), self._matcher.wanted[answer.wanted]
+        paths, effects = set(record_to_paths(wanted)), self.graph.effects(answer.route)
+        return {
+            path
+            for path in paths - {path[:-1] for path in paths}
+            if fills_by_name(reached, wanted, path, self.policy.convertible)
+            and not isinstance(effect_at(effects, path), Unwritten)
+            and not ((field := field_at(wanted, path)) and field.notes.hidden)
+        }
 
     def _exact(self, routes: Mapping[Key, Route]) -> dict[Key, Route]:
         """The routes to the wanted types themselves. A field with a unit fits one without, yet may need converting."""
@@ -253,6 +346,11 @@ class Resolver:
             self._fields(match.reached, match.wanted),
             (),
         )
+
+
+def _may_improve(candidate: Candidate, written: Resolution) -> bool:
+    """Whether a record type could give more than an answer, if all its fields were written."""
+    return candidate.comparison.is_perfect or candidate.comparison.mismatch_ratio < written.comparison.mismatch_ratio
 
 
 def _is_accepted(considered: tuple[Candidate, ...]) -> bool:

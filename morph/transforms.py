@@ -20,7 +20,7 @@ from __future__ import annotations
 import math
 import re
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import TypeAlias
@@ -33,6 +33,7 @@ from morph.effects import Effects, can_trap, programs_to_effects
 from morph.errors import MorphError, Problem
 from morph.in_place import in_place
 from morph.policy import NOMINAL_SIZE, PAPER
+from morph.shortform.inverse import invert_transform
 from morph.units import Path
 
 Key: TypeAlias = str
@@ -46,6 +47,10 @@ NAMES = (FFS_NAMES, ("from", "to"), ("input", "output"))
 """The names that a reader's own transform may use for the two records."""
 
 
+Upgrade: TypeAlias = tuple[tuple[str, str | None], ...]
+"""Fields, with dots between nested names, and their expressions; None leaves a field unwritten."""
+
+
 @dataclass(frozen=True, slots=True)
 class Transform:
     """E-code that converts one format to another, not necessarily to an older one.
@@ -55,15 +60,24 @@ class Transform:
         ecode: the program. FFS's programs lack braces, which are added.
         is_own: whether it is the reader's own: it takes precedence over transforms that formats carry, and may use all
             of `NAMES`.
+        upgrade: for fields of the source, the expressions that fill them on the way back from the target.
+        is_derived: whether it is the inverse of a written transform, whose other attributes it has.
+            `TransformGraph.program` makes its own program.
     """
 
     source: Key
     target: Key
     ecode: str
     is_own: bool = False
+    upgrade: Upgrade = ()
+    is_derived: bool = False
 
     def __str__(self) -> str:
-        return f"{self.source} -> {self.target}"
+        return f"{self.source} -> {self.target}{' (derived)' * self.is_derived}"
+
+    def invert(self) -> Transform:
+        """The derived transform of a written one, and the other way round."""
+        return replace(self, source=self.target, target=self.source, is_derived=not self.is_derived)
 
 
 Route: TypeAlias = tuple[Transform, ...]
@@ -163,6 +177,8 @@ class TransformGraph:
         self._transforms: dict[tuple[Key, Key, bool], Transform] = {}
         self._from: dict[Key, list[Transform]] = {}
         """Transforms by their source format."""
+        self._inverses: dict[Key, list[Transform]] = {}
+        """Derived transforms by their source format."""
         self._formats: dict[Key, list[Key]] = {}
         """All formats of a record type, by its first format."""
         self._reported: list[Problem] = []
@@ -200,6 +216,7 @@ class TransformGraph:
         known = self._transforms.setdefault((transform.source, transform.target, transform.is_own), transform)
         if known is transform:
             self._from.setdefault(transform.source, []).append(transform)
+            self._inverses.setdefault(transform.target, []).append(transform.invert())
         elif known.ecode != transform.ecode:
             reason = "a second transform between these formats has different E-code and is not used"
             self.report(Problem("MORPH_TRANSFORMS_DISAGREE", reason, str(transform)))
@@ -243,6 +260,10 @@ class TransformGraph:
         """All transforms, grouped by source format, in the order of adding."""
         return tuple(transform for key in self._records for transform in self.transforms_of(key))
 
+    @property
+    def has_transforms(self) -> bool:
+        return bool(self._transforms)
+
     def transforms_of(self, key: Key) -> tuple[Transform, ...]:
         """The transforms whose source is exactly this format, in the order of adding."""
         return tuple(self._from.get(key, ()))
@@ -251,13 +272,17 @@ class TransformGraph:
         """The transforms that records of a format may go through: those of all formats of its record type."""
         return tuple(transform for one in self.formats_of(key) for transform in self.transforms_of(one))
 
+    def inverses_from(self, key: Key) -> tuple[Transform, ...]:
+        """The derived transforms that records of a format may go through: one for each transform to its record type."""
+        return tuple(inverse for format_ in self.formats_of(key) for inverse in self._inverses.get(format_, ()))
+
     @property
     def problems(self) -> tuple[Problem, ...]:
         """Reported problems, missing descriptions, and the wrong programs among those compiled so far."""
         wrong = (
             Problem(failure.code, failure.reason, str(transform))
             for transform, failure in self._programs.items()
-            if isinstance(failure, MorphError)
+            if isinstance(failure, MorphError) and not transform.is_derived
         )
         return (*self._reported, *self._missing_bodies(self._records), *self._odd(self.transforms), *wrong)
 
@@ -309,23 +334,43 @@ class TransformGraph:
         The route has the fewest hops, and the first keys among equals; it uses no transform in `without`. Of several
         transforms between two record types, a reader's own comes first, then the one that the format itself carries.
         """
-        routes: dict[Key, Route] = {source: ()}
-        met = {self.type_of(source)}
-        edge: list[Key] = [source]
-        for _ in range(max_hops):
-            beyond: list[Key] = []
-            # The keys of `edge` are in the order of their routes, so the first route found is the first in order.
-            for key in edge:
-                found: dict[Key, Transform] = {}
-                for transform in sorted(self.transforms_from(key), key=lambda one: _preference(one, key)):
-                    if self.record(transform.target) is not None and transform not in without:
-                        found.setdefault(self.type_of(transform.target), transform)
-                for type_, transform in sorted(found.items(), key=lambda pair: pair[1].target):
-                    if type_ not in met:
-                        met.add(type_)
-                        routes[transform.target] = (*routes[key], transform)
-                        beyond.append(transform.target)
-            edge = beyond
+        return self._extend({source: ()}, [source], (self.transforms_from,), max_hops, without)
+
+    def derived_routes(
+        self, source: Key, max_hops: int = PAPER.max_hops, without: Collection[Transform] = ()
+    ) -> dict[Key, Route]:
+        """The routes to the record types that only inverses lead to; written transforms win wherever they reach.
+
+        A route of inverses alone comes before one that turns, since each version on the way may lack fields.
+        """
+        written = self.routes(source, max_hops, without)
+        routes = self._extend(dict(written), [source], (self.inverses_from,), max_hops, without)
+        starts = sorted(routes, key=lambda key: key in written)
+        routes = self._extend(routes, starts, (self.transforms_from, self.inverses_from), max_hops, without)
+        return {key: route for key, route in routes.items() if key not in written}
+
+    def _extend(
+        self,
+        routes: dict[Key, Route],
+        starts: list[Key],
+        edges: Sequence[Callable[[Key], tuple[Transform, ...]]],
+        max_hops: int,
+        without: Collection[Transform],
+    ) -> dict[Key, Route]:
+        """The routes, and those to the other record types that lie beyond some of their ends."""
+        met = set(map(self.type_of, routes))
+        # The keys are in the order of their routes, so the first route found is the first in order.
+        for key in starts:  # grows while it is walked
+            best: dict[Key, Transform] = {}
+            leaving = (transform for edge in edges if len(routes[key]) < max_hops for transform in edge(key))
+            for transform in sorted(leaving, key=lambda transform: _preference(transform, key)):
+                if self.record(transform.target) is not None and transform not in without:
+                    best.setdefault(self.type_of(transform.target), transform)
+            for type_, transform in sorted(best.items(), key=lambda pair: pair[1].target):
+                if type_ not in met:
+                    met.add(type_)
+                    routes[transform.target] = (*routes[key], transform)
+                    starts.append(transform.target)
         return routes
 
     def program(self, transform: Transform) -> ecode.Program:
@@ -336,7 +381,11 @@ class TransformGraph:
         if transform not in self._programs:
             new, old = self.known(transform.source), self.known(transform.target)
             try:
-                self._programs[transform] = compile_transform(transform.ecode, new, old, is_own=transform.is_own)
+                self._programs[transform] = (
+                    invert_transform(self.program(transform.invert()), new, old, dict(transform.upgrade))
+                    if transform.is_derived
+                    else compile_transform(transform.ecode, new, old, is_own=transform.is_own)
+                )
             except MorphError as error:
                 self._programs[transform] = error
         found = self._programs[transform]
@@ -358,6 +407,6 @@ class TransformGraph:
         return can_trap([self.program(hop) for hop in route], paths)
 
 
-def _preference(transform: Transform, key: Key) -> tuple[bool, bool, Key, Key]:
+def _preference(transform: Transform, key: Key) -> tuple[bool, bool, bool, Key, Key]:
     """The sort key of transforms from a format's record type to another one, the best first."""
-    return (not transform.is_own, transform.source != key, transform.target, transform.source)
+    return (transform.is_derived, not transform.is_own, transform.source != key, transform.target, transform.source)

@@ -101,6 +101,16 @@ def record_to_paths(record: Record) -> Iterator[Path]:
                 waiting.append((inner, (*path, field.name), (*around, inner.name)))
 
 
+def field_at(record: Record, path: Path) -> Field | None:
+    """The field of exactly that path."""
+    field, inner = None, record.name
+    for name in path:
+        if not inner or (field := record.struct(inner).find(name)) is None:
+            return None
+        inner = next(references(field.type), "")
+    return field
+
+
 def _inside(record: Record, field: Field) -> tuple[str | None, Struct | None]:
     """The unit and the structure of a field's values; a structure that only wraps a ragged array is passed through."""
     unit = None

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
-from ecode.types import Field, Record, references
+from ecode.types import Field, Record
 from morph.effects import Computed, Copy, Linear, unwritten_paths
 from morph.errors import Problem
 from morph.evolution.changes import TOO_WIDE, ChangeKind, FieldChange, field_changes, value_changes
@@ -23,7 +23,7 @@ from morph.policy import Policy
 from morph.resolution import Rejection, Resolution
 from morph.resolver import Resolver
 from morph.transforms import Key, Route, TransformGraph
-from morph.units import Path
+from morph.units import Path, field_at
 
 _ANY = Policy(mismatch_threshold=1, same_name=False, unwritten_is_missing=False)
 """Finds the best route even if a reader would reject its result."""
@@ -78,12 +78,12 @@ def _of_route(route: Route, wanted: Record, graph: TransformGraph) -> Iterator[F
         return
     effects = graph.effects(route)
     for path in unwritten_paths(effects, graph.known(route[-1].target)):
-        if (field := _field_at(wanted, path)) is not None:
+        if (field := field_at(wanted, path)) is not None:
             yield FieldChange(ChangeKind.UNWRITTEN, path, field, None, "the transform gives it no value")
     for path, effect in effects.items():
         assigned = effect.assigned if isinstance(effect, Computed) else effect
         if isinstance(assigned, Copy | Linear):
-            old, new = _field_at(wanted, path), _field_at(graph.known(route[0].source), assigned.source)
+            old, new = field_at(wanted, path), field_at(graph.known(route[0].source), assigned.source)
             if old is not None and new is not None and not old.notes.hidden:
                 yield from _of_assignment(path, assigned, old, new)
 
@@ -104,12 +104,3 @@ def _of_assignment(path: Path, assigned: Copy | Linear, old: Field, new: Field) 
             new,
             f"{TOO_WIDE}: a transform passes it through {narrow}",
         )
-
-
-def _field_at(record: Record, path: Path) -> Field | None:
-    field, inner = None, record.name
-    for name in path:
-        if not inner or (field := record.struct(inner).find(name)) is None:
-            return None
-        inner = next(references(field.type), "")
-    return field

@@ -5,5 +5,7 @@ places       the text of a field in a program, and how it is null
 factors      two units -> the linear function between them
 numbers      the text of a conversion between numbers
 writer       what fills each field -> E-code
+fills        `changes` and `upgrade` -> what fills each field
+inverse      a transform -> the program towards the newer version
 complete     `changes` and E-code beside them -> a complete program
 """

@@ -3,7 +3,7 @@
 >>> from ecode.types import FLOAT64, INT64, Field, Notes, record
 >>> old = record("s", [Field("id", INT64), Field("rh", FLOAT64), Field("t", FLOAT64, Notes(units="degF"))])
 >>> new = record("s", [Field("id", INT64), Field("humidity", FLOAT64), Field("t", FLOAT64, Notes(units="degC"))])
->>> print(complete_transform(old, new, {"rh": "humidity"}))
+>>> print(complete_transform(old, new, {"rh": "humidity"}).ecode)
 {
     old.id = new.id;
     old.rh = new.humidity;
@@ -13,36 +13,65 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Mapping
-from typing import TypeAlias
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import NamedTuple
 
+from ecode import Program
 from ecode.limits import Limits
 from ecode.passes.written_fields import written_fields
-from ecode.suggest import did_you_mean
 from ecode.syntax.lexer import Lexer
-from ecode.types import Record
-from morph.errors import MorphError
-from morph.shortform.expressions import Mention, NotExpressibleError, parse_formula, text_to_path
-from morph.shortform.writer import NO_SOURCE, Fill, ProgramDraft, Take
-from morph.transforms import compile_transform
-from morph.units import Path, record_to_paths
-
-Changes: TypeAlias = Mapping[str, str | None]
-"""For a field, by its path with dots, the expression that fills it; None leaves it unwritten."""
-
-UPGRADE_NAMES = ("from", "to")
-"""The records in a program towards the newer version, where `new` and `old` would mislead."""
-
-_FILLED = {"changes": ("old", "new"), "upgrade": ("new", "old")}
-"""For each argument, the version whose fields are its keys, and the version that its expressions read."""
+from ecode.types import Basic, Kind, Record
+from morph.comparison.convertible import shape
+from morph.effects import programs_to_effects
+from morph.field_map import fills_by_name
+from morph.shortform.expressions import NotExpressibleError, text_to_path
+from morph.shortform.fills import Changes, check_gaps, parse_fills
+from morph.shortform.inverse import compile_upgrade, draft_upgrade, invert_effects
+from morph.shortform.numbers import notes_to_scale
+from morph.shortform.writer import NO_SOURCE, ProgramDraft
+from morph.transforms import Upgrade, compile_transform
+from morph.units import Path, field_at
 
 
-def complete_transform(old: Record, new: Record, changes: Changes, ecode: str | None = None) -> str:
+class CompleteTransform(NamedTuple):
+    """What a `Transform` or a format carries."""
+
+    ecode: str
+    upgrade: Upgrade
+
+
+def complete_transform(
+    old: Record, new: Record, changes: Changes | None, ecode: str | None = None, upgrade: Changes | None = None
+) -> CompleteTransform:
     """E-code that fills every field of `old` from `new`: as `changes` says, by `ecode`, or from the field of its name.
+    Without `changes`, `ecode` is the whole program.
+
+    The upgrade is the given one, and the copies that the analysis of the program would not find.
 
     Raises MORPH_BAD_CHANGES, MORPH_BAD_TRANSFORM, MORPH_TOO_COMPLEX.
     """
+    implied: dict[str, str | None] = {}
+    if changes is not None:
+        program, draft = _write_program(old, new, changes, ecode)
+        ecode = program.source
+        implied |= _list_hidden_copies(program, draft, old, new)
+        for name in (name for name, text in changes.items() if text is None):
+            path = text_to_path(name, old) or ()
+            if path not in draft.copies.values() and fills_by_name(old, new, path):
+                implied[name] = None  # a namesake that is not to be copied has another meaning
+    assert ecode is not None
+    if upgrade is not None:
+        fills = parse_fills(upgrade, "upgrade", old, new)
+        draft, source = draft_upgrade(old, new, fills)
+        check_gaps({path: gap for path, gap in draft.gaps.items() if gap is not NO_SOURCE}, "upgrade", new)
+        compile_upgrade(draft, source, new)
+        paths = {name: text_to_path(name, new) or () for name in implied}
+        implied = {name: implied[name] for name in implied if all(paths[name][: len(path)] != path for path in fills)}
+    return CompleteTransform(ecode, tuple((implied | dict(upgrade or {})).items()))
+
+
+def _write_program(old: Record, new: Record, changes: Changes, ecode: str | None) -> tuple[Program, ProgramDraft]:
     fills = parse_fills(changes, "changes", new, old)
     block, includes, handwritten = "", tuple[str, ...](), frozenset[Path]()
     if ecode is not None:
@@ -50,61 +79,39 @@ def complete_transform(old: Record, new: Record, changes: Changes, ecode: str | 
         lexer = Lexer(program.source, (), Limits().nesting)
         block = program.source[next(iter(lexer)).at :].rstrip()
         includes, handwritten = lexer.includes, written_fields(program.typed, "old")
-    draft = ProgramDraft(new, old, {} if () in handwritten else fills, handwritten, by_name=() not in handwritten)
-    if () not in handwritten:
-        check_gaps(draft.gaps, "changes", old)
-    text = draft.render(block, includes)
-    compile_transform(text, new, old)
-    return text
+    if () in handwritten:
+        handwritten = frozenset((field.name,) for field in old.fields)
+    draft = ProgramDraft(new, old, fills, handwritten)
+    check_gaps(draft.gaps, "changes", old)
+    program = compile_transform(draft.render(block, includes), new, old)
+    if strict := draft.find_lost_nulls(program):
+        draft = ProgramDraft(new, old, fills, handwritten, strict=strict)
+        program = compile_transform(draft.render(block, includes), new, old)
+    return program, draft
 
 
-def check_upgrade(old: Record, new: Record, upgrade: Changes) -> None:
-    """Raise MORPH_BAD_CHANGES or MORPH_BAD_TRANSFORM unless each expression fills its field of `new` from `old`."""
-    fills = parse_fills(upgrade, "upgrade", old, new)
-    draft = ProgramDraft(old, new, fills, by_name=False, names=UPGRADE_NAMES)
-    check_gaps({path: gap for path, gap in draft.gaps.items() if gap is not NO_SOURCE}, "upgrade", new)
-    compile_transform(draft.render(), old, new, is_own=True)
+def _list_hidden_copies(program: Program, draft: ProgramDraft, old: Record, new: Record) -> Iterator[tuple[str, str]]:
+    """The new fields that an old one gives back exactly, although checks or variables hide it from the analysis."""
+    inverted = {
+        path[:n] for path in invert_effects(programs_to_effects([program]), old, new) for n in range(len(path) + 1)
+    }
+    for target, source in draft.copies.items():
+        names = ".".join(source), ".".join(target)
+        is_named = (text_to_path(names[0], new), text_to_path(names[1], old)) == (source, target)
+        if source not in inverted and is_named and _is_exact(old, new, target, source):
+            inverted.add(source)
+            yield names
 
 
-def parse_fills(changes: Changes, argument: str, source: Record, target: Record) -> dict[Path, Fill]:
-    """What the argument `changes` or `upgrade` says of each field of `target`. Raises MORPH_BAD_CHANGES."""
-    filled, read = _FILLED[argument]
-    example = f'give {argument}={{"{filled} field": "expression over the {read} fields"}}; None leaves a field out'
-    if not isinstance(changes, Mapping):
-        raise MorphError("MORPH_BAD_CHANGES", f"{argument} cannot be of type {type(changes).__name__}", hint=example)
-    fills: dict[Path, Fill] = {}
-    for name, text in changes.items():
-        place = f"{argument}[{name!r}]"
-        if not isinstance(name, str) or not isinstance(text, str | None):
-            raise MorphError("MORPH_BAD_CHANGES", "a field and its expression must be strings", place, example)
-        if (path := text_to_path(name, target)) is None:
-            is_turned = text_to_path(name, source) is not None
-            hint = "" if is_turned else did_you_mean(name, map(".".join, record_to_paths(target)))
-            raise MorphError("MORPH_BAD_CHANGES", f"the {filled} type has no field {name!r}", place, hint or example)
-        try:
-            fills[path] = None if text is None else _parse_fill(text, source, read)
-        except NotExpressibleError as error:
-            raise MorphError("MORPH_BAD_CHANGES", error.reason, place, error.hint or example) from None
-    return fills
-
-
-def _parse_fill(text: str, source: Record, prefix: str) -> Fill:
-    formula = parse_formula(text, source, prefix)
-    match formula.parts:
-        case [Mention(path, is_tested=False)]:
-            return Take(path)
-    return formula
-
-
-def check_gaps(gaps: Mapping[Path, NotExpressibleError], argument: str, target: Record) -> None:
-    """Raise MORPH_BAD_CHANGES for the fields that a program does not fill."""
-    filled, read = _FILLED[argument]
-    for path, gap in gaps.items():
-        names = [".".join(path)]
-        reason = f"the {filled} field {names[0]!r} cannot be filled: {gap.reason}"
-        if gap is NO_SOURCE:
-            names = [".".join(other) for other in gaps if gaps[other] is NO_SOURCE]
-            reason = f"nothing fills the {filled} field{'s' * (len(names) > 1)} {', '.join(map(repr, names))}"
-        key = json.dumps(names[0], ensure_ascii=False)
-        hint = f"give an expression over the {read} fields, {argument}={{{key}: ...}}, or None to leave the field null"
-        raise MorphError("MORPH_BAD_CHANGES", reason, target.name, gap.hint or hint)
+def _is_exact(old: Record, new: Record, target: Path, source: Path) -> bool:
+    """Whether the new field holds the old one's values without rounding them to whole numbers."""
+    have, want = field_at(old, target), field_at(new, source)
+    assert have is not None
+    assert want is not None
+    from_, to = shape(have.type).core, shape(want.type).core
+    if not isinstance(from_, Basic) or not isinstance(to, Basic) or to.kind is Kind.FLOAT:
+        return True
+    with suppress(NotExpressibleError):
+        factor, offset = notes_to_scale(have.notes, want.notes)
+        return not offset and (factor == 1 or (from_.kind is not Kind.FLOAT and factor.denominator == 1))
+    return False

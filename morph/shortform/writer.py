@@ -18,8 +18,10 @@ from dataclasses import dataclass, field, replace
 from itertools import count
 from typing import TypeAlias
 
+from ecode import Program
 from ecode.types import CHAR, STRING, Array, Basic, Field, Pointer, Record, Ref, references
 from morph.comparison.convertible import shape
+from morph.effects import Computed, effect_at, programs_to_effects
 from morph.errors import check_pairs
 from morph.shortform.expressions import Formula, Mention, NotExpressibleError
 from morph.shortform.factors import SAME, Scale
@@ -61,9 +63,11 @@ class ProgramDraft:
         fills: by path. Any other field takes the one of its name, if `by_name`.
         handwritten: fields that other code writes.
         names: of the arriving record, and of the record to fill.
+        strict: numbers that cannot be null, for which a null ends the record.
 
     Attributes:
         gaps: the fields that could not be filled, and why.
+        copies: for the fields that take one field, converted at most, that field.
 
     Raises MORPH_TOO_COMPLEX.
     """
@@ -77,8 +81,9 @@ class ProgramDraft:
         *,
         by_name: bool = True,
         names: tuple[str, str] = ("new", "old"),
+        strict: Collection[Path] = (),
     ) -> None:
-        self._fills, self._handwritten = fills, handwritten
+        self._fills, self._handwritten, self._by_name, self._strict = fills, handwritten, by_name, strict
         self._above = {path[:depth] for path in (*fills, *handwritten) for depth in range(1, len(path))}
         self._type_names = {struct.name for struct in (*source.structs, *target.structs)}
         # No kernel has `present` for a record into which the program keeps pointers.
@@ -88,6 +93,8 @@ class ProgramDraft:
             self._includes: set[str] = set()
             self._visited, self._shares = 0, False
             self.gaps: dict[Path, NotExpressibleError] = {}
+            self.copies: dict[Path, Path] = {}
+            self._without_null: set[Path] = set()
             whole = Spot(target, names[1], Ref(target.name))
             self._lines = self._fill_struct(whole, self._source if by_name else None, _Scope())
             if not (self._shares and any("present(" in line for line in self._lines)):
@@ -99,6 +106,12 @@ class ProgramDraft:
         declarations = [f"{type_} {name};" for name, type_ in self._variables.items()]
         body = [_INDENT + line for line in (*declarations, *self._lines, *[block] * bool(block))]
         return "\n".join([*head, "{", *body, "}"])
+
+    def find_lost_nulls(self, program: Program) -> set[Path]:
+        """The numbers in which a null would become zero, given the compiled draft. Readers keep the nulls of copies and
+        of linear functions outside arrays, also in fields that cannot be null."""
+        effects = programs_to_effects([program])
+        return {path for path in self._without_null if isinstance(effect_at(effects, path), Computed)}
 
     def _fill_struct(self, target: Spot, partner: Spot | None, scope: _Scope) -> list[str]:
         self._visited += 1
@@ -143,6 +156,7 @@ class ProgramDraft:
             source, conditions = self._reach(fill.path, scope, stops_at_array=isinstance(target.core, Array))
             is_reached = source.path == fill.path and fill.scale in (None, SAME)
             if is_reached and self._is_assignable(source, target, is_raw=fill.scale is not None):
+                self.copies[target.path] = source.path
                 return self._assign_whole(target, source, conditions, scope)
         elif isinstance(target.core, Array):
             source, conditions = self._find_driver(target, fill, scope)
@@ -160,8 +174,16 @@ class ProgramDraft:
             assert isinstance(fill, Take)
             value = convert_value(source, target, fill.scale)
             self._includes |= {"math.h"} if f"trunc({source.value})" in value or value.startswith("round(") else set()
-            lines = self._assign(target, value, source, inner)
+            self.copies[target.path] = source.path
+            return self._guard_value(conditions, self._assign(target, value, source, inner), target, scope)
         return _guard(conditions, lines, target.nulling)
+
+    def _guard_value(self, conditions: list[str], lines: list[str], target: Spot, scope: _Scope) -> list[str]:
+        if not conditions or target.nulling is not None or target.type == STRING:
+            return _guard(conditions, lines, target.nulling)
+        self._without_null.add(target.path)
+        refusal = f"{target.text} = {TRAP};  // it cannot be null"
+        return _guard(conditions, lines, refusal if scope.loops or target.path in self._strict else None)
 
     def _is_assignable(self, source: Spot, target: Spot, *, is_raw: bool) -> bool:
         """Whether one assignment copies a whole structure, or what a pointer leads to."""
@@ -215,7 +237,13 @@ class ProgramDraft:
         want, have = target.type, source.core
         if not isinstance(want, Array):
             raise NotExpressibleError("E-code cannot make the array that its pointer leads to")
-        if have == STRING and want.element == CHAR and len(want.dims) == 1 and not target.notes.logical:
+        if (
+            isinstance(fill, Take)
+            and have == STRING
+            and want.element == CHAR
+            and len(want.dims) == 1
+            and not target.notes.logical
+        ):
             return self._fill_text(target, source, scope)
         if not isinstance(have, Array) or len(have.dims) != len(want.dims):
             raise _unlike(source, target)
@@ -236,6 +264,7 @@ class ProgramDraft:
         """A string into an array of characters; an index beyond the array ends the record."""
         assert isinstance(target.type, Array)
         self._includes.add("string.h")
+        self.copies[target.path] = source.path
         counter, length = self._declare("long", f"i{scope.loops}"), self._declare("int", "length")
         (extent,) = target.type.dims
         lines = [f"{length} = strlen({source.value});"]
@@ -245,6 +274,8 @@ class ProgramDraft:
         return _guard([source.value], lines, target.nulling)
 
     def _fill_inner(self, target: Spot, source: Spot | None, scope: _Scope) -> list[str]:
+        if not self._by_name and target.path in self._above:
+            source = None
         if not isinstance(target.type, Pointer):
             return self._fill_struct(target, source, scope)
         name = target.struct.name
@@ -271,12 +302,9 @@ class ProgramDraft:
                     part = spot.text if isinstance(spot.core, Ref) else spot.value
             text += part
         self._includes |= {*formula.includes}
-        nulling = "" if target.type == STRING and target.nulling is None else target.nulling
-        if nulling is None and len(formula.mentions) > 1:
-            nulling = f"{target.text} = {TRAP};  // it cannot be null"
         if len(formula.mentions) > 1 and conditions:
             conditions = [" && ".join(dict.fromkeys(conditions))]
-        return _guard(conditions, self._assign(target, text, None, scope), nulling)
+        return self._guard_value(conditions, self._assign(target, text, None, scope), target, scope)
 
     def _assign(self, target: Spot, value: str, source: Spot | None, scope: _Scope) -> list[str]:
         assert isinstance(target.core, Basic)

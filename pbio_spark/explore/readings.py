@@ -128,7 +128,10 @@ def _acceptance(answer: Resolution, is_same: bool) -> str:
     if is_same:
         return "the reader has the record type of the writer"
     hops, comparison = len(answer.route), answer.comparison
-    how = f"{hops} transforms convert the records" if hops > 1 else "a transform converts the records"
+    derived = "derived " * all(hop.is_derived for hop in answer.route)
+    how = (
+        f"{hops} {derived}transforms convert the records" if hops > 1 else f"a {derived}transform converts the records"
+    )
     how = how if hops else "no transform is used: fields are matched by name"
     ratio = f"; the mismatch ratio {comparison.mismatch_ratio:.2f} is within the threshold"
     return how + ratio * bool(comparison.missing)

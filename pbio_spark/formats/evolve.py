@@ -17,7 +17,8 @@ import re
 from dataclasses import replace
 
 from morph import MorphError, compile_transform
-from morph.shortform.complete import Changes, check_upgrade, complete_transform
+from morph.shortform.complete import complete_transform
+from morph.shortform.fills import Changes
 from morph.shortform.writer import hidden_structs
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import layouts_to_body
@@ -73,15 +74,12 @@ def evolve(
     history = tuple(dict.fromkeys((*new.history, old, *old.history)))
     if changes is not None:
         new = _rename_structs(new, old)
-        ecode = complete_transform(old.record, new.record, changes, ecode)
-    assert ecode is not None
-    if "\0" in ecode:
+    if ecode is not None and "\0" in ecode:
         reason = "the text of a transform contains a NUL, which would end it in a body"
         raise PbioError("PBIO_BAD_OPT_INFO", reason, hint="leave the character out")
-    compile_transform(ecode, new.record, old.record)
-    if upgrade is not None:
-        check_upgrade(old.record, new.record, upgrade)
-    return replace(_attach(new, FormatTransform(old.id, ecode, tuple((upgrade or {}).items()))), history=history)
+    transform = FormatTransform(old.id, *complete_transform(old.record, new.record, changes, ecode, upgrade))
+    compile_transform(transform.ecode, new.record, old.record)
+    return replace(_attach(new, transform), history=history)
 
 
 def _attach(form: Format, transform: FormatTransform) -> Format:

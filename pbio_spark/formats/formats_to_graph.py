@@ -52,7 +52,7 @@ def formats_to_graph(
             graph.report(Problem(error.code, error.reason, key))
             continue
         for transform in transforms:
-            graph.add_transform(Transform(key, transform.prior.hex(), transform.ecode))
+            graph.add_transform(Transform(key, transform.prior.hex(), transform.ecode, upgrade=transform.upgrade))
             if store is not None and transform.prior not in met:
                 met.add(transform.prior)
                 prior = store.get(transform.prior)

@@ -211,7 +211,7 @@ class Unfilled:
         if request is None or not request.transforms or self.is_open:
             return
         formats = [form for _, form in pairs]
-        used = {hop for plan, form in pairs for hop in self.hops_of(plan, form)}
+        used = {hop.invert() if hop.is_derived else hop for plan, form in pairs for hop in self.hops_of(plan, form)}
         types = {form.id.hex(): form for form in (*request.described, *formats)}
         done = {(hop.ecode, hop.target) for hop in used}
         for transform in request.transforms:

@@ -63,8 +63,8 @@ def test_readers_know_what_they_lose_and_why(folder: Path) -> None:
     assert [rows["3", "2"][name] for name in ("outcome", "route", "lost")] == ["lossy", ["Reading@2"], ["station"]]
     assert "station: not every int64 fits int32" in rows["3", "2"]["why"]
     assert [rows["1", "2"][name] for name in ("outcome", "lost", "ignored")] == ["lossy", ["place"], ["flag"]]
-    assert rows["2", "3"]["outcome"] == "rejected"
-    assert "the unit of temp is C, and K is wanted" in rows["2", "3"]["why"]
+    assert [rows["2", "3"][name] for name in ("outcome", "route")] == ["complete", ["Reading@3"]]
+    assert "a derived transform converts the records" in rows["2", "3"]["why"]
     assert {rows[n, n]["outcome"] for n in "123"} == {"complete"}
 
 
@@ -178,7 +178,7 @@ def test_a_transform_may_change_the_name_and_unrelated_types_are_not_compared() 
     new = pbio.evolve(old, form({"b": "int32"}, "New"), "{ old.a = new.b; }")
     found = pbio.describe(pbio.MemoryStore([old, form({"a": "int32"}), new]))
     assert columns(found.readers, "writer reader outcome") == [
-        *(("Old@1", "Old@1", "complete"), ("Old@1", "New@1", "rejected")),
+        *(("Old@1", "Old@1", "complete"), ("Old@1", "New@1", "complete")),
         *(("New@1", "Old@1", "complete"), ("New@1", "New@1", "complete"), ("T@1", "T@1", "complete")),
     ]
 

@@ -16,7 +16,7 @@ GRAPH = morph.TransformGraph({"a": OLD, "a32": OLD, "b": NEW}, [BACK])
 
 
 def test_answers_and_scores_go_through_json():
-    answers = morph.resolve("b", {"w": WANTED}, GRAPH), morph.resolve("a", {"w": NEW}, GRAPH)
+    answers = morph.resolve("b", {"w": WANTED}, GRAPH), morph.resolve("a", {"w": record("x", [])}, GRAPH)
     assert list(map(type, answers)) == [morph.Resolution, morph.Rejection]
     for value in (*answers, morph.scores({"a": OLD}, {"b": NEW})):
         with pytest.deprecated_call():

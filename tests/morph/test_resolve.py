@@ -92,8 +92,11 @@ def test_all_nine_pairs_of_three_revisions(incoming: str, reader: str) -> None:
         assert isinstance(answer, Resolution)
         assert answer.comparison.is_perfect
         assert way(answer) == [f"rev{n}" for n in reversed(range(int(reader[-1]), int(incoming[-1])))]
-    else:
+    elif (incoming, reader) == ("rev0", "rev2"):
         assert isinstance(answer, Rejection)
+    else:
+        assert isinstance(answer, Resolution)
+        assert [(hop.target, hop.is_derived) for hop in answer.route] == [(reader, True)]
 
 
 def test_a_perfect_match_looks_no_further() -> None:

@@ -1,0 +1,185 @@
+"""`invert_transform`: the program that undoes what can be undone of a transform.
+
+>>> from ecode.types import FLOAT64, INT32, Field, record
+>>> from morph.transforms import compile_transform
+>>> old = record("r", [Field("id", INT32), Field("f", FLOAT64), Field("sum", INT32)])
+>>> new = record("r", [Field("key", INT32), Field("c", FLOAT64), Field("a", INT32), Field("b", INT32)])
+>>> down = compile_transform("old.id = new.key; old.f = new.c * 1.8 + 32; old.sum = new.a + new.b;", new, old)
+>>> print(invert_transform(down, old, new, {"a": "sum"}).source)
+{
+    to.key = from.id;
+    to.c = (from.f - 32.0) / 1.8;
+    to.a = from.sum;
+}
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import replace
+from fractions import Fraction
+
+import ecode
+from ecode.types import CHAR, STRING, Array, Basic, Field, Kind, Record, Struct, references, referring_to
+from morph.comparison.convertible import shape
+from morph.effects import Computed, Copy, Effect, Effects, Linear, Unwritten, programs_to_effects
+from morph.errors import MorphError
+from morph.field_map import fills_by_name
+from morph.linear import narrowest
+from morph.shortform.factors import SAME, Scale
+from morph.shortform.fills import Changes, parse_fills
+from morph.shortform.writer import NO_SOURCE, Fill, ProgramDraft, Take, hidden_structs
+from morph.units import Path, field_at
+
+_NAMES = ("from", "to")
+"""The two records; `new` and `old` would mislead."""
+
+
+def invert_transform(program: ecode.Program, old: Record, new: Record, upgrade: Changes) -> ecode.Program:
+    """The program from `old` to `new` for one from `new` to `old`: `upgrade`, and the inverses of copies and of linear
+    functions into floating-point fields. Other fields stay unwritten.
+
+    Raises MORPH_BAD_CHANGES, MORPH_TOO_COMPLEX; MORPH_BAD_TRANSFORM if it does not compile, or cannot copy a field that
+    a reader would get by its name.
+    """
+    given = parse_fills(upgrade, "upgrade", old, new)
+    takes = invert_effects(programs_to_effects([program]), old, new)
+    fills: dict[Path, Fill] = {
+        path: take for path, take in takes.items() if not any(path[:n] in given for n in range(len(path)))
+    }
+    fills = _add_structures(fills | given, old, new)
+    draft, source = draft_upgrade(old, new, fills)
+    for path, gap in draft.gaps.items():
+        if gap is not NO_SOURCE and fills_by_name(old, new, path):
+            reason = f"its inverse cannot copy {'.'.join(path)}: {gap.reason}"
+            raise MorphError("MORPH_BAD_TRANSFORM", reason, new.name, "write a transform to the newer type")
+    inverse = compile_upgrade(draft, source, new)
+    strict = draft.find_lost_nulls(inverse)
+    return compile_upgrade(*draft_upgrade(old, new, fills, strict), new) if strict else inverse
+
+
+def draft_upgrade(
+    old: Record, new: Record, fills: Mapping[Path, Fill], strict: Collection[Path] = ()
+) -> tuple[ProgramDraft, Record]:
+    """The draft of a program that fills only some fields of `new`, and the type as which it sees `old`.
+
+    No such program is stored, so it may see the old record as suits it: text in place as a string, and structures by
+    names that do not hide those of `new`.
+    """
+    texts = set[tuple[str, str]]()
+    for path, fill in fills.items():
+        if isinstance(fill, Take) and _field(new, path).type == STRING and _is_text(_field(old, fill.path)):
+            holder = next(references(_field(old, fill.path[:-1]).type)) if fill.path[:-1] else old.name
+            texts.add((holder, fill.path[-1]))
+    names = {name: f"old {name}" for name in hidden_structs(old, new)}
+
+    def see(struct: Struct, field: Field) -> Field:
+        if (struct.name, field.name) in texts:
+            return replace(field, type=STRING)
+        inner = next(references(field.type), None)
+        return replace(field, type=referring_to(field.type, names[inner])) if inner in names else field
+
+    source = Record(tuple(Struct(names.get(s.name, s.name), tuple(see(s, f) for f in s.fields)) for s in old.structs))
+    return ProgramDraft(source, new, fills, by_name=False, names=_NAMES, strict=strict), source
+
+
+def compile_upgrade(draft: ProgramDraft, source: Record, new: Record) -> ecode.Program:
+    """Raises MORPH_BAD_TRANSFORM."""
+    params = [ecode.Param(_NAMES[0], source), ecode.Param(_NAMES[1], new, ecode.Mode.OUT)]
+    try:
+        return ecode.compile(draft.render(), params, None)
+    except ecode.EcodeError as error:
+        hint = error.hint or "`from` is the old record, `to` the new one"
+        reason = f"the upgrade does not compile: {error.summary}"
+        raise MorphError("MORPH_BAD_TRANSFORM", reason, new.name, hint) from error
+
+
+def invert_effects(effects: Effects, old: Record, new: Record) -> dict[Path, Take]:
+    """For the fields of `new` that hold values, not parts, the old field that gives each back."""
+    parents = {path[:-1] for path in effects}
+    leaves = {path: effect for path, effect in effects.items() if path not in parents}
+    leaves = {path: effect for path, effect in leaves.items() if not _field(old, path).notes.hidden}
+    read = {source for effect in leaves.values() for source in effect.sources}
+    takes: dict[Path, Take] = {}
+    for path, effect in sorted(leaves.items(), key=lambda pair: _rank(*pair)):
+        # A namesake stays one unless the transform says otherwise, as it does for readers without the transform.
+        is_forgotten = isinstance(effect, Unwritten) and path not in read
+        is_conditional = isinstance(effect, Computed) and effect.assigned == Copy(path)
+        if isinstance(effect, Copy | Linear):
+            if (scale := _invert(effect, _field(old, path), field_at(new, effect.source))) is not None:
+                takes.setdefault(effect.source, Take(path, scale))
+        elif (is_forgotten or is_conditional) and fills_by_name(old, new, path):
+            takes.setdefault(path, Take(path))
+    return takes
+
+
+def _rank(path: Path, effect: Effect) -> tuple[bool, bool, bool, bool]:
+    """Of several old fields that one new field fills, the most faithful comes first."""
+    return (
+        not isinstance(effect, Copy | Linear),
+        effect.may_lose,
+        isinstance(effect, Linear),
+        path not in effect.sources,
+    )
+
+
+def _invert(effect: Copy | Linear, old: Field, new: Field | None) -> Scale | None:
+    """None where the old value does not tell the new one."""
+    if new is None or new.notes.hidden:
+        return None
+    have, want = shape(old.type).core, shape(new.type).core
+    if not isinstance(have, Basic) or not isinstance(want, Basic):
+        return SAME
+    if narrowest(effect.operations[:-1]) or (have.kind is Kind.BOOLEAN and want.kind is not Kind.BOOLEAN):
+        return None
+    if isinstance(effect, Copy):
+        return None if old.notes.units and new.notes.units and old.notes.units != new.notes.units else SAME
+    if want.kind is not Kind.FLOAT or not effect.factor or not math.isfinite(effect.factor + effect.offset):
+        return None
+    factor, offset = _to_fraction(effect.factor), _to_fraction(effect.offset)
+    return Scale(1 / factor, -offset / factor)
+
+
+def _to_fraction(number: float) -> Fraction:
+    """The number that a constant stands for: 1.8 is 9/5, and 0.5555555555555556 is 5/9."""
+    simple = Fraction(number).limit_denominator(10**6)
+    return simple if math.isclose(simple, number, rel_tol=4e-16) else Fraction(repr(number))
+
+
+def _add_structures(fills: dict[Path, Fill], old: Record, new: Record) -> dict[Path, Fill]:
+    """The fills, with the old structure for each new one whose parts all come from it, so that its nulls stay. An
+    unchanged structure is copied whole."""
+    structures = {part[:depth] for part in fills for depth in range(1, len(part))} - fills.keys()
+    for path in sorted(structures, key=len, reverse=True):
+        parts = {part: fill for part, fill in fills.items() if part[:-1] == path}
+        origins = {fill.path[:-1] for fill in parts.values() if isinstance(fill, Take)}
+        if len(origins) != 1 or not (origin := origins.pop()):
+            continue
+        have, want = _field(old, origin), _field(new, path)
+        if len(shape(have.type).dims) != len(shape(want.type).dims):
+            continue
+        fills[path] = Take(origin, SAME)
+        before, after = (record.subrecord(next(references(f.type))) for record, f in ((old, have), (new, want)))
+        is_flat = not any(len(part) > len(path) + 1 and part[: len(path)] == path for part in fills)
+        if is_flat and before == after and all(_copies_of(after, path, origin, parts)):
+            fills = {part: fill for part, fill in fills.items() if part not in parts}
+    return fills
+
+
+def _copies_of(record: Record, path: Path, origin: Path, parts: Mapping[Path, Fill]) -> Iterator[bool]:
+    """For each visible field of a structure, whether it takes its namesake."""
+    for field in record.fields:
+        if not field.notes.hidden:
+            yield parts.get((*path, field.name)) in (Take((*origin, field.name)), Take((*origin, field.name), SAME))
+
+
+def _is_text(field: Field) -> bool:
+    type_ = field.type
+    return isinstance(type_, Array) and type_.element == CHAR and len(type_.dims) == 1 and not field.notes.logical
+
+
+def _field(record: Record, path: Path) -> Field:
+    field = field_at(record, path)
+    assert field is not None
+    return field

@@ -35,7 +35,7 @@ from pbio_spark.spark.compat import arrow_function
 from pbio_spark.spark.errors import reason_first
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_request, store_of
 from pbio_spark.tables.query.schema import check_names, infer_schema, is_wanted, several_formats
-from pbio_spark.tables.write.write_format import formats_to_write
+from pbio_spark.tables.write.write_format import format_to_write
 
 if TYPE_CHECKING:
     from pyspark.sql import Column
@@ -116,7 +116,7 @@ def to_pbio(data: Column | str, schema: StructType | str, options: Mapping[str, 
     """
     parsed = parse_options(options_to_strings(options), Scope.TO)
     arrow = spark_to_arrow(_struct(schema))
-    form, *_ = formats_to_write(parsed, arrow, None)
+    form = format_to_write(parsed, arrow, None)
     is_given = parsed.write_format is not None
     encoder = format_to_encoder(form, arrow, null_value=parsed.null_value, is_complete=is_given).checked()
     if (store := store_of(parsed)) is not None:

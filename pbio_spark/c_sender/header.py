@@ -52,11 +52,12 @@ def format_to_header(
     """The header that writes records of a format's type, laid out for a machine, with the format's transforms.
 
     Args:
-        older: the formats that the transforms lead to, which the output describes too.
+        older: more formats for the output to describe, beside the format's `history`.
         name: of the struct in C, with which all other names begin; by default the format's.
 
     Raises PBIO_UNSUPPORTED_TYPE, PBIO_RECORD_TOO_LARGE, and what `record_to_format` raises.
     """
+    older = (*form.history, *older)
     transforms = [block for block in form.structs[0].opt_info if block.type in (EVOL, UPGR)]
     form = record_to_format(form.record, machine, opt_info=transforms)
     check_writable(form)

@@ -30,6 +30,7 @@ from pbio_spark.channels.types import channel_format
 from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.history import with_history
 from pbio_spark.keywords import suggesting
 from pbio_spark.quantities import Duration, Size, to_bytes, to_seconds
 from pbio_spark.values.frames import as_rows
@@ -72,7 +73,7 @@ class Channel:
     @property
     def format(self) -> Format:
         """The format that describes the channel's type. Raises PBIO_UNKNOWN_FORMAT if the space has lost it."""
-        return channel_format(self.info, self.space.formats)
+        return with_history(channel_format(self.info, self.space.formats), self.space.formats.get)
 
     @property
     def status(self) -> str:

@@ -13,7 +13,7 @@ from morph.evolution.draft import draft_transform
 from morph.transforms import record_to_meaning
 from morph.units import record_to_paths
 from pbio_spark.cli.console import printable, printable_lines, report, said_text
-from pbio_spark.cli.matching import chosen_among, declared_format, formats_beside, split_spec
+from pbio_spark.cli.matching import chosen_among, chosen_in_file, declared_format, formats_beside, split_spec
 from pbio_spark.cli.query import TableFlags, with_query
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -93,7 +93,7 @@ def _formats(said: str, machine: str, of_c: dict[str, Any]) -> _Side:
         found = find_entry(fs, plain)
         is_store = found is not None and found.kind == "folder" and find_entry(fs, f"{plain}/{FORMATS}") is not None
     formats = tuple(open_store(path)) if is_store else formats_beside(said)
-    return chosen_among(formats, said), formats
+    return chosen_among(formats, said) if is_store else chosen_in_file(said), formats
 
 
 class _Gate:

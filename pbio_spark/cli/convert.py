@@ -20,7 +20,7 @@ from pbio_spark.storage.codecs import codec_of_name, without_codec_suffix
 from pbio_spark.storage.compressed import Compressing
 from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.wire import MAGIC
-from pbio_spark.wire.writer import format_to_item
+from pbio_spark.wire.writer import format_to_items
 
 if TYPE_CHECKING:
     from pbio_spark.formats import Format
@@ -189,7 +189,7 @@ def _to_records(paths: Sequence[str], partial: str, form: Format, null_value: st
     rows, codec = 0, codec_of_name(partial.removesuffix(".partial"))
     try:
         with open(partial, "wb") as stored, closing(Compressing(stored, codec) if codec else stored) as file:
-            file.write(MAGIC + format_to_item(form))
+            file.write(MAGIC + format_to_items(form))
             for batch, items in lines_to_records(lines_of(paths), form, value):
                 file.write(items.buffer)
                 rows += batch.num_rows

@@ -16,6 +16,7 @@ from pbio_spark.cli.console import Files, each_file, expand, items, printable, p
 from pbio_spark.cli.query import TableFlags, scan_files, with_query
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.history import without_history
 from pbio_spark.formats.merge import merge
 from pbio_spark.wire import ItemKind, Scanner
 from pbio_spark.wire.jsonl import Json, to_text
@@ -50,7 +51,9 @@ class FoundFormats:
         Raises PBIO_UNKNOWN_FORMAT for an unknown name.
         """
         versions: dict[str, list[Record]] = {}
-        for format_ in [f for f in self.formats.values() if self.records[f.id]] or self.formats.values():
+        for format_ in [f for f in self.formats.values() if self.records[f.id]] or without_history(
+            self.formats.values()
+        ):
             versions.setdefault(format_.name, []).append(format_.record)
         name = next((known for known in versions if name in (known, valid_text(known))), name)
         if name is not None and name not in versions:

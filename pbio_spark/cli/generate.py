@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from pbio_spark.cli.console import printable, said_text
-from pbio_spark.cli.matching import declared_format, formats_beside, one_format
+from pbio_spark.cli.matching import declared_format, one_format
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.chosen import split_choice
@@ -51,11 +51,10 @@ def c_sender(
 
     if len(older or ()) != len(transform or ()):
         raise typer.BadParameter("give one --transform for each --older")
-    form, *described = _formats(type_, machine)
-    for said, code in zip(older or (), transform or (), strict=True):
-        old, *before = _formats(said, machine)
-        form, described = evolve(old, form, said_text(code)), [*described, old, *before]
-    text = format_to_header(form, machine, described, name)
+    form = _format(type_, machine)
+    for old, code in zip(older or (), transform or (), strict=True):
+        form = evolve(_format(old, machine), form, said_text(code))
+    text = format_to_header(form, machine, name=name)
     if output is None:
         print(text, end="")
         return
@@ -67,12 +66,6 @@ def c_sender(
     print(f"{printable(output)}: a sender of {printable(form.name)} for the machine {machine}")
 
 
-def _formats(said: str, machine: str) -> list[Format]:
-    """The format of a TYPE, and those that its transforms lead to, as far as its file describes them."""
-    if (declared := declared_format(said, machine)) is not None:
-        return [declared]
-    found, known = [one_format(said)], {form.id: form for form in formats_beside(said)}
-    for form in found:  # grows during the loop
-        priors = [known[one.prior] for one in form.transforms if one.prior in known]
-        found += [prior for prior in priors if prior not in found]
-    return found
+def _format(spelling: str, machine: str) -> Format:
+    """The format of a TYPE, with its history as far as its file describes it."""
+    return declared_format(spelling, machine) or one_format(spelling)

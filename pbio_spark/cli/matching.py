@@ -26,6 +26,7 @@ from pbio_spark.cli.formats import FoundFormats, logical
 from pbio_spark.formats import Format
 from pbio_spark.formats.chosen import only_choice, split_choice, unknown_choice
 from pbio_spark.formats.formats_to_graph import formats_to_graph, versions
+from pbio_spark.formats.history import with_histories, without_history
 
 RENAMED = "map it with fieldAliases if it means the same in the same unit, else with a transform"
 
@@ -82,11 +83,11 @@ def match(
 
     paths = [split_spec(spec)[0] for spec in (incoming, *wanted)]
     graph = formats_to_graph({f.id: f for path in paths for f in _formats(path)}.values())
-    types = {f.id.hex(): f.record for spec in wanted for f in _chosen(spec)}
+    types = {f.id.hex(): f.record for spec in wanted for f in chosen_in_file(spec)}
     resolver = Resolver(types, graph, Policy(diff_threshold, mismatch_threshold, same_name=not any_name))
     ffs = Resolver(types, graph, FFS)
     labels = labels_of(graph_to_lineage(graph).types)
-    answers = [as_read(resolver.resolve(f.id.hex()), graph, types) for f in _chosen(incoming)]
+    answers = [as_read(resolver.resolve(f.id.hex()), graph, types) for f in chosen_in_file(incoming)]
     if explain:
         for answer in answers:
             by_ffs = ffs.resolve(answer.incoming)
@@ -133,7 +134,7 @@ def lineage(
 
 def one_format(spec: str) -> Format:
     """The one format that the name fits. Raises PBIO_SEVERAL_FORMATS, PBIO_UNKNOWN_FORMAT."""
-    return only_choice(_chosen(spec), "record types", split_spec(spec)[0])
+    return only_choice(chosen_in_file(spec), "record types", split_spec(spec)[0])
 
 
 def formats_beside(spec: str) -> tuple[Format, ...]:
@@ -151,8 +152,12 @@ def declared_format(said: str, machine: str, struct: str | None = None, **of_c: 
     return Format.from_c(path, which or struct, machine=machine, **of_c) if path.endswith((".h", ".c")) else None
 
 
-def _chosen(spec: str) -> list[Format]:
-    return chosen_among(formats_beside(spec), spec)
+def chosen_in_file(spec: str) -> list[Format]:
+    """The formats of a file that a name fits; those that are only a history, if it fits no other."""
+    counted = _count(split_spec(spec)[0])
+    formats = formats_beside(spec)
+    chosen, own = chosen_among(formats, spec), {form.record for form in without_history(formats, counted.records)}
+    return [form for form in chosen if form.record in own] or chosen
 
 
 def chosen_among(formats: tuple[Format, ...], spec: str) -> list[Format]:
@@ -173,9 +178,13 @@ def split_spec(spec: str) -> tuple[str, str]:
     return split_choice(spec, lambda path: os.path.exists(path.replace("\0", "/")))
 
 
-@cache
 def _formats(path: str) -> tuple[Format, ...]:
-    """All formats of a file or folder, in order of appearance."""
-    found = FoundFormats()
-    each_file([path], found.add)
-    return tuple(found.formats.values())
+    """All formats of a file or folder, in order of appearance, with their histories."""
+    return with_histories(_count(path).formats.values())
+
+
+@cache
+def _count(path: str) -> FoundFormats:
+    counted = FoundFormats()
+    each_file([path], counted.add)
+    return counted

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 
 from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.format import Format
+from pbio_spark.formats.history import without_history
 
 
 def split_choice(text: str, is_there: Callable[[str], bool]) -> tuple[str, str]:
@@ -36,9 +37,13 @@ def only_choice(chosen: Sequence[Format], what: str, path: str) -> Format:
     return chosen[0]
 
 
-def chosen_format(formats: Sequence[Format], which: str, path: str) -> Format:
-    """The one format of a name, an ID or the beginning of an ID. Raises PBIO_SEVERAL_FORMATS, PBIO_UNKNOWN_FORMAT."""
+def chosen_format(formats: Sequence[Format], with_records: Container[bytes], which: str, path: str) -> Format:
+    """The one format of a name, an ID or the beginning of an ID; one that is only a history, if no other fits.
+
+    Raises PBIO_SEVERAL_FORMATS, PBIO_UNKNOWN_FORMAT.
+    """
     chosen = [f for f in formats if not which or f.name == which or f.id.hex().startswith(which.lower())]
     if not chosen:
         raise unknown_choice(which, sorted({f.name for f in formats}), path)
-    return only_choice(chosen, "formats", path)
+    own = without_history(formats, with_records)
+    return only_choice([form for form in chosen if form in own] or chosen, "formats", path)

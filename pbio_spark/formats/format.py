@@ -67,8 +67,8 @@ class Format:
         name: of the top structure, which is the name of the format.
         base_length: of the base record, in bytes.
         is_variant: whether records hold anything beyond their base: strings, pointers, dynamic arrays.
-        history: the formats that its transforms lead to, directly or in turn, the nearest first. Only `evolve` knows
-            them: a body holds their IDs, so the history of a format that was read is empty.
+        history: the formats that its transforms lead to, directly or in turn, the nearest first. Writers store them
+            with it. `evolve`, `read_formats` and `Channel.format` give them; a body alone holds only their IDs.
 
     An unpickled format parses its body when its structures, record type, float format or index order are first needed.
     """

@@ -12,6 +12,7 @@ from typing import Any, Protocol
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import MAX_BODY
 from pbio_spark.formats.format import Format, check_format
+from pbio_spark.formats.history import oldest_first
 from pbio_spark.keywords import check_storage_options
 from pbio_spark.storage.atomic import create_file, sync_folder
 from pbio_spark.storage.errors import definite, into_what_is_there, translated
@@ -44,7 +45,7 @@ class FormatStore(FormatFinder, Protocol):
         """The format of that ID, or None."""
 
     def put(self, format: Format) -> None:  # noqa: A002
-        """Store a format. Raises PBIO_FORMAT_CONFLICT if the store has another body with its ID."""
+        """Store a format and its `history`. Raises PBIO_FORMAT_CONFLICT for another body with a known ID."""
 
     def __iter__(self) -> Iterator[Format]:
         """All formats."""
@@ -85,10 +86,10 @@ class MemoryStore:
 
     def put(self, format: Format) -> None:  # noqa: A002
         check_format(format)
-        format.verify_id()
-        known = self._formats.setdefault(format.id, format)
-        if known.body != format.body:
-            raise _conflict(format)
+        for form in oldest_first(format):
+            form.verify_id()
+            if self._formats.setdefault(form.id, form).body != form.body:
+                raise _conflict(form)
 
     def __iter__(self) -> Iterator[Format]:
         return iter(list(self._formats.values()))
@@ -128,15 +129,16 @@ class FolderStore:
 
     def put(self, format: Format) -> None:  # noqa: A002
         check_format(format)
-        format.verify_id()
-        # Not the remembered format: the file may have been removed since.
-        found = self._load(format.id)
-        if found is None:
-            self._create(self._path(format.id), format.body)
-            # Read it back: another writer may have been faster, and an ID that is not a hash may have two bodies.
-            found = self._load(format.id)
-        if found != format:
-            raise _conflict(format)
+        for form in oldest_first(format):
+            form.verify_id()
+            # Not the remembered format: the file may have been removed since.
+            stored = self._load(form.id)
+            if stored is None:
+                self._create(self._path(form.id), form.body)
+                # Read it back: another writer may have been faster, and an ID that is not a hash may have two bodies.
+                stored = self._load(form.id)
+            if stored != form:
+                raise _conflict(form)
 
     def __iter__(self) -> Iterator[Format]:
         try:

@@ -33,10 +33,11 @@ from pbio_spark.channels import (
 )
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.history import with_history
 from pbio_spark.kafka.address import Address
 from pbio_spark.kafka.client import READ_ONLY, Client, log
 from pbio_spark.kafka.outward import FORMATS
-from pbio_spark.kafka.stores import format_of_record, open_store, put_with_priors, refuse_own
+from pbio_spark.kafka.stores import format_of_record, open_store, refuse_own
 from pbio_spark.quantities import Duration
 from pbio_spark.wire.container import legible_id
 from pbio_spark.wire.writer import record_to_item
@@ -301,7 +302,7 @@ class RelayIn:
         known = self._formats.get(format_id)
         if known is None:
             known = self._formats[format_id] = format_of_record(value, self._store)
-            put_with_priors(known, self._store, self._channel.space.formats)
+            self._channel.space.formats.put(with_history(known, self._store.get))
         return known
 
 

@@ -17,11 +17,12 @@ from typing import Any
 from pbio_spark.channels import Channel, Position, Start, Subscription
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.history import with_history
 from pbio_spark.kafka.address import Address
 from pbio_spark.kafka.client import Client, log
 from pbio_spark.kafka.events import EventReader, RecordEvent
 from pbio_spark.kafka.log_reader import TopicReader
-from pbio_spark.kafka.stores import open_store, put_with_priors, refuse_own
+from pbio_spark.kafka.stores import open_store, refuse_own
 from pbio_spark.kafka.topics import is_compacted, loses, make_compacted, oldest_message, refuse_loss, topic_config
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.versions import RELAY_PROGRESS
@@ -163,7 +164,7 @@ class RelayOut:
 
     def _send(self, events: Sequence[RecordEvent]) -> None:
         for form in {event.format for event in events} - self._known:
-            put_with_priors(form, self._channel.space.formats, self._store)
+            self._store.put(with_history(form, self._channel.space.formats.get))
             self._known.add(form)
         if self._is_compacted and any(event.producer is None for event in events):
             raise PbioError(

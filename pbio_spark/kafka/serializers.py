@@ -65,7 +65,7 @@ class PbioSerializer:
     Args:
         type: the format, or a record type or a dataclass, which gets this machine's layout.
         store: where readers find the format.
-        beside: more formats for the store, such as old ones that the transforms of `type` lead to.
+        beside: more formats for the store; the `history` of the format is stored anyway.
         settings: of the client, for a store in Kafka, as Spark names them without `kafka.`.
 
     Raises PBIO_BAD_TYPE, PBIO_FORMAT_CONFLICT, and what the store raises.

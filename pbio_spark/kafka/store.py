@@ -15,6 +15,7 @@ from cachetools import FIFOCache, LRUCache
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import MAX_BODY
 from pbio_spark.formats.format import Format
+from pbio_spark.formats.history import oldest_first
 from pbio_spark.kafka.address import parse_address
 from pbio_spark.kafka.client import Client, log
 from pbio_spark.kafka.log_reader import TopicReader
@@ -111,6 +112,10 @@ class KafkaStore:
 
     def put(self, format: Format) -> None:  # noqa: A002
         """Raises PBIO_BAD_OPTION if the topic is not compacted, because formats would be lost."""
+        for form in oldest_first(format):
+            self._put(form)
+
+    def _put(self, format: Format) -> None:  # noqa: A002
         format.verify_id()
         topic = self.address.topic
         with self._lock_after_fork():

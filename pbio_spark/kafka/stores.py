@@ -64,21 +64,6 @@ def to_store(store: object, settings: Mapping[str, str] = NO_SETTINGS, wait: Dur
     return PatientStore(made, wait) if wait else made
 
 
-def put_with_priors(form: Format, source: FormatStore, target: FormatStore) -> None:
-    """Put a format into a store, after the older ones that its transforms lead to, if another store has them.
-
-    Raises what the stores raise.
-    """
-    waiting, met = [form], {form.id}
-    for one in waiting:  # grows during the loop
-        for transform in one.transforms:
-            prior = None if transform.prior in met else source.get(transform.prior)
-            met.add(transform.prior)
-            waiting += [] if prior is None else [prior]
-    for one in reversed(waiting):
-        target.put(one)
-
-
 def format_of_record(record: bytes, store: FormatStore) -> Format:
     """The format of bytes that should be a record. Raises PBIO_UNKNOWN_FORMAT, and what the store raises."""
     if format_id := legible_id(record[:12]):

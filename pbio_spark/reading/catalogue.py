@@ -41,7 +41,7 @@ class Catalogue:
         """`declared` are the formats of C headers, which count as read whether or not a file has their records."""
         self.store = store
         self._declared = tuple(declared)
-        self._formats = dict.fromkeys((*self._declared, *formats))
+        self._formats = dict.fromkeys(_and_histories((*self._declared, *formats)))
 
     @property
     def formats(self) -> tuple[Format, ...]:
@@ -50,7 +50,7 @@ class Catalogue:
 
     def add(self, formats: Iterable[Format]) -> None:
         """Learn formats. Old kinds of ID are not hashes, so a new body replaces an earlier one with the same ID."""
-        new = {form: None for form in formats if form not in self._formats}
+        new = {form: None for form in _and_histories(formats) if form not in self._formats}
         if ids := {form.id for form in new}:
             self._formats = {form: None for form in self._formats if form.id not in ids} | new
 
@@ -118,6 +118,12 @@ class Catalogue:
             f"{len(matches)} record types are called {name!r}",
             hint=f"name one by its version or ID, or give it as JSON: {shown_versions(matches)}",
         )
+
+
+def _and_histories(formats: Iterable[Format]) -> list[Format]:
+    """Formats, and after them the older ones that they bring along."""
+    formats = list(formats)
+    return [*formats, *(older for form in formats for older in form.history)]
 
 
 def _versions_called(name: str, known: Sequence[Format]) -> list[Relative]:

@@ -20,6 +20,7 @@ import pyarrow as pa
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.history import with_histories
 from pbio_spark.keywords import check_storage_options
 from pbio_spark.options.from_python import options_of, options_to_strings
 from pbio_spark.options.options import Options, Scope
@@ -118,7 +119,7 @@ def scan_table(table: Table, schema: pa.Schema | None = None, columns: Iterable[
 
 
 def read_formats(paths: Path | Sequence[Path], **storage_options: Any) -> list[Format]:
-    """The formats that files describe, in the order of their appearance.
+    """The formats that files describe, in the order of their appearance, each with its `history` among them.
 
     Args:
         storage_options: arguments for fsspec, or options `storage.*`.
@@ -127,7 +128,7 @@ def read_formats(paths: Path | Sequence[Path], **storage_options: Any) -> list[F
     """
     listed = listed_paths(paths)
     check_storage_options(storage_options, (), is_local=not any("://" in path for path in listed))
-    return list(paths_to_formats([with_options(path, storage_options) for path in listed]))
+    return list(with_histories(paths_to_formats([with_options(path, storage_options) for path in listed])))
 
 
 def _kind(value: object) -> str:

@@ -171,7 +171,7 @@ class FileWriter:
             )
         if self._index is not None:
             check_room(format.id, listed)
-            self._index.check_end(len(record) + len(format.body))
+            self._index.check_end(len(record) + sum(len(form.body) for form in (format, *format.history)))
         self.describe(format)
         if self._index is not None:
             self._index.data_at_end(format.id, listed)
@@ -199,23 +199,27 @@ class FileWriter:
         self.close()
 
     def describe(self, format: Format) -> None:  # noqa: A002
-        """Writes the item of a format, if the file lacks it; `data` does so before the first record that needs it.
+        """Writes the items of a format and of its `history`, if the file lacks them; `data` does so before a record.
 
         Raises PBIO_FORMAT_CONFLICT.
         """
-        known = self._formats.get(format.id)
-        if known is not None:
-            if known.body != format.body:
+        if self._formats.get(format.id) is format:
+            return
+        formats = (format, *format.history)
+        for form in formats:
+            if self._formats.get(form.id, form).body != form.body:
                 raise PbioError(
                     "PBIO_FORMAT_CONFLICT",
                     "the file holds another format with this ID",
-                    format=format.id.hex(),
+                    format=form.id.hex(),
                     hint="one of the two bodies is corrupt; write to another file",
                 )
-            return
-        if self._index is not None:
-            self._index.format_at_end(format.id)
-        self._file.write(format_to_item(format))
+        for form in formats:
+            if form.id not in self._formats:
+                if self._index is not None:
+                    self._index.format_at_end(form.id)
+                self._file.write(format_to_item(form))
+                self._formats[form.id] = form
         self._formats[format.id] = format
 
     def _go_on(self, compression: str | None) -> Codec | None:
@@ -254,6 +258,11 @@ class FileWriter:
 def format_to_item(format: Format) -> bytes:  # noqa: A002
     """The item that describes a format (ffs-wire-format 2.2)."""
     return (ItemKind.FORMAT << 24 | len(format.id)).to_bytes(4) + len(format.body).to_bytes(4) + format.id + format.body
+
+
+def format_to_items(form: Format) -> bytes:
+    """The items that describe a format and, after it, its history."""
+    return b"".join(map(format_to_item, (form, *form.history)))
 
 
 def record_to_item(record: bytes) -> bytes:

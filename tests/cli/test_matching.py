@@ -87,9 +87,9 @@ def test_match_is_a_table(pbio: Pbio, monitors: tuple[Path, Path]) -> None:
     assert row == ["NewMonitoringMsg@1", NEW_ID, OLD_ID, "1", "a", "perfect", "match"]
 
 
-def test_match_reports_a_transform_that_leads_nowhere(pbio: Pbio, monitors: tuple[Path, Path], tmp_path: Path) -> None:
+def test_match_reports_a_transform_that_leads_nowhere(pbio: Pbio, tmp_path: Path) -> None:
     """No file describes the older format, whose ID alone the newer one carries."""
-    _, new = monitors
+    new = written(tmp_path / "new.ffs", Format.from_body(NEW_FORMAT.body))
     wanted = written(tmp_path / "wanted.ffs", record_to_format(OLD, "x86-64"))
     ran = pbio("match", "--any-name", "--mismatch-threshold", "1", new, wanted)
     assert f"[MORPH_MISSING_BODY] {OLD_ID}: " in ran.out
@@ -142,7 +142,7 @@ def test_match_explains(pbio: Pbio, monitors: tuple[Path, Path]) -> None:
 def test_lineage_is_a_tree_or_a_graph(pbio: Pbio, monitors: tuple[Path, Path]) -> None:
     old, new = monitors
     tree = pbio("lineage", new).out.splitlines()
-    assert tree == [f"NewMonitoringMsg@1 ({NEW_ID})", f"  ? ({OLD_ID})"]
+    assert tree == [f"NewMonitoringMsg@1 ({NEW_ID})", f"  MonitoringMsg@1 ({OLD_ID})"]
     assert pbio("lineage", new, old).out.splitlines()[1] == f"  MonitoringMsg@1 ({OLD_ID})"
     dot = pbio("lineage", "--dot", new, old).out
     assert f'  "{NEW_ID}" -> "{OLD_ID}";' in dot

@@ -50,8 +50,6 @@ KNOWN_FAILURES = [
         ["versions"],
         "a plain read does not use the transforms between versions",
     ),
-    (OF_FILES, ["newest file as the old type"], "the file lacks the body that its transform leads to"),
-    ([entries.spark_stream], ["versions with a schema"], "a stream forgets the bodies of earlier batches"),
 ]
 """What fails today: these entries give a wrong answer for these inputs, for this cause."""
 

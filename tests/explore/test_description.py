@@ -94,7 +94,7 @@ def test_the_outcome_is_that_of_a_read(tmp_path: Path, sent: dict[str, str], out
 
 
 def test_a_transform_to_a_missing_format_is_named_as_unused() -> None:
-    found = pbio.describe(pbio.MemoryStore([FIRST, THIRD]))
+    found = pbio.describe(pbio.MemoryStore([FIRST, Format.from_body(THIRD.body)]))
     [why] = [row["why"] for row in found.readers if (row["writer"], row["reader"]) == ("Reading@2", "Reading@1")]
     assert why.endswith(f"format {SECOND.id.hex()}: its description is missing; transforms lead to it from Reading@2")
 
@@ -133,7 +133,7 @@ def test_records_whose_format_is_in_a_store_need_it(tmp_path: Path) -> None:
 
 def test_a_store_has_versions_without_records(tmp_path: Path) -> None:
     store = pbio.FolderStore(tmp_path)
-    store.put(THIRD)
+    store.put(Format.from_body(THIRD.body))
     assert SECOND.id.hex() in pbio.describe(store).problems[0]
     store.put(SECOND)
     for given in (store, tmp_path, tmp_path / "_formats", pbio.MemoryStore(store)):

@@ -79,7 +79,7 @@ def test_a_store_supplies_the_bodies_of_older_formats() -> None:
     graph = formats_to_graph(versions[-1:], MemoryStore(versions))
     assert graph.problems == ()
     assert len(graph.routes(newest)[oldest]) == 3
-    gap = formats_to_graph(versions[-1:], MemoryStore([versions[0], versions[2]]))
+    gap = formats_to_graph(versions[-1:], MemoryStore([versions[0], Format.from_body(versions[2].body)]))
     assert [problem.at for problem in gap.problems] == [versions[1].id.hex()]
 
 

@@ -6,6 +6,7 @@ import io
 from collections.abc import MutableMapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from itertools import chain
 
 import pyarrow as pa
 from cachetools import LRUCache
@@ -21,6 +22,7 @@ from pbio_spark.columns import Encoded
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.formats.history import oldest_first
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.parts import read_batches
@@ -70,10 +72,10 @@ class Admission:
         return found
 
     def store(self, form: Format) -> None:
-        """Store a format for readers, before its first event."""
-        if form not in self._stored:
+        """Store a format and its history for readers, before its first event."""
+        if form not in self._stored or not self._stored.issuperset(form.history):
             self._formats.put(form)
-            self._stored.add(form)
+            self._stored.update((form, *form.history))
 
     def plans(self, info: ChannelInfo, forms: Sequence[Format]) -> list[ReadPlan]:
         """The plan that reads events of some formats as the channel's type, then those that read them as a whole.
@@ -81,7 +83,7 @@ class Admission:
         Raises PBIO_REJECTED if a format does not reach that type; PBIO_BAD_ID, PBIO_FORMAT_CONFLICT.
         """
         foreign = forms if self._is_foreign else ()
-        for form in foreign:
+        for form in chain.from_iterable(map(oldest_first, foreign)):
             self._check_id(form)
         key = info.format, frozenset(forms)
         if key in self._plans:

@@ -26,6 +26,7 @@ from pbio_spark.columns import (
 )
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.formats.history import with_history
 from pbio_spark.formats.store import FormatStore
 
 Int32s: TypeAlias = "npt.NDArray[np.int32]"
@@ -89,7 +90,8 @@ class RecordPreparer:
         if records.producer is not None:
             check_name(records.producer, "producer")
         encoded, beside = Encoded(pa.py_buffer(records.items), records.offsets), records.beside
-        forms = [records.formats[number] for number in np.unique(records.numbers).tolist()]
+        described = {form.id: form for form in records.formats}
+        forms = [with_history(records.formats[number], described.get) for number in np.unique(records.numbers).tolist()]
         read = self._admission.admit(info, forms, encoded, records.columns.names if beside is None else ())
         keys = beside if beside is not None else pa.concat_batches(read or [pa.record_batch({})])
         firsts = np.flatnonzero(np.diff(records.numbers, prepend=-1))

@@ -24,7 +24,7 @@ from pbio_spark.gateways.text import address_to_text, one_line, system_reason
 from pbio_spark.reading.reader_programs import check_filter
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.wire import MAGIC, ItemKind
-from pbio_spark.wire.writer import format_to_item
+from pbio_spark.wire.writer import format_to_items
 
 log = logging.getLogger("pbio_spark.gateways")
 
@@ -153,7 +153,7 @@ class ThinSender:
             link = OutwardLink(connection, place, hint, stop)
             text = f"Stone {self._stone}".encode() + b"\0"
             head = MAGIC + (ItemKind.COMMENT << 24 | len(text)).to_bytes(4) + text
-            link.send(head + format_to_item(self._format))
+            link.send(head + format_to_items(self._format))
             link.watch(_WATCH)
         except BaseException:
             connection.close()

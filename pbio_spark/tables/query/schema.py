@@ -13,6 +13,7 @@ from ecode.types import Record, Struct
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.formats.history import without_history
 from pbio_spark.formats.merge import merge
 from pbio_spark.options.options import Options, declared_formats
 from pbio_spark.reading.names import renamed
@@ -24,12 +25,18 @@ log = logging.getLogger("pbio_spark.source")
 
 
 def formats_with_records(file_indexes: Iterable[FileIndex]) -> dict[Format, int]:
-    """The formats of files in order of appearance, with their numbers of records; empty ones only if all are empty."""
+    """The formats that have records, in the order of their first files, with their numbers of records.
+
+    If no file has a record, the formats that files describe, except those that are only there as a history.
+    """
     counts: dict[Format, int] = {}
+    described: dict[Format, None] = {}
     for file_index in file_indexes:
         for form, count in zip(file_index.formats, file_index.counts, strict=True):
-            counts[form] = counts.get(form, 0) + count
-    return {form: count for form, count in counts.items() if count} or counts
+            described[form] = None
+            if count:
+                counts[form] = counts.get(form, 0) + count
+    return counts or dict.fromkeys(without_history(described), 0)
 
 
 def wanted_formats(file_indexes: Sequence[FileIndex], options: Options) -> list[Format]:

@@ -38,8 +38,8 @@ from pbio_spark.tables.write.overwrite import (
 )
 from pbio_spark.tables.write.write_format import (
     files_there,
+    format_to_write,
     formats_of,
-    formats_to_write,
     name_there,
     refuse_other_types,
     several_there,
@@ -107,7 +107,7 @@ class WriteJob:
                 `partitionOverwriteMode` is dynamic. With None, the session's setting counts too.
 
         Raises:
-            PbioError: PBIO_CHANNEL_SPACE; what `formats_to_write`, `name_there` and both of `refuse_other_types` raise;
+            PbioError: PBIO_CHANNEL_SPACE; what `format_to_write`, `name_there` and both of `refuse_other_types` raise;
                 PBIO_BAD_OPTION and what `format_to_encoder` raises for a schema that cannot be written.
         """
         if options.checksums and options.index != "sidecar":
@@ -146,10 +146,9 @@ class WriteJob:
             there = formats_of(files, options) if options.write_format is None else ()
             if not options.format_name and (own := name_there(path, there)):
                 options = replace(options, format_name=(own,))
-        self.format, *priors = formats_to_write(options, self.folders.rest, path)
-        if not overwrite and not priors:
+        self.format = format_to_write(options, self.folders.rest, path)
+        if not overwrite and not self.format.history:
             refuse_other_types(path, self.format, there)
-        self.priors = tuple(priors)
         self.encoder = self._encoder(self.format)
         is_open = (options.nulls, options.null_value, options.write_format) == (None, None, None)
         self._for_masks = replace(options, nulls="mask") if is_open else None
@@ -170,7 +169,7 @@ class WriteJob:
         """The encoder with which a task continues after a null; None if the options say what becomes of nulls."""
         if self._for_masks is None:
             return None
-        return self._encoder(formats_to_write(self._for_masks, self.folders.rest, self.path)[0])
+        return self._encoder(format_to_write(self._for_masks, self.folders.rest, self.path))
 
     def write(self, batches: Iterable[pa.RecordBatch], partition: int, attempt: int) -> tuple[WrittenFile, ...]:
         """Write the rows of one attempt of a task to the staging folder."""
@@ -212,12 +211,12 @@ class WriteJob:
             move_file(fs, f"{root}/{self.staging}/{file.path}", target)
             if (file.points or file.sums or file.size >= OUTLINED) and self.options.index == "sidecar":
                 placed = find_entry(fs, target)
-                counts = (file.records, *(0 for _ in self.priors))
+                counts = (file.records, *(0 for _ in self.format.history))
                 modified = placed.version.modified if placed is not None else 0
                 file_index = FileIndex(
                     file.size,
                     modified,
-                    (file.format, *self.priors),
+                    (file.format, *self.format.history),
                     counts,
                     file.points,
                     True,
@@ -265,7 +264,7 @@ class WriteJob:
             names = sorted({form.name for form in there})
             if names and self.format.name not in names and not self.options.format_name:
                 raise several_there(self.path, (*names, self.format.name))
-            if not self.priors:
+            if not self.format.history:
                 refuse_other_types(self.path, self.format, there)
         return replaced
 
@@ -293,12 +292,14 @@ class WriteJob:
         if file.ranges is None:
             return ()
         blocks = len(file.points) + 1
-        return limited([file.ranges, *(RangeMaker(form).made(blocks) for form in self.priors)])
+        return limited([file.ranges, *(RangeMaker(form).made(blocks) for form in self.format.history)])
 
     def output(self, fs: AbstractFileSystem, folder: str, path: str, form: Format) -> OutputFile:
         """A new file for records of a format; it also describes the targets of its transforms."""
         indexed, summed = self.options.index == "ffs", self.options.checksums
-        return OutputFile(fs, folder, path, (form, *self.priors), indexed=indexed, summed=summed, ranged=self.ranges)
+        return OutputFile(
+            fs, folder, path, (form, *self.format.history), indexed=indexed, summed=summed, ranged=self.ranges
+        )
 
 
 class _Task:

@@ -26,7 +26,7 @@ from pbio_spark.storage.errors import into_what_is_there, translated
 from pbio_spark.storage.files import open_to_write
 from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.tables.query.request import store_of
-from pbio_spark.tables.write.write_format import formats_to_write
+from pbio_spark.tables.write.write_format import format_to_write
 from pbio_spark.values.frames import as_batches
 from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.wire import FileWriter
@@ -66,7 +66,7 @@ def open_writer(
         type: of the records: a record type or its JSON, an Arrow schema, a format, or what `Format.of` takes.
         append: continue an existing file; only on the local disk.
         indexed: interleave FFS's index blocks.
-        beside: more formats for the file to describe, such as the targets of a format's transforms.
+        beside: more formats for the file to describe, apart from the `history` of the records' format.
         options: writing options of the data source that apply to a single file: `machine`, `nullValue`, `formatStore`,
             `compression` (by default that of the suffix: .zst, .lz4, .gz, .bz2); for an Arrow schema also
             `nulls`, `formatName`, `transforms`, `writeFormat`.
@@ -88,17 +88,14 @@ def open_writer(
             raise PbioError(
                 "PBIO_BAD_OPTION", reason, file=os.fspath(path), hint=f"options that apply: {', '.join(allowed)}"
             )
-    if isinstance(type, pa.Schema):
-        form, *priors = formats_to_write(parsed, type, None)
-    else:
-        form, priors = _format_of(type, parsed, given), []
+    form = format_to_write(parsed, type, None) if isinstance(type, pa.Schema) else _format_of(type, parsed, given)
     if (store := store_of(parsed)) is not None:
         store.put(form)
     formats = list(beside) if isinstance(beside, Iterable) else [beside]
     for one in formats:
         check_format(one)
     file = _open(path, parsed.compression, append=append, indexed=indexed)
-    for one in (form, *priors, *formats):
+    for one in (form, *formats):
         file.describe(one)
     file.flush()
     return RecordWriter(path, form, file, parsed)

@@ -13,11 +13,12 @@ from pbio_spark.formats.arrow.schema import shown
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.chosen import chosen_format, split_choice
 from pbio_spark.formats.evolve import evolve
+from pbio_spark.formats.history import with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.options.options import Options, machine_of, name_of, nulls_of, option_name
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import AZURE, like, locate
-from pbio_spark.tables.files.indexing import index_files, paths_to_formats
+from pbio_spark.tables.files.indexing import index_files, indexes_to_formats, paths_to_formats
 from pbio_spark.tables.files.listing import ListedFile, list_files
 from pbio_spark.tables.query.request import options_to_catalogue, store_of
 from pbio_spark.tables.query.schema import check_names, formats_with_records, infer_schema
@@ -31,8 +32,8 @@ LOOKED_AT = 64
 """How many files of a folder are read for the name of its records: reading all would slow down every append."""
 
 
-def formats_to_write(options: Options, schema: pa.Schema, target: str | None) -> tuple[Format, ...]:
-    """The format for columns, and the targets of its transforms.
+def format_to_write(options: Options, schema: pa.Schema, target: str | None) -> Format:
+    """The format for columns, with its history as far as the store or the file that it comes from has it.
 
     Args:
         target: the target folder; None if the target is not a folder.
@@ -43,13 +44,13 @@ def formats_to_write(options: Options, schema: pa.Schema, target: str | None) ->
             PBIO_PATH_NOT_FOUND, PBIO_UNKNOWN_FORMAT, PBIO_SEVERAL_FORMATS if it is not found.
     """
     if options.write_format is not None:
-        return _given(options, options.write_format, target)
-    form = record_to_format(columns_to_record(schema, name_of(options), nulls_of(options)), machine_of(options))
-    priors: list[Format] = []
-    for _, prior, program in options.transforms:
-        priors.append(options_to_catalogue(options).find(prior))
-        form = evolve(priors[-1], form, program)
-    return (form, *priors)
+        form = _given(options, options.write_format, target)
+    else:
+        form = record_to_format(columns_to_record(schema, name_of(options), nulls_of(options)), machine_of(options))
+        for _, prior, program in options.transforms:
+            form = evolve(options_to_catalogue(options).find(prior), form, program)
+    store = store_of(options)
+    return form if store is None else with_history(form, store.get)
 
 
 def files_there(path: str, without: Collection[str] = ()) -> list[ListedFile]:
@@ -130,7 +131,7 @@ def several_there(path: str, names: Collection[str]) -> PbioError:
     )
 
 
-def _given(options: Options, said: str | Record, target: str | None) -> tuple[Format, ...]:
+def _given(options: Options, said: str | Record, target: str | None) -> Format:
     is_type = isinstance(said, Record)
     decided: dict[str, object] = {"format_name": options.format_name, "transforms": options.transforms}
     decided["nulls"] = options.nulls in ("pointer", "mask")
@@ -145,10 +146,9 @@ def _given(options: Options, said: str | Record, target: str | None) -> tuple[Fo
                 hint="leave one of them out",
             )
     if isinstance(said, Record):
-        return (record_to_format(said, machine_of(options)),)
+        return record_to_format(said, machine_of(options))
     form, known = _find(options, said, target)
-    priors = {transform.prior for transform in form.transforms}
-    return (form, *(one for one in known if one.id in priors))
+    return with_history(form, {other.id: other for other in known}.get)
 
 
 def _find(options: Options, said: str, target: str | None) -> tuple[Format, tuple[Format, ...]]:
@@ -164,8 +164,9 @@ def _find(options: Options, said: str, target: str | None) -> tuple[Format, tupl
         reason = f"option 'writeFormat' does not name a file: {said!r}"
         hint = 'give FILE, FILE#NAME, FILE#ID, the ID of a format in formatStore, or JSON {"name": {"field": "type"}}'
         raise PbioError("PBIO_PATH_NOT_FOUND", reason, hint=hint)
-    known = paths_to_formats((path,))
-    return chosen_format(known, which, path), known
+    file_indexes = index_files(list_files((path,), Options()), Options(), all_formats=True)
+    known, with_records = indexes_to_formats(file_indexes), {form.id for form in formats_with_records(file_indexes)}
+    return chosen_format(known, with_records, which, path), known
 
 
 def _is_there(path: str) -> bool:

@@ -303,6 +303,7 @@ def test_a_clock_that_jumps_back_does_not_turn_the_log_around(
 
 def test_a_refusal_ends_when_the_format_in_between_is_there(space: ChannelSpace) -> None:
     older = evolve(NEW, record_to_format(record("load", [Field("sum", FLOAT64), Field("n", INT32)])), BACK)
+    older = Format.from_body(older.body)  # without its history
     channel = space.create_channel("loads", OLD)
     event = {"sum": 6.0, "n": 3}
     assert code_of(channel, event, format=older) == "PBIO_REJECTED"

@@ -20,7 +20,7 @@ from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import parse_options
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import FilePart
-from pbio_spark.tables.write.write_format import formats_to_write
+from pbio_spark.tables.write.write_format import format_to_write
 from pbio_spark.wire import FileWriter, encode
 from tests.plans import plan_of
 
@@ -56,7 +56,8 @@ def file(tmp_path: Path) -> Path:
 
 
 def formats(schema: pa.Schema, *, target: Path | None = None, **options: str) -> tuple[Format, ...]:
-    return formats_to_write(parse_options(options, Scope.WRITE), schema, None if target is None else str(target))
+    form = format_to_write(parse_options(options, Scope.WRITE), schema, None if target is None else str(target))
+    return form, *form.history
 
 
 def test_what_was_read_is_written_as_it_was(file: Path) -> None:

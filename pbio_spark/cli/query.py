@@ -70,6 +70,13 @@ def flags_of(query: TableFlags) -> str:
     return " and ".join(map(_flag, query))
 
 
+def flags_to_options(query: TableFlags) -> dict[str, str]:
+    """The options that flags stand for, with the text of each @FILE. Raises OSError, PBIO_BAD_OPTION."""
+    from pbio_spark.options.options import option_name
+
+    return {option_name(name): said_text(text) if name in _MAY_BE_FILES else text for name, text in query.items()}
+
+
 def _flag(name: str) -> str:
     return "--" + name.replace("_", "-")
 
@@ -80,13 +87,12 @@ def scan_files(files: list[str], query: TableFlags, **options: Any) -> Iterator[
 
     Without flags, a command reads all that it is given: standard input, and every file below a folder to its end.
     """
-    from pbio_spark.options.options import option_name
     from pbio_spark.options.values import names
     from pbio_spark.tables.api import python_to_table, scan_table
 
     if query and "-" in files:
         raise typer.BadParameter(f"with {flags_of(query)}, name files, not standard input")
-    options |= {option_name(name): said_text(text) if name in _MAY_BE_FILES else text for name, text in query.items()}
+    options |= flags_to_options(query)
     try:
         chosen = names(options.pop("columns")) if "columns" in options else None
     except ValueError:

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from contextlib import closing
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
 
 from pbio_spark.cli.console import printable, progress_bar
+from pbio_spark.cli.formats import Name
+from pbio_spark.cli.query import TableFlags, flags_to_options, with_query
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.files import open_to_write
 from pbio_spark.storage.locations import locate
 
 
+@with_query("columns", "predicate", "truncated_tail", "reader_format", "transforms")
 def report(
     paths: Annotated[
         list[str], typer.Argument(metavar="PATH...", help="Files, folders, a channel space or a format store.")
@@ -23,6 +26,15 @@ def report(
     format_store: Annotated[
         str | None, typer.Option(metavar="ADDRESS", help="Has the formats that the files do not describe.")
     ] = None,
+    name: Name = None,
+    channel: Annotated[
+        list[str] | None, typer.Option("--channel", metavar="NAME", help="Only this channel; may be repeated.")
+    ] = None,
+    channel_pattern: Annotated[
+        str | None, typer.Option(metavar="REGEX", help="Only the channels whose whole names match.")
+    ] = None,
+    *,
+    query: TableFlags,
 ) -> None:
     """Write one self-contained HTML page: the versions with their machines, records and bytes; what changed at each
     step; who can read whom; and how the bytes of a record lie.
@@ -39,11 +51,13 @@ def report(
 
     if output != "-" and not output.lower().endswith((".html", ".htm")):
         raise typer.BadParameter(f"--output {output!r} does not end in .html")
+    options: dict[str, Any] = {"formatStore": format_store or None, "formatName": name and [name]}
+    options |= {"channels": channel or None, "channelPattern": channel_pattern}
     with progress_bar() as bar:
         task = bar.add_task("formats", total=None)
         survey = survey_of(
             paths,
-            {"formatStore": format_store} if format_store else {},
+            options | flags_to_options(query),
             lambda what, done, total: bar.update(task, description=what, completed=done, total=total),
         )
         text = page(survey)

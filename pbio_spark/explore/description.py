@@ -159,10 +159,12 @@ def describe(path: Place, **options: Any) -> FormatDescription:
 
     Args:
         path: files, folders or globs; a channel space or a format store, or its address.
-        options: the reading options `formatStore`, `pathGlobFilter`, `recursiveFileLookup` (true by default),
-            `modifiedAfter`, `modifiedBefore`, `storage.*` and `kafka.*`.
+        options: the reading options that say what is read: `formatName`, `formatId`; `channel`, `channels`,
+            `channelPattern`; `cHeader` and those that go with it; `formatStore`, `pathGlobFilter`,
+            `recursiveFileLookup` (true by default), `modifiedAfter`, `modifiedBefore`, `storage.*` and `kafka.*`.
 
-    Raises PBIO_PATH_NOT_FOUND, PBIO_BAD_PATH, PBIO_BAD_OPTION; PBIO_NO_SCHEMA or the first problem without a format.
+    Raises PBIO_PATH_NOT_FOUND, PBIO_BAD_PATH, PBIO_BAD_OPTION, PBIO_UNKNOWN_CHANNEL; PBIO_NOT_FFS for a BP5 folder;
+    PBIO_NO_SCHEMA or the first problem without a format.
     """
     return FormatDescription(survey_of(path, options, lambda what, done, total: None))
 

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import os
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.history import oldest_first, with_history
 from pbio_spark.formats.store import FORMATS, FolderStore, FormatStore
 from pbio_spark.storage.files import opened
 from pbio_spark.storage.listing import SPACE, find_entry
@@ -18,6 +19,7 @@ from pbio_spark.storage.locations import full_path, like, locate
 if TYPE_CHECKING:
     from pbio_spark.channels import ChannelSpace
     from pbio_spark.options.options import Options
+    from pbio_spark.tables.files.listing import ListedFile
 
 Paths: TypeAlias = "str | os.PathLike[str] | Sequence[str | os.PathLike[str]]"
 Place: TypeAlias = "Paths | ChannelSpace | FormatStore"
@@ -25,11 +27,14 @@ Place: TypeAlias = "Paths | ChannelSpace | FormatStore"
 Advance: TypeAlias = Callable[[str, int, int], None]
 """Is told what is being done, how much of it is done, and how much there is."""
 
-OPTIONS = (
+CHOICES = ("formatName", "formatId", "channel", "channels", "channelPattern")
+"""The reading options that apply to an open space or store, too."""
+
+OF_PATHS = (
     *("formatStore", "pathGlobFilter", "recursiveFileLookup", "modifiedAfter", "modifiedBefore"),
     *("storage", "kafka"),
 )
-"""The reading options that apply."""
+"""Those that apply to paths, beside the options of raw records."""
 
 
 @dataclass(slots=True)
@@ -54,6 +59,13 @@ class Inventory:
         for form in formats:
             self.formats.setdefault(form.id, form)
 
+    def keep(self, formats: Iterable[Format]) -> None:
+        """Forget all but some formats and their histories."""
+        kept = {older.id for form in formats for older in oldest_first(with_history(form, self.formats.get))}
+        for by_id in (self.formats, self.records, self.sizes, self.found_in):
+            for format_id in by_id.keys() - kept:
+                del by_id[format_id]
+
     def count(self, format_id: bytes, records: int, size: int, where: str) -> None:
         self.records[format_id] += records
         self.sizes[format_id] += size
@@ -68,36 +80,57 @@ def take_inventory(place: Place, options: Mapping[str, Any], advance: Advance | 
     from pbio_spark.channels import ChannelSpace
     from pbio_spark.kafka.address import is_kafka
     from pbio_spark.kafka.stores import open_store
-    from pbio_spark.options.from_python import options_of, options_to_strings
-    from pbio_spark.options.options import Scope
+    from pbio_spark.options.from_python import options_to_strings
     from pbio_spark.options.parse import locations_of
     from pbio_spark.tables.api import listed_paths
 
-    found, paths = Inventory(), list[str]()
+    inventory = Inventory()
+    paths = () if isinstance(place, ChannelSpace) or is_store(place) else listed_paths(place)  # type: ignore[arg-type]
+    parsed = _parse(options, paths)
     if isinstance(place, ChannelSpace):
-        _add_space(found, place, advance)
-    elif is_store(place):
-        _add_store(found, place)  # type: ignore[arg-type]
-    else:
-        paths = list(listed_paths(place))  # type: ignore[arg-type]
-    parsed = options_of({**_of_topic(paths), **options}, Scope.READ, (), paths[0] if paths else "")
-    said = options_to_strings(options)
-    for name in said:
-        if not paths or name.lower().partition(".")[0] not in map(str.lower, OPTIONS):
-            hint = f"options that apply to a path: {', '.join(OPTIONS)}"
-            raise PbioError("PBIO_BAD_OPTION", f"option {name!r} does not apply to a description", hint=hint)
-    if "recursivefilelookup" not in map(str.lower, said):
-        parsed = replace(parsed, recursive_file_lookup=True)
+        _add_space(inventory, place, parsed, advance)
+    elif parsed.reads_channels and (not paths or any(map(is_kafka, paths))):
+        raise PbioError("PBIO_BAD_OPTION", "a format store has no channels", hint="choose formats with formatName")
+    elif not paths:
+        _add_store(inventory, place)  # type: ignore[arg-type]
     for path in paths:
         if is_kafka(path):
-            _add_store(found, open_store(path, parsed.kafka))
+            _add_store(inventory, open_store(path, parsed.kafka))
         else:
-            _add_path(found, locations_of([path], said)[0], parsed, advance)
-    if not found.formats:
-        reason, where = "there is no file, or none holds a format", paths[0] if paths else None
-        nothing = PbioError("PBIO_NO_SCHEMA", reason, file=where, hint="check the path")
-        raise found.problems[0][1] if found.problems else nothing
-    return found
+            _add_path(inventory, locations_of([path], options_to_strings(options))[0], parsed, advance)
+    if not inventory.formats:
+        reason = "no channel has such a name" if parsed.reads_channels else "there is no file, or none holds a format"
+        nothing = PbioError("PBIO_NO_SCHEMA", reason, file=paths[0] if paths else None, hint="check the path")
+        raise inventory.problems[0][1] if inventory.problems else nothing
+    if parsed.format_name or parsed.format_id:
+        inventory.keep(_choose_formats(inventory.formats.values(), parsed))
+    return inventory
+
+
+def _parse(options: Mapping[str, Any], paths: Sequence[str]) -> Options:
+    """The options of a description; without paths, of an open space or store. Raises PBIO_BAD_OPTION."""
+    from pbio_spark.options.from_python import options_of, options_to_strings
+    from pbio_spark.options.options import Scope
+    from pbio_spark.options.raw_files import OF_HEADERS
+
+    parsed = options_of({**_of_topic(paths), **options}, Scope.READ, (), paths[0] if paths else "")
+    given = options_to_strings(options)
+    allowed = (*CHOICES, *OF_PATHS, *OF_HEADERS) if paths else CHOICES
+    for name in given:
+        if name.lower().partition(".")[0] not in map(str.lower, allowed):
+            hint = f"options that apply: {', '.join(allowed)}"
+            raise PbioError("PBIO_BAD_OPTION", f"option {name!r} does not apply to a description", hint=hint)
+    return parsed if "recursivefilelookup" in map(str.lower, given) else replace(parsed, recursive_file_lookup=True)
+
+
+def _choose_formats(formats: Collection[Format], options: Options) -> list[Format]:
+    """The formats that `formatName` and `formatId` select. Raises PBIO_NO_SCHEMA for none."""
+    from pbio_spark.tables.query.schema import is_wanted, no_such_format
+
+    chosen = [form for form in formats if is_wanted(form, options)]
+    if not chosen:
+        raise no_such_format(options, formats)
+    return chosen
 
 
 def is_store(given: object) -> bool:
@@ -111,44 +144,47 @@ def _of_topic(paths: Sequence[str]) -> dict[str, str]:
     return {"formatStore": paths[0]} if len(paths) == 1 and is_kafka(paths[0]) else {}
 
 
-def _add_path(found: Inventory, path: str, options: Options, advance: Advance | None) -> None:
+def _add_path(inventory: Inventory, path: str, options: Options, advance: Advance | None) -> None:
     from pbio_spark.channels import ChannelSpace
     from pbio_spark.tables.query.request import store_of
 
     fs, plain = locate(path)
     entry = find_entry(fs, plain)
     is_folder = entry is not None and entry.kind == "folder"
-    if is_folder and plain.endswith(f"/{FORMATS}"):
-        _add_store(found, FolderStore(like(full_path(fs, plain.removesuffix(FORMATS)), path)))
-    elif is_folder and find_entry(fs, f"{plain}/{SPACE}") is not None:
-        _add_space(found, ChannelSpace.open(path, concentrator="off"), advance)
+    if options.reads_channels or (is_folder and find_entry(fs, f"{plain}/{SPACE}") is not None):
+        _add_space(inventory, ChannelSpace.open(path, concentrator="off"), options, advance)
+    elif is_folder and plain.endswith(f"/{FORMATS}"):
+        _add_store(inventory, FolderStore(like(full_path(fs, plain.removesuffix(FORMATS)), path)))
     else:
         own = FolderStore(path) if is_folder and find_entry(fs, f"{plain}/{FORMATS}") is not None else None
         store = store_of(options) or own
-        _add_files(found, path, options, store, advance)
+        _add_files(inventory, path, options, store, advance)
         if own is not None:
-            _add_store(found, own)
+            _add_store(inventory, own)
         if store is not None:
-            _add_priors(found, store)
+            _add_priors(inventory, store)
 
 
-def _add_store(found: Inventory, store: FormatStore) -> None:
-    found.add(store)
-    found.places["format store"] += 1
+def _add_store(inventory: Inventory, store: FormatStore) -> None:
+    inventory.add(store)
+    inventory.places["format store"] += 1
 
 
-def _add_priors(found: Inventory, store: FormatStore) -> None:
+def _add_priors(inventory: Inventory, store: FormatStore) -> None:
     from pbio_spark.formats.formats_to_graph import formats_to_graph
 
-    found.add(store.find(map(bytes.fromhex, formats_to_graph(found.formats.values(), store).keys)))
+    inventory.add(store.find(map(bytes.fromhex, formats_to_graph(inventory.formats.values(), store).keys)))
 
 
-def _add_space(found: Inventory, space: ChannelSpace, advance: Advance | None) -> None:
+def _add_space(inventory: Inventory, space: ChannelSpace, options: Options, advance: Advance | None) -> None:
     """The log knows the events that channels still keep; no data file is read."""
     from pbio_spark.channels import Data
+    from pbio_spark.tables.channels.log import choose_channels
     from pbio_spark.wire import ITEM_HEAD
 
     channels = {info.id: info for info in space.channels()}
+    if options.reads_channels:
+        channels = {info.id: info for info in choose_channels(channels, options, space.root)}
     met = {info.format: None for _, info in sorted(channels.items())}
     last = space.history.last_version()
     first = min((max(info.id, info.first) for info in channels.values()), default=last + 1)
@@ -159,48 +195,52 @@ def _add_space(found: Inventory, space: ChannelSpace, advance: Advance | None) -
             if version >= channels[group.channel].first:
                 met[group.format] = None
                 size = group.end - group.start - ITEM_HEAD * group.count
-                found.count(bytes.fromhex(group.format), group.count, size, channels[group.channel].name)
-    found.add(space.formats.find(map(bytes.fromhex, met)))
-    found.add(space.formats)
-    found.places["channel"] += len(channels)
-    for key in (key for key in met if bytes.fromhex(key) not in found.formats):
-        found.problems.append((key, PbioError("PBIO_UNKNOWN_FORMAT", "the space lacks this format", format=key)))
+                inventory.count(bytes.fromhex(group.format), group.count, size, channels[group.channel].name)
+    inventory.add(space.formats.find(map(bytes.fromhex, met)))
+    if options.reads_channels:
+        _add_priors(inventory, space.formats)
+    else:
+        inventory.add(space.formats)
+    inventory.places["channel"] += len(channels)
+    for key in (key for key in met if bytes.fromhex(key) not in inventory.formats):
+        inventory.problems.append((key, PbioError("PBIO_UNKNOWN_FORMAT", "the space lacks this format", format=key)))
 
 
 def _add_files(
-    found: Inventory, path: str, options: Options, store: FormatStore | None, advance: Advance | None
+    inventory: Inventory, path: str, options: Options, store: FormatStore | None, advance: Advance | None
 ) -> None:
+    from pbio_spark.options.options import declared_formats
     from pbio_spark.tables.files.indexing import index_files, indexes_to_formats
-    from pbio_spark.tables.files.listing import list_files
+    from pbio_spark.tables.files.raw import list_with_layouts
 
-    files = list_files([path], options)
+    files = list_with_layouts([path], options)
+    inventory.add(declared_formats(options))
     if advance is None:
-        found.add(indexes_to_formats(index_files(files, options, all_formats=True)))
+        inventory.add(indexes_to_formats(index_files(files, options, all_formats=True)))
         return
     root, done, total = full_path(*locate(path)), 0, sum(file.size for file in files)
     for file in files:
         name = file.path.removeprefix(f"{root}/") if file.path.startswith(f"{root}/") else file.path.rpartition("/")[2]
         try:
-            for share in _count_file(found, file.path, name, store):
+            for share in _count_file(inventory, file, name, store):
                 advance("files", done + int(share * file.size), total)
         except PbioError as error:
-            found.problems.append((name, error.at(file=file.path)))
-        found.places["file"] += 1
+            inventory.problems.append((name, error.at(file=file.path)))
+        inventory.places["file"] += 1
         done += file.size
 
 
-def _count_file(found: Inventory, path: str, name: str, store: FormatStore | None) -> Iterable[float]:
+def _count_file(inventory: Inventory, file: ListedFile, name: str, store: FormatStore | None) -> Iterable[float]:
     """Count the records of a file as far as it is valid, and yield the share that is done."""
     import numpy as np
 
-    from pbio_spark.reading.chunks import Chunker
-    from pbio_spark.tables.files.indexing import CHUNKS
+    from pbio_spark.tables.files.indexing import chunker_of
 
     unknown = 0
-    with opened(path) as source:
+    with opened(file.path) as source:
         size = source.seek(0, os.SEEK_END)
         source.seek(0)
-        chunker = Chunker(source, path, (), store, CHUNKS)
+        chunker = chunker_of(source, file, store=store)
         try:
             for chunk in chunker.chunks(0, size, 0) if size else ():
                 if chunk.error is not None:
@@ -208,10 +248,11 @@ def _count_file(found: Inventory, path: str, name: str, store: FormatStore | Non
                 unknown += int((chunk.formats < 0).sum())
                 for number in np.unique(chunk.formats[chunk.formats >= 0]).tolist():
                     form, lengths = chunker.formats[number], (chunk.ends - chunk.starts)[chunk.formats == number]
-                    found.count(form.id, len(lengths), int(lengths.sum()) + len(lengths) * form.header_size, name)
+                    header_size = form.header_size if file.raw is None else 0
+                    inventory.count(form.id, len(lengths), int(lengths.sum()) + len(lengths) * header_size, name)
                 yield chunk.offset / size
         finally:
-            found.add(chunker.formats)
+            inventory.add(chunker.formats)
     if unknown:
         hint = "name the store that has it: the option formatStore, or --format-store"
         raise PbioError("PBIO_UNKNOWN_FORMAT", f"{unknown:,} of its records have no known format", hint=hint)

@@ -45,7 +45,7 @@ class ChannelLog(LogFollower):
         self.eager: EagerStream | None = None
         self._options = options
         state = self.space.history.snapshot()
-        infos = _chosen(state.channels, options, root)
+        infos = choose_channels(state.channels, options, root)
         if options.modulator is not None:
             (parent,), name, fail = infos, options.subscriber or reader, options.fail_on_data_loss
             self.eager = EagerStream(self.space, parent, options_to_modulator(options), name, fail_on_loss=fail)
@@ -81,14 +81,14 @@ def read_formats(root: str, options: Options) -> tuple[ChannelSpace, list[Format
     Raises PBIO_UNKNOWN_CHANNEL, what `ChannelSpace.open` raises, and for code what `ChannelSpace.attach` raises.
     """
     space = ChannelSpace.open(root)
-    infos = _chosen(space.history.snapshot().channels, options, root)
+    infos = choose_channels(space.history.snapshot().channels, options, root)
     if options.modulator is not None:
         return space, [space.derived_format(infos[0], options_to_modulator(options))]
     return space, [channel_format(info, space.formats) for info in infos]
 
 
-def _chosen(channels: Mapping[int, ChannelInfo], options: Options, root: str) -> list[ChannelInfo]:
-    """The channels that options name."""
+def choose_channels(channels: Mapping[int, ChannelInfo], options: Options, root: str) -> list[ChannelInfo]:
+    """The channels that options name. Raises PBIO_UNKNOWN_CHANNEL."""
     by_name = {info.name: info for info in channels.values()}
     if options.channel_pattern is not None:
         names = [name for name in by_name if re.fullmatch(options.channel_pattern, name)]

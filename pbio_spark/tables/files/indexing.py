@@ -263,11 +263,13 @@ def _next_point(points: Sequence[SplitPoint], file: ListedFile) -> int:
     return starts[number][0] if number < len(starts) else max(least, file.size + 1)
 
 
-def chunker_of(source: BinaryIO, file: ListedFile, formats: Iterable[Format] = ()) -> Chunker | RawChunker:
+def chunker_of(
+    source: BinaryIO, file: ListedFile, formats: Iterable[Format] = (), store: FormatStore | None = None
+) -> Chunker | RawChunker:
     """What finds the records of an open file, whose formats are known or described in it."""
     if file.raw is not None:
         return RawChunker(source, file.path, file.raw, CHUNKS)
-    return Chunker(source, file.path, tuple(formats), limits=CHUNKS)
+    return Chunker(source, file.path, tuple(formats), store, CHUNKS)
 
 
 def _made(file_index: FileIndex, source: BinaryIO) -> FileIndex:

@@ -49,13 +49,7 @@ def wanted_formats(file_indexes: Sequence[FileIndex], options: Options) -> list[
     names, ids = options.format_name, options.format_id
     wanted = [f for f in found if is_wanted(f, options)]
     if not wanted and found and (names or ids) and all(file_index.is_whole for file_index in file_indexes):
-        missing = ", ".join((*names, *(format_id.hex() for format_id in ids)))
-        present = sorted({f.name for f in found})
-        raise PbioError(
-            "PBIO_NO_SCHEMA",
-            f"no file has a format {missing}",
-            hint=(did_you_mean(names[0], present) if names else "") or f"known: {', '.join(present)}",
-        )
+        raise no_such_format(options, found)
     if not (names or ids or options.reader_format) and len({f.name for f in wanted}) > 1:
         at_least = "" if all(file_index.is_whole for file_index in file_indexes) else "at least "
         totals: dict[str, int] = {}
@@ -70,6 +64,14 @@ def is_wanted(format: Format, options: Options) -> bool:  # noqa: A002 - the pro
     return (not options.format_name or format.is_called(options.format_name)) and (
         not options.format_id or format.id in options.format_id
     )
+
+
+def no_such_format(options: Options, formats: Iterable[Format]) -> PbioError:
+    """PBIO_NO_SCHEMA, if `formatName` and `formatId` select none of the formats."""
+    names, present = options.format_name, sorted({form.name for form in formats})
+    missing = ", ".join((*names, *(format_id.hex() for format_id in options.format_id)))
+    hint = (did_you_mean(names[0], present) if names else "") or f"known: {', '.join(present)}"
+    return PbioError("PBIO_NO_SCHEMA", f"no file has a format {missing}", hint=hint)
 
 
 def several_formats(found: Iterable[str]) -> PbioError:

@@ -5,7 +5,6 @@ body              format bodies: the bytes that describe a record type and its l
 format            `Format`: a body and its meaning
 layout            record type -> format for a named machine
 c                 a struct in a C header -> format
-shape             what formats share that differ only in their names
 spellings         a type of records in any spelling -> format
 evolve            a format with a transform to an older one
 history           the older formats that writers store with a format

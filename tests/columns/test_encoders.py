@@ -13,10 +13,10 @@ import pytest
 from ecode.types import FLOAT32, FLOAT64, INT32, INT64, STRING, Array, Field, Notes, Pointer, Record, Ref, Struct
 from pbio_spark.columns import Encoders, format_to_encoder
 from pbio_spark.columns import encoders as module
+from pbio_spark.columns.encoders import format_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.layouts import layouts_to_body
-from pbio_spark.formats.shape import format_to_shape
 
 POINT = Struct("point", (Field("x", FLOAT64), Field("y", FLOAT64)))
 SHAPES: dict[str, tuple[Field, ...]] = {

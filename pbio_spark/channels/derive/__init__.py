@@ -7,7 +7,6 @@
     step        one program compiled for one format: events -> events
     plain       an interpreted step: for services in Python, and to verify kernels
     services    calls of services: guarded, and not repeated
-    period      a program that makes events of its own
     timer       runs it for quiet producers
     deriver     derivations without order: in any task, as events are published
     ordered     derivations with order: by the committer, in each producer's order, with state

@@ -15,6 +15,7 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
+from copy import deepcopy
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
@@ -23,22 +24,64 @@ import numpy as np
 
 import ecode
 from pbio_spark.channels.commits.commit import Held
-from pbio_spark.channels.commits.derivation import Derivation
+from pbio_spark.channels.commits.derivation import Derivation, block_to_inputs
 from pbio_spark.channels.commits.groups import NO_NUMBER
 from pbio_spark.channels.datafiles.prepared import Prepared, channels_of, items_to_prepared
-from pbio_spark.channels.derive.check import period_params, shared_params
+from pbio_spark.channels.derive.check import EMITTED, period_params, shared_params
 from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.deriver import Deriver, came_to_events, run_step
-from pbio_spark.channels.derive.period import due, run_period
 from pbio_spark.channels.derive.step import Lying, NativeStep, Stage, Statics, Tally
 from pbio_spark.channels.derive.timer import Period
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.errors import PbioError
-from pbio_spark.reading.request import STATE
+from pbio_spark.reading.request import PARAMETERS, STATE
 from pbio_spark.wire.encode import encode
 from pbio_spark.wire.writer import record_to_item
 
 ENQUEUE, DEQUEUE, PERIOD = "enqueue", "dequeue", "period"
+
+
+MOST_EMITTED = 1000
+"""The most events that one run may make."""
+
+
+def due(ran: int, every: int, now: int) -> tuple[bool, int]:
+    """Whether `period` is due at a time, after it ran at another (0: it never did); and what to record as its last run.
+
+    The first event only starts the clock. A clock that jumps ahead causes one run; a clock that goes back by more than
+    a period starts again.
+
+    >>> due(0, 60, 1000), due(1000, 60, 1059), due(1000, 60, 1060), due(1000, 60, 9999), due(1000, 60, 900)
+    ((False, 1000), (False, 1000), (True, 1060), (True, 9999), (False, 900))
+    """
+    if ran == 0 or now < ran - every:
+        return False, now
+    return (True, now) if now - ran >= every else (False, ran)
+
+
+def run_period(program: ecode.Program, values: Mapping[str, Any], statics: Statics) -> list[dict[str, Any]]:
+    """The events that one run makes, as plain values; `statics` is updated.
+
+    Raises ecode.Trap, with `statics` as it was, for a program that traps or makes events without end.
+    """
+    given = {PARAMETERS: block_to_inputs(values)} if values else {}
+    before = deepcopy(statics)
+    made: list[dict[str, Any]] = []
+    try:
+        while True:
+            outcome = program.run({EMITTED: len(made), **given}, statics)
+            if outcome.returned:
+                made.append(outcome.outputs["output"])
+            if outcome.returned != 2:
+                return made
+            if len(made) == MOST_EMITTED:
+                raise ecode.CostError(
+                    f"period has made {MOST_EMITTED} events in one run", "return 1 for the last event of a run"
+                )
+    except BaseException:
+        statics.clear()
+        statics.update(before)
+        raise
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,22 +18,23 @@ its first use, which keeps the import light. The packages below import only thos
     formats    the layout of a sender's records, byte for byte, and their record type
     wire       files and records in plain Python: the oracle for everything compiled
     values     Python and JSON <-> Arrow: one table of rules
+    c_sender   a format -> a C header that writes its records
     pushdown   predicates, statistics and the pruning of columns
     columns    record bytes <-> Arrow record batches, by kernels generated per format and schema
-    bp5        ADIOS2's BP5 folders: their metadata, arrays and rows
+    reading    the read planner, and what tasks do with its plan
     channels   durable, typed streams of events in a folder, for any number of writers and readers
     kafka      formats in topics, serialisers, relays between topics and channels
     options    every option, in one table
-    scan       files, channels and BP5 folders -> splits -> batches
-    output     batches -> a folder of files
-    source     the Spark data sources "pbio" and "bp5"
-    tables     files as rows and tables, without Spark
+    tables     the `Table` interface; files and channels as tables, with and without Spark; writing folders
+    bp5        ADIOS2's BP5 folders: their metadata, arrays and rows
+    spark      the Spark data sources "pbio" and "bp5"
+    gateways   events from and to other programs, over the network
     functions  records in binary columns of a DataFrame
     explore    `describe`; pictures of the evolution of formats and of the flow through channels
     testing    hypothesis strategies of formats and records
     cli        the `pbio` command
 
-Only `source` and `functions` know Spark.
+Only `spark` and `functions` know Spark.
 """
 
 from importlib.util import find_spec

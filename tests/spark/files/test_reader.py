@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import pickle
 import subprocess
 import sys
 from pathlib import Path
@@ -317,3 +318,12 @@ def test_spark_reads_views_and_several_paths_and_counts(spark: SparkSession, gen
     spark.sql(f"create temporary view readings using pbio options (path '{generations}', metadataColumn '_m')")
     (row,) = spark.sql("select sum(n) s, count(distinct _m.format_id) f from readings").collect()
     assert (row["s"], row["f"]) == (15, 3)
+
+
+def test_the_plan_travels_with_the_reader_and_not_with_each_task(generations: Path) -> None:
+    """Spark broadcasts the pickled reader once for a stage."""
+    reader = plan(generations, maxPartitionBytes=1)
+    tasks = [pickle.dumps(partition) for partition in reader.partitions()]
+    assert len(tasks) > 1
+    assert b"CompiledPlan" in pickle.dumps(reader)
+    assert not any(b"CompiledPlan" in task for task in tasks)

@@ -17,6 +17,7 @@ From the smallest question to the largest:
     transforms  E-code between formats, as a graph
     effects     what transforms do to each field; from `assignments` and `linear`
     shortform   a complete transform from what changes
+    grafts      a record type with fields of another
     in_place    numbers in place of pointers to them, for programs
     field_map   which field fills which, defaults, dropped fields
     resolver    Algorithm 2: the route from a format to a wanted type

@@ -330,7 +330,7 @@ TransformText: TypeAlias = tuple[str, str, str]
 
 
 def reader_formats(value: str) -> tuple[str | Record, ...]:
-    """an ID, a name, `name@version`, a record type as JSON `{"name": {"field": "type"}}`, or a JSON list of these"""
+    """`latest`, `oldest`, `name@version`, a name, an ID, JSON `{"name": {"field": "type"}}`, or a JSON list of these"""
     stripped = value.strip()
     if stripped.startswith("["):
         return tuple(one if isinstance(one, str) else json_to_record(one) for one in parse_json(stripped))

@@ -7,6 +7,8 @@ Planning:
     catalogue        the known formats, and the names of their types
     bind             looks up the names in a request
     resolve          MaxMatch for one format
+    column_sources   without a reader type: which version gives each column its form, and how others fill it
+    conform          the programs that fill such columns
     reader_programs  the reader's filter and transform; `input_type` is what they see
     compile          routes -> converters
     unfilled         reports columns that nothing fills; `column_paths` finds them

@@ -17,15 +17,19 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from pbio_spark.formats.arrow.metadata import has_notes
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.formats.merge import merge
-from pbio_spark.reading.catalogue import Catalogue, record_to_known
+from pbio_spark.reading.catalogue import Catalogue, order_versions, record_to_known
 from pbio_spark.reading.request import BoundRequest, ReadRequest, records_to_targets
+from pbio_spark.reading.resolve import merge_formats
 
 log = logging.getLogger("pbio_spark.source")
 
 
 def bind_request(
-    request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format], channel: Format | None
+    request: ReadRequest,
+    catalogue: Catalogue,
+    formats: Sequence[Format],
+    channel: Format | None,
+    earlier: Sequence[Format] = (),
 ) -> BoundRequest | None:
     """What MaxMatch and the reader's programs need of a request; None if fields simply fill the columns.
 
@@ -34,19 +38,21 @@ def bind_request(
             a filter is written for the columns, and a transform needs a reader type.
         channel: the type of the channel that the records come from. It is the wanted type if the request gives none,
             and programs are written for it.
+        earlier: the formats that a stream has read, whose columns keep their form.
 
-    Raises PBIO_NO_SCHEMA, PBIO_BAD_OPTION, and what `Catalogue.find`, `_bind_transforms` and `merge` raise.
+    Raises PBIO_NO_SCHEMA, PBIO_BAD_OPTION, and what `Catalogue.find`, `_bind_transforms` and `merge_formats` raise.
     """
     columns = request.selection.data_schema if request.is_projection else None
     has_program = request.filter is not None or request.transform is not None
-    targets = _bind_types(request, catalogue, formats)
+    targets = records_to_targets(catalogue.find_types(request.reader_types, formats))
     if request.transform is not None and request.context.output is None:
         _check_types_of_transform(columns, bool(targets) or channel is not None or not request.is_stream)
     if channel is not None and not targets and (columns is None or has_program):
         targets = ((channel.name, channel.record),)
     types = [record for _, record in targets]
     carries = channel is not None or any(map(carries_transforms, catalogue.formats))
-    if not (targets or has_program or request.transforms or (columns is not None and (carries or has_notes(columns)))):
+    is_noted = columns is not None and has_notes(columns)
+    if not (targets or has_program or request.transforms or carries or is_noted):
         return None
     if not request.is_stream:
         _check_weights(request.policy, [*types, *(form.record for form in formats)])
@@ -56,27 +62,22 @@ def bind_request(
         output = arrow_to_record(columns if request.transform is None else _in_place(columns), "columns")
     sees_union = has_program and not targets and formats and not request.is_stream
     transforms, named = _bind_transforms(request, catalogue, formats, types) if request.transforms else ((), ())
-    return BoundRequest(
+    bound = BoundRequest(
         targets=targets,
         columns=output,
-        input_type=merge([form.record for form in formats]) if sees_union else None,
         policy=request.policy if channel is None else _on_channel(request.policy, types, channel),
         transforms=transforms,
         filter=request.filter,
         transform=request.transform,
         context=request.context,
         on_reject=request.on_reject,
-        described=named,
+        described=(*named, *catalogue.find_stored(types)),
+        versions=() if targets else order_versions(earlier, formats, catalogue.formats, transforms),
+        channel=channel,
     )
-
-
-def _bind_types(
-    request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format]
-) -> tuple[tuple[str, Record], ...]:
-    for name in request.reader_types if request.is_stream else ():
-        if isinstance(name, str):
-            catalogue.check_lasting(name)
-    return records_to_targets(catalogue.find_types(request.reader_types, formats))
+    if sees_union:
+        return replace(bound, input_type=merge_formats(bound, formats, catalogue.formats, catalogue.store))
+    return bound
 
 
 def _on_channel(policy: Policy, types: Sequence[Record], channel: Format) -> Policy:

@@ -1,7 +1,7 @@
 """`Catalogue`: the formats that a read knows, and the names by which a reader means their record types.
 
 A record type is named by the ID of any of its formats, by its name if unique, by `name@version` as in `pbio lineage`,
-or as JSON. Formats of one record type are equivalent here: naming one means all of them.
+as `latest` or `oldest`, or as JSON. Formats of one record type are equivalent here: naming one means all of them.
 """
 
 from __future__ import annotations
@@ -13,16 +13,20 @@ from dataclasses import replace
 from ecode.errors import valid_text
 from ecode.suggest import did_you_mean
 from ecode.types import NO_NOTES, Record, Struct
+from morph import Transform
 from morph.evolution.lineages import Relative
 from morph.in_place import in_place
 from morph.transforms import record_to_meaning
 from morph.units import Units
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.formats_to_graph import versions
+from pbio_spark.formats.formats_to_graph import carries_transforms, versions
+from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.formats.store import FormatStore
+
+LATEST, OLDEST = "latest", "oldest"
 
 SHOWN = 8
 """The most versions that an error lists."""
@@ -73,6 +77,16 @@ class Catalogue:
         """Record types, of which some are given by name. Raises what `find` raises."""
         return [type_ if isinstance(type_, Record) else self.find(type_, read).record for type_ in types]
 
+    def find_stored(self, types: Iterable[Record]) -> list[Format]:
+        """The formats with transforms that the store has of some types, if the input describes none of that type.
+
+        Only a newer format knows the way from older records to its type.
+        """
+        unmet = set(map(record_to_meaning, types))
+        unmet -= {record_to_meaning(form.record) for form in self._formats} if unmet else set()
+        stored = self.store if unmet and self.store is not None else ()
+        return [form for form in stored if carries_transforms(form) and record_to_meaning(form.record) in unmet]
+
     def find_alike(self, name: str, read: Iterable[Format]) -> list[Format]:
         """A format of each record type that programs see as the named one: the types differ in how they write nulls."""
         return self._find(name, read, [], alike=True)
@@ -106,7 +120,9 @@ class Catalogue:
             return list(first_of_type.values())[::-1] or [record_to_known(record, known)]
         if by_id := [form for form in known if name.lower() == form.id.hex()]:
             return by_id[:1]
-        matches = _versions_called(name, known)
+        read = list(read)
+        is_word = name.lower() in (LATEST, OLDEST) and not any(form.name == name for form in known)
+        matches = _find_end(name.lower(), known, read) if is_word else _versions_called(name, known)
         if len(matches) > 1:
             deciding = {form.id.hex() for form in (*self._declared, *read, *(self.store or ()), *wanted)}
             matches = [match for match in matches if not deciding.isdisjoint((match.key, *match.others))] or matches
@@ -139,6 +155,63 @@ def _versions_called(name: str, known: Sequence[Format]) -> list[Relative]:
             hint=near or 'describe the record type as JSON, {"name": {"field": "type"}}, or name a formatStore',
         )
     return matches
+
+
+def order_versions(
+    earlier: Sequence[Format], formats: Sequence[Format], known: Sequence[Format], own: Iterable[Transform] = ()
+) -> tuple[Format, ...]:
+    """The formats of `earlier`, and then the others from old to new: transforms lead from newer formats to older ones.
+
+    Args:
+        known: further formats, through which transforms may lead.
+        own: the reader's transforms.
+    """
+    priors = {form.id.hex(): [prior.hex() for prior in prior_ids(form)] for form in (*known, *formats)}
+    for transform in own:
+        priors.setdefault(transform.source, []).append(transform.target)
+
+    def count_ancestors(form: Format) -> int:
+        keys = [form.id.hex()]
+        for key in keys:  # grows while it is walked
+            keys += [prior for prior in priors.get(key, ()) if prior not in keys]
+        return len(keys)
+
+    # A transform that one layout of a type carries serves all of them.
+    ages: dict[Record, int] = {}
+    for form in (*known, *formats) if any(priors.values()) else ():
+        meaning = record_to_meaning(form.record)
+        ages[meaning] = max(ages.get(meaning, 0), count_ancestors(form))
+    ordered = sorted(formats, key=lambda form: ages[record_to_meaning(form.record)]) if ages else formats
+    return tuple(dict.fromkeys((*earlier, *ordered)))
+
+
+def _find_end(word: str, known: Sequence[Format], read: Iterable[Format]) -> list[Relative]:
+    """The latest or the oldest version in the history of some formats. Raises PBIO_SEVERAL_FORMATS if it branches."""
+    types, ids = versions(tuple(known)), {form.id.hex() for form in read}
+    family = {version.key for version in types if not ids or not ids.isdisjoint((version.key, *version.others))}
+    links = [{version.key, older} for version in types for older in version.older]
+    while joining := [link for link in links if link & family and link - family]:
+        family = family.union(*joining)
+    members = [version for version in types if version.key in family]
+    described = {version.key for version in members}
+    if word == LATEST:
+        ends = [
+            version
+            for version in members
+            if not any(version.key in other.older for other in members if other is not version)
+        ]
+    else:
+        ends = [version for version in members if not described.intersection(version.older) - {version.key}]
+    if not members:
+        reason = f"no file and no store describes a format, so there is no {word} version"
+        raise PbioError("PBIO_NO_SCHEMA", reason, hint="check the path, or give the record type as JSON")
+    if len(ends) != 1:
+        raise PbioError(
+            "PBIO_SEVERAL_FORMATS",
+            f"transforms do not say which version is the {word}; it may be {shown_versions(ends or members)}",
+            hint="name one of them with readerFormat, or link them with pbio.evolve(old, new, changes={...})",
+        )
+    return ends
 
 
 def record_to_known(record: Record, known: Sequence[Format]) -> Format:

@@ -28,6 +28,7 @@ from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.metadata import nested_fields, schema_to_units
 from pbio_spark.pushdown.predicates import FALSE, TRUE, Predicate, conditions, rewritten
 from pbio_spark.pushdown.pruning import Pushdown, assuming, leaves, pruned
+from pbio_spark.reading.catalogue import order_versions
 from pbio_spark.reading.plan import ReadPlan, rejection_to_error
 from pbio_spark.reading.prefilter import Prefilter, split_into_stages
 from pbio_spark.reading.resolve import find_route
@@ -125,10 +126,7 @@ def with_units(plan: ReadPlan, coming: Iterable[Format]) -> ReadPlan:
     for target in targets:
         units = units.adopting(target, paths)
     plan = _in_units(plan, units.adding(one for one in selection.units.wanted if one[0] in paths))
-    priors = {form.id.hex(): [one.prior.hex() for one in form.transforms] for form in (*plan.formats, *noted)}
-    for own in request.transforms if request is not None else ():
-        priors.setdefault(own.source, []).append(own.target)
-    for form in sorted(noted, key=lambda form: _ancestors(form.id.hex(), priors)):
+    for form in order_versions((), noted, plan.formats, request.transforms if request is not None else ()):
         route = route_in_plan(plan, form)
         if not isinstance(route, Rejection):
             plan = _in_units(plan, plan.selection.units.adopting(route.reached or form.record, paths))
@@ -141,14 +139,6 @@ def _in_units(plan: ReadPlan, units: Units) -> ReadPlan:
     if request is not None and request.units != units:  # its programs are cached by its identity
         request = replace(request, units=units)
     return replace(plan, selection=replace(selection, units=units, request=request))
-
-
-def _ancestors(key: str, priors: Mapping[str, list[str]]) -> int:
-    """How many formats the transforms of a format lead to, directly or not."""
-    met = [key]
-    for id_ in met:  # grows while it is walked
-        met += [prior for prior in priors.get(id_, ()) if prior not in met]
-    return len(met) - 1
 
 
 def plan_to_shared(plan: ReadPlan) -> SharedPlans:

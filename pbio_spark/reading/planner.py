@@ -5,7 +5,7 @@ Every read of records is planned here: files, streams, channels, subscriptions, 
 1. The formats of the input join the `Catalogue`, and the names in the request are looked up there (`bind`).
 2. Each column gets one unit.
 3. MaxMatch finds the route of each format to the reader's type, through transforms if need be (`resolve`). Without
-   types, programs or transforms there is nothing to match, and fields fill the columns of their names.
+   a reader type, each column is filled as the transforms between the versions say (`column_sources`), or by name.
 4. Each route is compiled to a converter, which is machine code (`compile`).
 5. Columns that nothing fills are reported, once for a query (`unfilled`).
 6. The plan is pruned to the columns and rows that the query needs.
@@ -32,11 +32,13 @@ from dataclasses import dataclass, replace
 
 import pyarrow as pa
 
+from ecode.types import Record
 from morph import Rejection, Route
 from morph.units import NO_UNITS, Units, has_units
 from pbio_spark.columns import AnyConverter, RecordRoute, SharedPlans, schema_to_symbols
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.merge import merge
 from pbio_spark.reading.bind import bind_request
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.compile import (
@@ -50,6 +52,7 @@ from pbio_spark.reading.compile import (
 from pbio_spark.reading.names import warn_of_new_columns
 from pbio_spark.reading.plan import ReadPlan, rejection_to_error
 from pbio_spark.reading.request import BoundRequest, ReadRequest, Selection
+from pbio_spark.reading.resolve import merge_formats
 from pbio_spark.reading.unfilled import Unfilled
 from pbio_spark.reading.walk import walk_kernel
 
@@ -69,6 +72,7 @@ class InputSummary:
         size: of all records together, in bytes, against which compiling is weighed.
         counts: how many records each format has, by its ID; None if unknown.
         units: those that the columns had before, as a stream's offset records them; by default the planner's own.
+        earlier: the formats that a stream has read, as its offset records them; the first ones give columns their form.
         channel: the type of the channel that the records come from.
         awaits_events: whether events of the channel's type are still to come, so that its fields count as filled.
     """
@@ -78,6 +82,7 @@ class InputSummary:
     size: int = 0
     counts: Mapping[bytes, int] | None = None
     units: Units | None = None
+    earlier: Sequence[Format] = ()
     channel: Format | None = None
     awaits_events: bool = False
 
@@ -125,6 +130,17 @@ class ReadPlanner:
         self._report_unfilled(summaries)
         return [self._prune(*pair) for pair in zip(compiled, summaries, strict=True)]
 
+    def find_table_type(self, formats: Sequence[Format]) -> Record:
+        """The record type of the rows: that of the reader types, or else of all versions of some formats together.
+
+        Raises PBIO_CANNOT_MERGE, and what `bind_request` raises.
+        """
+        self.catalogue.add(formats)
+        if self.request.reader_types:
+            return merge(self.catalogue.find_types(self.request.reader_types, formats))
+        bound = bind_request(self.request, self.catalogue, formats, None) or BoundRequest()
+        return merge_formats(bound, formats, self.catalogue.formats, self.catalogue.store)
+
     def find_units(self, summary: InputSummary) -> Units:
         """The units that the columns have once some records have come; nothing is compiled."""
         plan = self._prepare(summary).whole
@@ -134,11 +150,11 @@ class ReadPlanner:
     def _prepare(self, summary: InputSummary) -> _Compiled:
         """Learn the formats of an input and bind the request. Earlier converters stay if their routes cannot change."""
         request, catalogue, channel = self.request, self.catalogue, summary.channel
-        catalogue.add((*summary.described, *summary.formats))
+        catalogue.add((*summary.described, *summary.earlier, *summary.formats))
         units = self._units if summary.units is None else summary.units
         compiled = self._compiled.get(channel)
         if channel is None:
-            plan = self._start_plan(bind_request(request, catalogue, summary.formats, None), units)
+            plan = self._start_plan(bind_request(request, catalogue, summary.formats, None, summary.earlier), units)
             if compiled is None or not _has_same_routes(compiled.whole, plan):
                 compiled = _Compiled(plan)
         elif compiled is None:  # the store of a space has every body, so nothing that comes later changes a route
@@ -174,7 +190,8 @@ class ReadPlanner:
             decoded = summary.size * len(pushdown.needed(table)) // max(len(table), 1)
             plan = compiled.pruned = compiled.pruned or with_pushdown(plan, pushdown, fused=_is_fused(decoded, table))
         selection, formats = plan.selection, summary.formats
-        is_named = bool(selection.names or selection.ids or selection.request is not None)
+        is_plain = self.request.is_plain and summary.channel is None
+        is_named = bool(selection.names or selection.ids) or (selection.request is not None and not is_plain)
         return replace(
             plan,
             selection=replace(selection, only_name=None if is_named or not formats else formats[0].name),

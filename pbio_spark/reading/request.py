@@ -165,6 +165,11 @@ class ReadRequest:
     is_stream: bool = False
     is_open: bool = False
 
+    @property
+    def is_plain(self) -> bool:
+        """Whether the reader names no columns, types or programs, and so takes the records as they are."""
+        return not (self.is_projection or self.reader_types or self.transforms or self.filter or self.transform)
+
     @classmethod
     def of_type(cls, record: Record, **attributes: Any) -> ReadRequest:
         """The request for all fields of one record type."""
@@ -183,6 +188,8 @@ class BoundRequest:
         transforms: the reader's own, beside those that formats carry; keys are hexadecimal IDs.
         described: formats that these name, which no file need have.
         units: those of the reader's columns, which a route must reach.
+        versions: without targets, the formats that are read, in the order in which they give columns their form.
+        channel: the type of the channel that the records come from.
     """
 
     targets: tuple[tuple[str, Record], ...] = ()
@@ -196,6 +203,8 @@ class BoundRequest:
     on_reject: OnReject = "fail"
     described: tuple[Format, ...] = ()
     units: Units = NO_UNITS
+    versions: tuple[Format, ...] = ()
+    channel: Format | None = None
 
 
 def records_to_targets(records: Iterable[Record]) -> tuple[tuple[str, Record], ...]:

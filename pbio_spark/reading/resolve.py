@@ -3,21 +3,41 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
 from functools import lru_cache
 
 import ecode
 from ecode.types import Default, Record
-from morph import Criterion, Policy, Problem, Rejection, Resolution, Resolver, Transform, TransformGraph
+from morph import (
+    Criterion,
+    Key,
+    MorphError,
+    Policy,
+    Problem,
+    Rejection,
+    Resolution,
+    Resolver,
+    Transform,
+    TransformGraph,
+)
+from morph.effects import parameter_type
 from morph.resolver import NO_PROBLEMS
 from morph.transforms import Route
 from morph.units import Units
 from pbio_spark.columns import RecordRoute
+from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import NOTHING
 from pbio_spark.formats.arrow.names import record_to_counts
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_graph
+from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.machine import MACHINES
+from pbio_spark.formats.merge import merge
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.reading.column_sources import SourceFinder, TableColumns, merge_versions
+from pbio_spark.reading.conform import conform
 from pbio_spark.reading.reader_programs import compile_reader_programs, filters_first
 from pbio_spark.reading.request import BoundRequest
 
@@ -25,6 +45,9 @@ log = logging.getLogger("pbio_spark.columns")
 
 PROJECTION = Policy(mismatch_threshold=1.0, same_name=False, prefer=(Criterion.MISMATCH_RATIO, Criterion.HOPS))
 """A schema alone never rejects: each format gives as much as it can, by as few transforms as it can (decision 4)."""
+
+MOST_GUESSED = 32
+"""How many record types are laid out for all machines, in search of a missing body."""
 
 
 def find_route(
@@ -47,38 +70,107 @@ def find_route(
     Raises:
         PbioError: PBIO_BAD_PROGRAM if `filter` or `transform` is wrong, or a program keeps state between records.
     """
-    text, target, wanted, reached = "direct", None, request.columns, None
-    hops: Route = ()
-    programs: tuple[tuple[str, ecode.Program], ...] = ()
-    is_projection = request.columns is not None and request.transform is None
-    known = tuple(dict.fromkeys((*known, form, *request.described)))
-    if request.targets or (is_projection and (request.transforms or any(map(carries_transforms, known)))):
-        targets = dict(request.targets) if request.targets else {"": request.columns}
-        formats = tuple(dict.fromkeys((*known, *_mentioned(request.transforms, store))))
-        wishes = tuple((key, record) for key, record in targets.items() if record)
-        policy = request.policy if request.targets else PROJECTION
-        graph, resolver, missing = _resolver(formats, request.transforms, wishes, policy, request.units, store)
-        if store is not None and any(store.get(format_id) is not None for format_id in missing):
-            _resolver.cache_clear()  # a body has come that was not there
-            graph, resolver, _ = _resolver(formats, request.transforms, wishes, policy, request.units, store)
-        answer, unusable = _resolved(resolver, graph, form, unusable)
-        if isinstance(answer, Rejection) and request.targets:
-            return answer
-        for problem in answer.problems:
-            log.warning("%s %s: %s", form.name, form.id.hex(), problem)
-        if not isinstance(answer, Rejection):
-            hops, reached = answer.route, graph.known(answer.reached)
-            programs = tuple((f"transform {hop}", graph.program(hop)) for hop in hops)
-            text = f"via {', '.join(hop.target for hop in answer.route)}" if programs else "direct"
-            if request.targets:
-                target, wanted = answer.wanted, targets[answer.wanted]
+    route, wanted = RecordRoute(), request.columns
+    known = tuple(dict.fromkeys((*known, form, *request.described, *request.versions)))
+    if request.targets or request.transforms or any(map(carries_transforms, known)):
+        resolver = _find_resolver(request, known, store)
+        answer: Resolution | Rejection | None = None
+        if request.targets or _projection(request) is not None:
+            answer, unusable = _resolved(resolver, resolver.graph, form, unusable)
+            if isinstance(answer, Rejection) and request.targets:
+                return answer
+            _log_problems(form, answer.problems)
+        if isinstance(answer, Resolution):
+            route = _follow(answer, resolver.graph)
+        if isinstance(answer, Resolution) and request.targets:
+            route, wanted = replace(route, target=answer.wanted), dict(request.targets)[answer.wanted]
+        else:
+            route = _fill_columns(form, request, route, resolver.graph, unusable)
     own = compile_reader_programs(request, wanted, aliases, defaults)
     own.check_state(form, request)
-    counts = record_to_counts(wanted) if target is not None and wanted is not None and own.transform is None else {}
-    is_first = filters_first(request)
-    return RecordRoute(
-        text, target, programs, own.filter, own.transform, is_first, own.seen, own.defaults, hops, counts, reached
+    has_counts = route.target is not None and own.transform is None
+    return replace(
+        route,
+        filter=own.filter,
+        transform=own.transform,
+        filters_first=filters_first(request) and not route.transforms,
+        seen=own.seen,
+        defaults=own.defaults,
+        counts=record_to_counts(wanted) if has_counts and wanted is not None else {},
     )
+
+
+def merge_formats(
+    request: BoundRequest, formats: Sequence[Format], known: Iterable[Format], store: FormatStore | None
+) -> Record:
+    """The record type of the table of some formats. Raises PBIO_CANNOT_MERGE."""
+    known = tuple(dict.fromkeys((*known, *formats, *request.described)))
+    if len({form.record for form in formats}) == 1 or not (request.transforms or any(map(carries_transforms, known))):
+        return merge(form.record for form in formats)
+    graph = _find_resolver(request, known, store).graph
+    return merge_versions(graph, _keys(formats), _keys(request.versions))
+
+
+def _keys(formats: Iterable[Format]) -> list[Key]:
+    return [form.id.hex() for form in formats]
+
+
+def _projection(request: BoundRequest) -> Record | None:
+    """The columns that the user named, unless a program of theirs makes them."""
+    return request.columns if request.transform is None else None
+
+
+def _follow(answer: Resolution, graph: TransformGraph) -> RecordRoute:
+    programs = tuple((f"transform {hop}", graph.program(hop)) for hop in answer.route)
+    return RecordRoute(_describe(answer.route), None, programs, hops=answer.route, reached=graph.known(answer.reached))
+
+
+def _describe(hops: Route) -> str:
+    return f"via {', '.join(hop.target for hop in hops)}" if hops else "direct"
+
+
+def _fill_columns(
+    form: Format, request: BoundRequest, chosen: RecordRoute, graph: TransformGraph, unusable: Collection[Transform]
+) -> RecordRoute:
+    """The route to the columns of a table: the one that MaxMatch has chosen for them, if it fills each as it should."""
+    channel = None if request.channel is None else request.channel.id.hex()
+    has_program = request.input_type is not None
+    columns = TableColumns(
+        _keys(request.versions), _projection(request), dict(request.units.wanted), channel, has_program
+    )
+    finder = SourceFinder(graph, form.id.hex(), columns, unusable)
+    sources = finder.find(chosen.hops)
+    if columns.named is None:
+        _log_problems(form, finder.problems)
+    if not (has_program and chosen.hops) and finder.is_delivered(sources, chosen.hops):
+        return chosen
+    if not sources:
+        return RecordRoute()
+    try:
+        programs = conform(form.record, sources, graph)
+    except MorphError as error:
+        _log_problems(form, [Problem(error.code, f"its transforms cannot fill the columns: {error.reason}", form.name)])
+        return chosen
+    hops = tuple(dict.fromkeys(hop for source in sources.values() for hop in source.route))
+    reached = parameter_type(programs[-1][1], ecode.Mode.OUT)
+    return RecordRoute(_describe(hops), None, tuple(programs), hops=hops, reached=reached)
+
+
+def _log_problems(form: Format, problems: Iterable[Problem]) -> None:
+    for problem in problems:
+        log.warning("%s %s: %s", form.name, form.id.hex(), problem)
+
+
+def _find_resolver(request: BoundRequest, known: tuple[Format, ...], store: FormatStore | None) -> Resolver:
+    columns = _projection(request)
+    wishes = request.targets or (() if columns is None else (("", columns),))
+    formats = tuple(dict.fromkeys((*known, *_mentioned(request.transforms, store))))
+    key = formats, request.transforms, wishes, request.policy if request.targets else PROJECTION, request.units, store
+    resolver, missing = _resolver(*key)
+    if store is not None and any(store.get(format_id) is not None for format_id in missing):
+        _resolver.cache_clear()  # a body has come that was not there
+        resolver, _ = _resolver(*key)
+    return resolver
 
 
 def _resolved(
@@ -105,14 +197,28 @@ def _resolver(
     policy: Policy,
     units: Units,
     store: FormatStore | None,
-) -> tuple[TransformGraph, Resolver, list[bytes]]:
+) -> tuple[Resolver, list[bytes]]:
     """One for all formats that are known at once: what it finds out of one of them, it need not find again. And the IDs
     of formats that the store does not have yet."""
     missing: list[bytes] = []
     graph = formats_to_graph(formats, store, missing)
     for transform in transforms:
         graph.add_transform(transform)
-    return graph, Resolver(dict(targets), graph, policy, units), missing
+    _recover_bodies(graph, (*(record for name, record in targets if name), *(form.record for form in formats)))
+    return Resolver(dict(targets), graph, policy, units), missing
+
+
+def _recover_bodies(graph: TransformGraph, records: Iterable[Record]) -> None:
+    """Describe the formats that transforms lead to and that nobody has stored, if they are layouts of known types.
+
+    An ID is a hash of a body, so a layout with that ID is the missing format.
+    """
+    missing = {key for key in graph.keys if graph.record(key) is None}
+    for record in list(dict.fromkeys(records))[:MOST_GUESSED] if missing else ():
+        for machine in dict.fromkeys(MACHINES.values()):
+            with suppress(PbioError):  # the machine cannot hold the type
+                if (layout := record_to_format(record, machine)).id.hex() in missing:
+                    graph.add_format(layout.id.hex(), layout.record)
 
 
 def _mentioned(transforms: Iterable[Transform], store: FormatStore | None) -> Iterator[Format]:

@@ -44,15 +44,6 @@ DIFFERENCES = [
 IN_PYTHON = (entries.read_arrow, entries.read_batches)
 OF_FILES = (*IN_SPARK, *IN_PYTHON, *COMMANDS)
 
-KNOWN_FAILURES = [
-    (
-        [entry for entry in OF_FILES if entry is not entries.pbio_count],
-        ["versions"],
-        "a plain read does not use the transforms between versions",
-    ),
-]
-"""What fails today: these entries give a wrong answer for these inputs, for this cause."""
-
 LONG = [
     ([entries.spark_adapter, entries.spark_stream], where(lambda given: given.error), "the batch read has the error"),
     (
@@ -72,9 +63,7 @@ def cells(some_entries):
     for name in INPUTS:
         for entry in some_entries:
             if not reasons(DIFFERENCES, entry, name):
-                marks = [pytest.mark.xfail(reason=cause, strict=True) for cause in reasons(KNOWN_FAILURES, entry, name)]
-                if reasons(LONG, entry, name):
-                    marks.append(pytest.mark.long)
+                marks = [pytest.mark.long] if reasons(LONG, entry, name) else []
                 yield pytest.param(name, entry, id=f"{name}-{entry.__name__}", marks=marks)
 
 
@@ -112,4 +101,4 @@ def test_in_spark(name, entry, folder_of, request):
 
 
 def test_the_tables_name_only_inputs_that_exist():
-    assert {name for _, names, _ in (*DIFFERENCES, *KNOWN_FAILURES, *LONG) for name in names} <= set(INPUTS)
+    assert {name for _, names, _ in (*DIFFERENCES, *LONG) for name in names} <= set(INPUTS)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -12,16 +13,19 @@ from pbio_spark.channels import (
     LogOffset,
     Position,
     StreamSubscriber,
+    channel_format,
     json_to_offset,
     offset_to_json,
 )
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
+from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.request import ReadRequest
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.tables.base import Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.channels.log import ChannelLog
 from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
+from pbio_spark.tables.query.reader_types import ReaderTypes
 
 LONGEST_PAUSE = 0.5
 """The longest wait, in seconds, between checks for the next commit, where each takes a request to a server."""
@@ -30,15 +34,20 @@ LONGEST_PAUSE = 0.5
 READER = "reader"
 """The key, in an offset, of the name under which sources know a query with code."""
 
+READER_FORMATS = "readerFormats"
+"""The key, in an offset, of what the names in `readerFormat` meant at the first start."""
+
 
 class ChannelFollower(Follower):
     """Plans the batches of a stream of channels; the first call opens the log."""
 
-    def __init__(self, root: str, options: Options, request: ReadRequest) -> None:
+    def __init__(self, root: str, options: Options, request: ReadRequest, types: ReaderTypes) -> None:
         self._root = root
         self._options = options
         self.limits = TriggerLimits(options.max_records_per_trigger, options.max_bytes_per_trigger)
-        self._request = request
+        self._request, self._types = request, types
+        self._fixed: dict[str, str] = {}
+        """For each name in `readerFormat`, the ID of its format."""
         self._opened: tuple[ChannelLog, ChannelTasks, StreamSubscriber | None] | None = None
         self._is_bounded = False
         self._end: Position | None = None
@@ -58,7 +67,7 @@ class ChannelFollower(Follower):
                 )
             log, name = ChannelLog(self._root, self._options, reader), self._options.subscriber
             try:
-                planner = ChannelTasks(log, self._options, self._request)
+                planner = self._start_planning(log, said or {})
             except BaseException:
                 if log.eager is not None and log.eager.is_new:
                     log.eager.leave()
@@ -70,12 +79,22 @@ class ChannelFollower(Follower):
                 self.on_attach()
         return self._opened
 
+    def _start_planning(self, log: ChannelLog, offset: Mapping[str, Any]) -> ChannelTasks:
+        """The planner, for the reader types that an offset has fixed, or else for those of today."""
+        formats = [channel_format(info, log.space.formats) for info in log.infos.values()] if self._types.names else []
+        catalogue = Catalogue(formats, log.space.formats)
+        fixed = self._types.fix(_stored_types(offset), catalogue, lambda: self._types.look_up(catalogue, formats))
+        self._fixed = {name: form.id.hex() for name, form in fixed.items()}
+        return ChannelTasks(log, self._options, replace(self._request, reader_types=self._types.with_fixed(fixed)))
+
     def _to_json(self, offset: LogOffset) -> Offset:
         """An offset, with the name under which sources know the query, so that it is recognised by its checkpoint."""
         log, *_ = self._open()
         made = offset_to_json(offset, log.space.id)
         if log.eager is not None and log.eager.is_anonymous:
             made[READER] = log.eager.name
+        if self._fixed:
+            made[READER_FORMATS] = self._fixed
         return made
 
     def _resumed(self, said: Mapping[str, Any]) -> LogOffset:
@@ -92,7 +111,7 @@ class ChannelFollower(Follower):
 
     def stop_growing(self) -> None:
         self._is_bounded = True
-        if self._options.modulator is None:
+        if self._options.modulator is None and not self._types.names:  # which both depend on the offset
             self._open()
         if self._opened is not None:
             self._end = self._opened[0].now()
@@ -126,7 +145,10 @@ class ChannelFollower(Follower):
         return self._to_json(reached.at(last)) if reached.position < last else end
 
     def tasks(self, start: Offset, end: Offset) -> list[Task]:
-        log, planner, _ = self._open(start)
+        log, planner, subscriber = self._open(start)
+        if any(self._fixed.get(name, key) != key for name, key in _stored_types(end).items()):
+            planner = self._start_planning(log, end)  # the first batch is run again, after a version has come
+            self._opened = log, planner, subscriber
         first, last = (json_to_offset(said, log.space.id) for said in (start, end))
         pieces = log.pieces(self._resumed(start), last.position)
         # A failed batch is planned again without announcing its formats: the user has seen why it failed.
@@ -144,3 +166,8 @@ class ChannelFollower(Follower):
         """
         if self._opened is not None and self._opened[0].eager is not None and is_final():
             self._opened[0].eager.leave()
+
+
+def _stored_types(offset: object) -> dict[str, str]:
+    stored = offset.get(READER_FORMATS) if isinstance(offset, Mapping) else None  # it may be of another source
+    return {name: str(key) for name, key in stored.items()} if isinstance(stored, Mapping) else {}

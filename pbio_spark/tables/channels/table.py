@@ -13,11 +13,13 @@ from pbio_spark.channels import EVENT_TYPE, OF_BATCHES, EventRange, Position
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
 from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.request import ReadRequest
 from pbio_spark.tables.base import Follower, Scan
 from pbio_spark.tables.channels.follower import ChannelFollower
 from pbio_spark.tables.channels.log import ChannelLog, channels_hint, read_formats
 from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
+from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.request import options_to_request
 from pbio_spark.tables.query.schema import infer_schema, with_special_columns
 
@@ -37,6 +39,7 @@ class ChannelTable:
                 "PBIO_BAD_OPTION", reason, hint="load each space separately, and use union on the DataFrames"
             )
         self._root, self._options = paths[0], options
+        self._types = ReaderTypes(options.reader_format)
         self.chosen_columns: Sequence[str] = options.columns
 
     def schema(self) -> pa.Schema:
@@ -54,6 +57,7 @@ class ChannelTable:
                 hint="give the columns with .schema(...) or readerFormat; "
                 + channels_hint([info.name for info in space.channels()]),
             )
+        self._types = replace(self._types, inferred=self._types.look_up(Catalogue(formats, space.formats), formats))
         return with_special_columns(infer_schema(formats, options), options, EVENT_TYPE)
 
     def scan(
@@ -85,7 +89,7 @@ class ChannelTable:
 
     def stream(self, schema: pa.Schema, *, is_projection: bool) -> Follower:
         request = replace(self._request(schema, is_projection, None), is_stream=True, is_open=True)
-        return ChannelFollower(self._root, self._options, request)
+        return ChannelFollower(self._root, self._options, request, self._types)
 
     def _request(self, schema: pa.Schema, is_projection: bool, pushdown: Pushdown | None) -> ReadRequest:
         options = self._options

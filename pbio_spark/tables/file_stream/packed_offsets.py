@@ -1,4 +1,4 @@
-"""What a stream remembers of completely read files, packed to about 55 bytes per file, as text.
+"""What a stream remembers of completely read files, packed to about 55 bytes per file, and of formats, as text.
 
 >>> row = ("c0ffee" * 2, "0b" * 8, "f00d" * 4, "beadbead", "0123456789ab" * 2, 1764280000, 4096, 17, False)
 >>> unpack(pack([row])) == [row]
@@ -10,9 +10,13 @@ from __future__ import annotations
 import zlib
 from base64 import b64decode, b64encode
 from collections.abc import Sequence
+from functools import lru_cache
 from typing import Any, TypeAlias
 
+import msgspec
 import numpy as np
+
+from pbio_spark.formats import Format
 
 Row: TypeAlias = "tuple[str, str, str, str, str, int, int, int, bool]"
 """Key of the path, ID, stamp, head, digest, modification in microseconds, offset, ordinal, whether the file is gone."""
@@ -46,13 +50,9 @@ def unpack(text: str, *, has_ids: bool = True) -> list[Row]:
 def _unpack(text: str, texts: Sequence[int]) -> list[Any]:
     if not text:
         return []
-    stream = zlib.decompressobj()
-    try:
-        data = stream.decompress(b64decode(text, validate=True), _LIMIT)
-    except zlib.error as error:
-        raise ValueError(str(error)) from None
+    data = _decompress(text)
     count, rest = divmod(len(data), sum(texts) + sum(np.dtype(kind).itemsize for kind in _NUMBERS))
-    if rest or not stream.eof:
+    if rest:
         raise ValueError("the packed files are corrupt")
     columns: list[list[object]] = []
     position = 0
@@ -66,3 +66,30 @@ def _unpack(text: str, texts: Sequence[int]) -> list[Any]:
         columns.append(np.ascontiguousarray(bytes_.T).view(kind).reshape(count).tolist())
         position += size * count
     return list(zip(*columns, strict=True))
+
+
+@lru_cache(maxsize=1)  # most offsets of a stream have the same
+def pack_bodies(formats: tuple[Format, ...]) -> str:
+    """Only for formats whose IDs are the hashes of their bodies, since the IDs are not kept."""
+    return b64encode(zlib.compress(msgspec.msgpack.encode([form.body for form in formats]), 6)).decode()
+
+
+@lru_cache(maxsize=1)
+def unpack_bodies(text: str) -> tuple[Format, ...]:
+    """Raises ValueError for text that `pack_bodies` did not make, and what `Format.from_body` raises."""
+    try:
+        bodies = msgspec.msgpack.decode(_decompress(text), type=list[bytes]) if text else []
+    except msgspec.DecodeError as error:
+        raise ValueError(str(error)) from None
+    return tuple(map(Format.from_body, bodies))
+
+
+def _decompress(text: str) -> bytes:
+    stream = zlib.decompressobj()
+    try:
+        data = stream.decompress(b64decode(text, validate=True), _LIMIT)
+    except zlib.error as error:
+        raise ValueError(str(error)) from None
+    if not stream.eof:
+        raise ValueError("the packed files are corrupt")
+    return data

@@ -23,8 +23,9 @@ from typing import Any
 import msgspec
 
 from morph.units import NO_UNITS, Units
+from pbio_spark.formats import Format
 from pbio_spark.tables.file_stream.digest import Mark
-from pbio_spark.tables.file_stream.packed_offsets import NO_ID, Row, pack, unpack
+from pbio_spark.tables.file_stream.packed_offsets import NO_ID, Row, pack, pack_bodies, unpack, unpack_bodies
 from pbio_spark.tables.file_stream.stat import key_of, short_id
 from pbio_spark.versions import FILE_OFFSET, reading_offset
 
@@ -78,6 +79,8 @@ class Progress:
         watermark: the latest modification of all files read from, in seconds since 1970.
         files: files that have been read from; existing ones have distinct paths.
         units: of the columns, which later batches keep.
+        bodies: the formats that the stream's files have described. Transforms may lead to them when the files are gone.
+        reader_types: for each name in `readerFormat`, the ID of the format that it meant at the first start.
     """
 
     names: tuple[str, ...] = ()
@@ -85,6 +88,8 @@ class Progress:
     watermark: float = 0.0
     files: tuple[FileProgress, ...] = ()
     units: Units = NO_UNITS
+    bodies: tuple[Format, ...] = ()
+    reader_types: tuple[tuple[str, str], ...] = ()
 
 
 class _File(msgspec.Struct, rename={"start": "from"}):
@@ -108,6 +113,8 @@ class _Stored(msgspec.Struct):
     version: int = 1
     remembered: str = ""
     units: tuple[list[str], ...] = ()
+    bodies: str = ""
+    reader_types: dict[str, str] = msgspec.field(default_factory=dict, name="readerFormats")
 
 
 def progress_to_json(progress: Progress) -> dict[str, Any]:
@@ -137,6 +144,10 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
         said["remembered"] = pack([_to_row(file) for file in packed])
     if progress.units.wanted:
         said["units"] = [[*path, unit] for path, unit in progress.units.wanted]
+    if progress.bodies:
+        said["bodies"] = pack_bodies(progress.bodies)
+    if progress.reader_types:
+        said["readerFormats"] = dict(progress.reader_types)
     return FILE_OFFSET.marked(said)
 
 
@@ -185,7 +196,10 @@ def progress_from_json(said: Mapping[str, Any]) -> Progress:
         if not math.isfinite(made.watermark):
             raise ValueError(f"the watermark is {made.watermark}")
         units = Units(tuple((tuple(path), unit) for *path, unit in made.units))
-        return Progress(made.names, tuple(map(bytes.fromhex, made.formats)), made.watermark, tuple(files), units)
+        formats, bodies = tuple(map(bytes.fromhex, made.formats)), unpack_bodies(made.bodies)
+        return Progress(
+            made.names, formats, made.watermark, tuple(files), units, bodies, tuple(made.reader_types.items())
+        )
 
 
 def version_of(said: Mapping[str, Any]) -> int:

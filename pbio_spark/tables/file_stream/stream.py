@@ -5,13 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cached_property, partial
 from typing import BinaryIO
 
 import pyarrow as pa
 
+from pbio_spark.formats import Format
+from pbio_spark.formats.body.lookup3 import format_id
 from pbio_spark.options.options import Options
-from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.reading.catalogue import Catalogue, order_versions
 from pbio_spark.reading.plan import ReadPlan
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.storage.locations import among
@@ -28,12 +30,14 @@ from pbio_spark.tables.file_stream.progress import (
     version_of,
 )
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged, stat_file, stat_files
+from pbio_spark.tables.files.indexing import index_files, indexes_to_formats
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.planning import Split, pack
 from pbio_spark.tables.files.raw import list_with_layouts
 from pbio_spark.tables.files.splits import read_splits
+from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_pushdown, options_to_request
-from pbio_spark.tables.query.schema import is_wanted
+from pbio_spark.tables.query.schema import formats_with_records, is_wanted
 
 ATTEMPTS = 5
 """How often to search for a file that is repeatedly renamed."""
@@ -57,19 +61,24 @@ class FollowedSplit(Split):
 class FileStream(Follower):
     """Plans the batches of a stream of files."""
 
-    def __init__(self, paths: Sequence[str], options: Options, schema: pa.Schema) -> None:
-        self._options = options
+    def __init__(
+        self, paths: Sequence[str], options: Options, schema: pa.Schema, types: ReaderTypes | None = None
+    ) -> None:
+        self._options, self._types = options, types or ReaderTypes(options.reader_format)
         self._paths = paths
         self._follower = FileFollower(paths, options)
         self.limits = TriggerLimits(options.max_files_per_trigger, options.max_bytes_per_trigger, "files")
         options_to_pushdown(options, schema, None)  # a wrong predicate is refused before the first file
         self._schema = schema
-        self._planners: dict[tuple[str, ...], ReadPlanner] = {}
-        """By the names of the `k=v` folders, which decide the columns that records fill."""
-        self._catalogue: Catalogue | None = None
+        self._planners: dict[object, ReadPlanner] = {}
+        """By the reader types, and by the names of the `k=v` folders, which decide the columns that records fill."""
         self._latest: Offset | None = None
         """The most recent offset that was planned."""
         self._migrated: tuple[object, Progress] | None = None
+
+    @cached_property
+    def _catalogue(self) -> Catalogue:
+        return options_to_catalogue(self._options)
 
     def initial_offset(self) -> Offset:
         return progress_to_json(Progress())
@@ -82,7 +91,7 @@ class FileStream(Follower):
         latest = self._follower.latest(before, limits.items, limits.size)
         if latest is before:
             return start
-        self._latest = progress_to_json(replace(latest, units=self._planner_for(()).find_units(self._follower.summary)))
+        self._latest = progress_to_json(self._add_what_lasts(before, latest))
         return self._latest
 
     def available(self, end: Offset) -> Offset:
@@ -127,23 +136,69 @@ class FileStream(Follower):
             stat=stat,
         )
 
-    def _planner_for(self, folders: tuple[str, ...]) -> ReadPlanner:
-        if folders not in self._planners:
-            self._catalogue = self._catalogue or options_to_catalogue(self._options)
+    def _add_what_lasts(self, before: Progress, latest: Progress) -> Progress:
+        """An offset with all that later batches need of the formats so far, also after a restart."""
+        summary = self._follower.summary
+        self._catalogue.add((*before.bodies, *summary.described))
+        fixed = self._fix_types(before) if summary.formats or before.reader_types else {}
+        kept = dict.fromkeys(before.bodies)
+        new = (form for form in (*summary.described, *fixed.values()) if form not in kept and _is_hashed(form))
+        arrived = order_versions((), summary.formats, self._catalogue.formats)
+        latest = replace(
+            latest,
+            formats=tuple(dict.fromkeys((*before.formats, *(form.id for form in arrived)))),
+            units=before.units,
+            bodies=tuple(kept | dict.fromkeys(new)),
+            reader_types=tuple((name, form.id.hex()) for name, form in fixed.items()),
+        )
+        if not summary.formats:
+            return latest
+        self._catalogue.add(fixed.values())
+        units = self._planner_for((), latest).find_units(replace(summary, earlier=self._formats_read(latest)))
+        return replace(latest, units=units)
+
+    def _fix_types(self, progress: Progress) -> dict[str, Format]:
+        return self._types.fix(dict(progress.reader_types), self._catalogue, self._look_up_types)
+
+    def _look_up_types(self) -> dict[str, Format]:
+        """What the names in `readerFormat` mean among all files, of which a limit may leave some for later batches."""
+        options = replace(self._options, ignore_corrupt_files=True, ignore_missing_files=True)
+        indexes = index_files(list_with_layouts(self._paths, options, lambda path: True), options, all_formats=False)
+        catalogue = options_to_catalogue(options, (*indexes_to_formats(indexes), *self._catalogue.formats))
+        read = (*formats_with_records(indexes), *self._follower.summary.formats)
+        return self._types.look_up(catalogue, [form for form in read if is_wanted(form, options)])
+
+    def _formats_read(self, progress: Progress) -> list[Format]:
+        known = {form.id: form for form in self._catalogue.formats}
+        return [known[key] for key in progress.formats if key in known]
+
+    def _planner_for(self, folders: tuple[str, ...], progress: Progress) -> ReadPlanner:
+        key = folders, progress.reader_types
+        if key not in self._planners:
             request = options_to_request(self._options, self._schema, is_projection=True, folders=folders)
-            self._planners[folders] = ReadPlanner(replace(request, is_stream=True, is_open=True), self._catalogue)
-        return self._planners[folders]
+            types = self._types.with_fixed(self._fix_types(progress) if progress.reader_types else {})
+            request = replace(request, reader_types=types, is_stream=True, is_open=True)
+            self._planners[key] = ReadPlanner(request, self._catalogue)
+        return self._planners[key]
 
     def _plan_for(self, splits: Sequence[Split], progress: Progress) -> ReadPlan:
         """The plan for these splits. A file is never divided, so that its records stay in order."""
-        folders = tuple(name for name, _ in splits[0].file.partition)
-        known = dict.fromkeys(f for split in splits for f in split.formats)
-        formats = [f for f in known if is_wanted(f, self._options)]
+        described = dict.fromkeys(form for split in splits for form in split.formats)
+        self._catalogue.add((*progress.bodies, *described))
+        with_records = {*progress.formats} or {form.id for form in described}  # the first offsets did not name them
+        formats = [form for form in described if form.id in with_records and is_wanted(form, self._options)]
         size = sum(split.end - split.start for split in splits)
-        plan = self._planner_for(folders).plan(InputSummary(formats, known, size, units=progress.units))
+        planner = self._planner_for(tuple(name for name, _ in splits[0].file.partition), progress)
+        plan = planner.plan(
+            InputSummary(formats, size=size, units=progress.units, earlier=self._formats_read(progress))
+        )
         if progress.names and plan.selection.request is None:
             return replace(plan, selection=replace(plan.selection, only_name=progress.names[0]))
         return plan
+
+
+def _is_hashed(form: Format) -> bool:
+    return form.id == format_id(form.body)
 
 
 @dataclass(frozen=True, slots=True)

@@ -208,7 +208,7 @@ class FileScan:
 def scan_files(
     files: Sequence[ListedFile], options: Options, schema: pa.Schema | None = None, pushdown: Pushdown | None = None
 ) -> FileScan:
-    """Outline files. Raises what `index_files`, `wanted_formats` and `options_to_pushdown` raise.
+    """Index files. Raises what `index_files`, `wanted_formats` and `options_to_pushdown` raise.
 
     Args:
         schema: the columns that the user named, if any.

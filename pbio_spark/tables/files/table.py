@@ -19,6 +19,7 @@ from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.partitions import folder_names, with_tested_folders
 from pbio_spark.tables.files.planning import FileScan, files_to_read, plan_partitions, scan_files, scan_to_schema
 from pbio_spark.tables.files.splits import read_splits
+from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_request
 
 
@@ -69,7 +70,11 @@ class FileTable:
         options = self._options
         if not (is_projection or options.reader_format or options.c_header is not None):
             refuse_inference(options.schema_inference)
-        return FileStream(self._paths, options, schema)
+        types = ReaderTypes(options.reader_format)
+        if self.snapshot is not None:
+            catalogue = options_to_catalogue(options, self.snapshot.described)
+            types = replace(types, inferred=types.look_up(catalogue, self.snapshot.formats))
+        return FileStream(self._paths, options, schema, types)
 
 
 def _plan_read(scan: FileScan, schema: pa.Schema, *, is_projection: bool, pushdown: Pushdown) -> ReadPlan:

@@ -14,10 +14,11 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.history import without_history
-from pbio_spark.formats.merge import merge
 from pbio_spark.options.options import Options, declared_formats
 from pbio_spark.reading.names import renamed
 from pbio_spark.reading.plan import CORRUPT_TYPE
+from pbio_spark.reading.planner import ReadPlanner
+from pbio_spark.reading.request import ReadRequest
 from pbio_spark.tables.query.request import options_to_catalogue, presentation_of
 from pbio_spark.wire.hints.sidecar import FileIndex
 
@@ -112,12 +113,11 @@ def infer_schema(formats: Sequence[Format], options: Options, described: Sequenc
             "there is no file, or no file has a format",
             hint="check the path; or name the columns with .schema(...)",
         )
-    if options.reader_format:
-        union = merge(options_to_catalogue(options, (*described, *formats)).find_types(options.reader_format, formats))
-    else:
-        union = merge([f.record for f in formats]) if options.merge_schema else formats[-1].record
-        if any(form.record != formats[0].record for form in formats):
-            union = _without_defaults(union)
+    request = ReadRequest(reader_types=options.reader_format, transforms=options.transforms)
+    planner = ReadPlanner(request, options_to_catalogue(options, (*described, *formats)))
+    union = planner.find_table_type(formats if options.merge_schema or options.reader_format else formats[-1:])
+    if not options.reader_format and any(form.record != formats[0].record for form in formats):
+        union = _without_defaults(union)
     return renamed(record_to_arrow(union, presentation_of(options)), options.field_aliases)
 
 

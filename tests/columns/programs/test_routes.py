@@ -170,7 +170,7 @@ def test_a_schema_alone_takes_what_it_can_and_loses_no_row() -> None:
     plan = plan_of(schema, store=MemoryStore(formats), request=request)
     found = rows(plan, content(formats))
     assert found[:2] == [{"total": 4.0, "at": None}, {"total": 3.0, "at": None}]
-    assert found[2] in ({"total": None, "at": 99}, {"total": 9.0, "at": None})
+    assert found[2] == {"total": 9.0, "at": 99}
 
 
 def test_without_a_target_programs_see_the_record_as_it_came() -> None:

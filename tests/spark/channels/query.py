@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import pickle
+from pathlib import Path
 from typing import Any
 
 import pyarrow as pa
@@ -25,12 +26,12 @@ class Query:
 
     def __init__(
         self,
-        space: ChannelSpace,
+        space: ChannelSpace | Path,
         offset: dict[str, Any] | None = None,
         schema: StructType | None = None,
         **options: Any,
     ) -> None:
-        given = source(space.root, **options)
+        given = source(space if isinstance(space, Path) else space.root, **options)
         reader = given.streamReader(schema or given.schema())
         assert isinstance(reader, StreamReader)
         self.planner: StreamReader = pickle.loads(pickle.dumps(reader))

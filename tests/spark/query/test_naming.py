@@ -189,8 +189,6 @@ def test_a_stream_takes_names_that_last() -> None:
     for refused in (("sensor", record_to_json(V2)), (record_to_json(V1), "sensor@2")):
         with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION(.|\n)*ID or as JSON"):
             made(*refused, one, two)
-    with pytest.raises(PbioError, match="PBIO_BAD_OPTION"):
-        made(record_to_json(V1), record_to_json(V2), one, two, wanted="sensor@2")
     with pytest.raises(PbioError, match="PBIO_UNKNOWN_FORMAT"):
         made(record_to_json(V1), "0200002d837dba355dffb699", one)
 

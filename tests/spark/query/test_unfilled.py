@@ -205,7 +205,7 @@ def test_a_reader_that_names_all_columns_chose_none(sensors: Path, caplog: pytes
 
 def test_an_own_transform_that_no_record_goes_through(sensors: Path) -> None:
     up = json.dumps([{"from": "sensor@1", "to": "sensor@2", "ecode": "{ to.temperature_k = from.temp; }"}])
-    assert "name the reader schema with readerFormat or .schema" in str(refused(sensors, transforms=up))
+    assert None not in [row["temperature_k"] for row in load(sensors, transforms=up)]
     gone = json.dumps(
         [{"from": {"sensor": {"tt": "float64"}}, "to": "sensor@2", "ecode": "{ to.temperature_k = from.tt; }"}]
     )

@@ -184,7 +184,7 @@ def test_old_and_new_readers_of_one_channel_each_get_their_own_version(space: Ch
     wide = columns(("total", pa.float64()), ("cpus", pa.int32()), ("average", pa.float64()))
     assert load(space.root, schema=wide, **read) == [
         {"total": None, "cpus": None, "average": 1.0},
-        {"total": 6.0, "cpus": 2, "average": None},
+        {"total": 6.0, "cpus": 2, "average": 3.0},
     ]
     new = {**read, "readerFormat": NEW.id.hex()}
     assert "PBIO_REJECTED" in refusal(space, **new)

@@ -1,0 +1,61 @@
+"""`ReaderTypes`: a stream fixes the names in `readerFormat`, such as `latest`, at its first start."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from ecode.types import Record
+from morph.transforms import record_to_meaning
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.reading.catalogue import Catalogue
+
+
+@dataclass(frozen=True, slots=True)
+class ReaderTypes:
+    """The value of `readerFormat`.
+
+    Attributes:
+        inferred: what each name meant when the columns of this run were inferred; empty if the user named them.
+    """
+
+    types: Sequence[Record | str]
+    inferred: Mapping[str, Format] = field(default_factory=dict)
+
+    @property
+    def names(self) -> list[str]:
+        return [type_ for type_ in self.types if isinstance(type_, str)]
+
+    def look_up(self, catalogue: Catalogue, read: Sequence[Format]) -> dict[str, Format]:
+        """What the names mean now. Raises what `Catalogue.find` raises."""
+        return {name: catalogue.find(name, read) for name in self.names}
+
+    def fix(
+        self, stored: Mapping[str, str], catalogue: Catalogue, look_up: Callable[[], Mapping[str, Format]]
+    ) -> dict[str, Format]:
+        """What the names mean in a stream: what its offset says, or else what they mean now.
+
+        Args:
+            stored: the IDs in the offset, by name.
+
+        Raises PBIO_BAD_OPTION if the columns of this run are those of another version.
+        """
+        fixed = {name: catalogue.find(stored[name]) for name in self.names if name in stored}
+        for name, form in fixed.items():
+            if record_to_meaning(self.inferred.get(name, form).record) != record_to_meaning(form.record):
+                raise PbioError(
+                    "PBIO_BAD_OPTION",
+                    f"readerFormat={name} meant another version when this stream first started, and a restart must not "
+                    "change its columns",
+                    format=f"{form.name} ({form.id.hex()})",
+                    hint=f"keep the version with readerFormat={form.id.hex()} or by giving its columns with "
+                    f".schema(...); or change to the new one with readerFormat={self.inferred[name].id.hex()}",
+                )
+        return fixed if fixed.keys() >= {*self.names} else {**(self.inferred or look_up()), **fixed}
+
+    def with_fixed(self, fixed: Mapping[str, Format]) -> tuple[Record | str, ...]:
+        """The types, with record types in place of the names that are fixed."""
+        return tuple(
+            fixed[type_].record if isinstance(type_, str) and type_ in fixed else type_ for type_ in self.types
+        )

@@ -1,0 +1,1 @@
+"""Histories of a record type, through writers and readers."""

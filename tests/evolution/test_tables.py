@@ -1,0 +1,214 @@
+"""What a folder or a channel of several versions is without a reader type, and as its latest or oldest version."""
+
+import pyarrow as pa
+import pytest
+from pyspark.sql.types import DoubleType, LongType, StructField, StructType
+
+import pbio_spark as pbio
+from tests.spark.channels.query import Query
+
+V1 = {"sensor": {"id": "int64", "rh": "float64", "temp": {"type": "float64", "units": "degF"}}}
+V2 = {"sensor": {"id": "int64", "humidity": "float64", "temp": {"type": "float64", "units": "degC"}, "site": "string"}}
+OLD_ROW, NEW_ROW = {"id": 1, "rh": 0.25, "temp": 212.0}, {"id": 2, "humidity": 0.5, "temp": 0.0, "site": "roof"}
+AS_LATEST = [{"id": 1, "humidity": 0.25, "temp": pytest.approx(100), "site": None}, NEW_ROW]
+AS_OLDEST = [OLD_ROW, {"id": 2, "rh": 0.5, "temp": 32.0}]
+
+EUROS = pbio.Format.of(pbio.parse_record({"sale": {"id": "int64", "price": "float64"}}), "i386")
+CENTS = pbio.Format.of(pbio.parse_record({"sale": {"id": "int64", "price": "int64", "shop": "string"}}))
+CENTS = pbio.Format.from_body(pbio.evolve(EUROS, CENTS, "{ old.id = new.id; old.price = new.price / 100.0; }").body)
+"""As an earlier release wrote it: without the body of the older format."""
+SALES = StructType([StructField("id", LongType()), StructField("price", DoubleType())])
+
+
+def write(path, type_, *rows):
+    with pbio.open_writer(path, type_) as writer:
+        writer.write(rows)
+
+
+def read(path, **options):
+    return pbio.read_arrow(path, **options).to_pylist()
+
+
+@pytest.fixture(scope="module")
+def v2():
+    return pbio.evolve(V1, V2, changes={"rh": "humidity"})
+
+
+@pytest.fixture
+def sensors(tmp_path, v2):
+    write(tmp_path / "1.ffs", V1, OLD_ROW)
+    write(tmp_path / "2.ffs", v2, NEW_ROW)
+    return tmp_path
+
+
+def test_a_plain_read_fills_every_column_for_every_version(sensors):
+    table = pbio.read_arrow(sensors)
+    assert table.to_pylist() == [
+        {"id": 1, "rh": 0.25, "temp": 212.0, "humidity": 0.25, "site": None},
+        {"id": 2, "rh": 0.5, "temp": 32.0, "humidity": 0.5, "site": "roof"},
+    ]
+    assert pbio.read_arrow(sensors, schema=table.schema) == table
+
+
+def test_the_oldest_form_does_not_depend_on_the_names_of_files(sensors):
+    (sensors / "1.ffs").rename(sensors / "3.ffs")
+    assert [row["temp"] for row in read(sensors)] == [32.0, 212.0]
+
+
+def test_a_body_without_records_changes_no_column(sensors):
+    assert read(sensors / "2.ffs") == [NEW_ROW]
+
+
+@pytest.mark.parametrize(
+    "option",
+    [
+        {"predicate": "temp < 40 AND rh = 0.5"},
+        {"filter": "{ return input.temp > 30 && input.temp < 40 && input.rh == 0.5; }"},
+    ],
+)
+def test_predicates_and_filters_see_what_the_table_shows(sensors, option):
+    assert read(sensors, columns=["id"], **option) == [{"id": 2}]
+
+
+def test_a_transform_of_the_reader_sees_what_the_table_shows(sensors):
+    program = "{ output.sum = input.temp + input.humidity; }"
+    assert read(sensors, schema=pa.schema([("sum", pa.float64())]), transform=program) == [
+        {"sum": 212.25},
+        {"sum": 32.5},
+    ]
+
+
+def test_a_scaled_column_has_the_bits_that_the_transform_gives(tmp_path):
+    write(tmp_path / "1.ffs", EUROS, {"id": 0, "price": 2.5})
+    write(tmp_path / "2.ffs", CENTS, *({"id": n, "price": n, "shop": "north"} for n in range(1, 200)))
+    assert [row["price"] for row in read(tmp_path)] == [2.5, *(n / 100 for n in range(1, 200))]
+
+
+def test_a_transform_that_may_trap_fills_no_column_of_a_plain_read(tmp_path):
+    old, new = (
+        {"load": {"host": "string", "average": "int32"}},
+        {"load": {"name": "string", "total": "int32", "cpus": "int32"}},
+    )
+    write(tmp_path / "1.ffs", old, {"host": "a", "average": 1})
+    new = pbio.evolve(old, new, changes={"host": "name", "average": "total / cpus"})
+    write(tmp_path / "2.ffs", new, {"name": "b", "total": 1, "cpus": 0})
+    assert read(tmp_path)[1] == {"host": "b", "average": None, "name": "b", "total": 1, "cpus": 0}
+
+
+def test_where_shapes_conflict_the_transforms_run_and_no_field_is_lost(tmp_path):
+    v1 = {"load": {"load": "float64"}}
+    loop = "{ int i; for (i = 0; i < new.cpus; i++) old.load += new.load[i]; }"
+    v2 = pbio.evolve(v1, {"load": {"cpus": "int32", "load": "float64[cpus]"}}, loop)
+    v3 = {"load": {"cpus": "int32", "load": "float64[cpus]", "tags": "string[]", "user": "*int32"}}
+    v3 = pbio.evolve(v2, v3, changes={})
+    write(tmp_path / "1.ffs", v1, {"load": 1.0})
+    write(tmp_path / "2.ffs", v2, {"cpus": 2, "load": [1.0, 2.0]})
+    write(
+        tmp_path / "3.ffs",
+        v3,
+        {"cpus": 1, "load": [4.0], "tags": ["a"], "user": 7},
+        {"cpus": 0, "load": [], "tags": []},
+    )
+    assert read(tmp_path) == [
+        {"load": 1.0, "cpus": None, "tags": None, "user": None},
+        {"load": 3.0, "cpus": 2, "tags": None, "user": None},
+        {"load": 4.0, "cpus": 1, "tags": ["a"], "user": 7},
+        {"load": 0.0, "cpus": 0, "tags": [], "user": None},
+    ]
+
+
+def test_a_conflict_that_no_transform_settles_is_an_error(tmp_path):
+    write(tmp_path / "1.ffs", V1, OLD_ROW)
+    write(tmp_path / "2.ffs", pbio.evolve(V1, V2, changes={"rh": "humidity", "temp": None}), NEW_ROW)
+    with pytest.raises(pbio.PbioError, match="PBIO_CANNOT_MERGE"):
+        read(tmp_path)
+
+
+def test_a_renamed_array_of_structures_keeps_its_elements(tmp_path):
+    old = {"track": {"points": "p[]"}, "p": {"x": {"type": "float64", "units": "km"}}}
+    new = {"track": {"path": "q[]"}, "q": {"x": {"type": "float64", "units": "m"}, "label": "string"}}
+    write(tmp_path / "1.ffs", old, {"points": [{"x": 1.0}]})
+    write(
+        tmp_path / "2.ffs",
+        pbio.evolve(old, new, changes={"points": "path"}),
+        {"path": [{"x": 500.0, "label": "a"}] * 2},
+    )
+    assert read(tmp_path) == [
+        {"points": [{"x": 1.0}], "path": [{"x": 1000.0, "label": None}]},
+        {"points": [{"x": 0.5}] * 2, "path": [{"x": 500.0, "label": "a"}] * 2},
+    ]
+
+
+def test_latest_and_oldest(sensors):
+    assert read(sensors, readerFormat="latest") == AS_LATEST
+    assert read(sensors, readerFormat="oldest") == AS_OLDEST
+    assert read(sensors / "2.ffs", readerFormat="oldest") == AS_OLDEST[1:]
+
+
+def test_a_branching_history_has_no_latest_version(sensors):
+    write(
+        sensors / "3.ffs", pbio.evolve(V1, {"sensor": {**V1["sensor"], "n": "int32"}}, changes={}), {**OLD_ROW, "n": 1}
+    )
+    with pytest.raises(pbio.PbioError, match=r"PBIO_SEVERAL_FORMATS.*sensor@2.*sensor@3"):
+        read(sensors, readerFormat="latest")
+    assert len(read(sensors, readerFormat="oldest")) == 3
+
+
+def test_a_missing_body_is_found_among_the_layouts_of_the_readers_type(tmp_path):
+    write(tmp_path / "2.ffs", CENTS, {"id": 2, "price": 250, "shop": "north"})
+    assert read(tmp_path, readerFormat=EUROS.record) == [{"id": 2, "price": 2.5}]
+
+
+def test_a_transform_that_cannot_be_resolved_is_reported(tmp_path, caplog):
+    write(tmp_path / "2.ffs", CENTS, {"id": 2, "price": 250, "shop": "north"})
+    read(tmp_path, schema=pa.schema([("price", pa.float64())]))
+    assert "MORPH_MISSING_BODY" in caplog.text
+
+
+def test_a_stream_remembers_bodies_when_their_files_are_gone(tmp_path):
+    write(tmp_path / "1.ffs", EUROS, {"id": 1, "price": 2.5})
+    query = Query(tmp_path, schema=SALES)
+    assert query.batch() == [{"id": 1, "price": 2.5}]
+    (tmp_path / "1.ffs").unlink()
+    write(tmp_path / "2.ffs", CENTS, {"id": 2, "price": 250, "shop": "north"})
+    assert Query(tmp_path, query.offset, SALES).batch() == [{"id": 2, "price": 2.5}]
+
+
+@pytest.fixture(params=["files", "channel"])
+def growing(request, tmp_path):
+    """A place with a record of the first version, its options, and what adds a record."""
+    if request.param == "files":
+        write(tmp_path / "1.ffs", V1, OLD_ROW)
+        return tmp_path, {}, lambda form, row: write(tmp_path / f"{row['id']}.ffs", form, row)
+    channel = pbio.ChannelSpace.create(tmp_path).create_channel("sensors", V1)
+    channel.submit(OLD_ROW)
+    options = {"channel": "sensors", "startingOffsets": "earliest"}
+    return tmp_path, options, lambda form, row: channel.submit(row, format=form)
+
+
+def test_a_stream_fixes_latest_at_its_first_start(growing, v2):
+    place, options, add = growing
+    add(v2, NEW_ROW)
+    query = Query(place, readerFormat="latest", **options)
+    assert sorted(query.batch(), key=lambda row: row["id"]) == AS_LATEST
+    v3 = pbio.evolve(v2, {"sensor": {**V2["sensor"], "temp": {"type": "float64", "units": "K"}}}, changes={})
+    add(v3, {**NEW_ROW, "id": 3, "temp": 273.15})
+    with pytest.raises(pbio.PbioError, match=f"(?s)meant another version.*readerFormat={v2.id.hex()}.*{v3.id.hex()}"):
+        Query(place, query.offset, readerFormat="latest", **options).batch()
+    temps = StructType([StructField("temp", DoubleType())])
+    assert Query(place, query.offset, temps, readerFormat="latest", **options).batch() == [{"temp": pytest.approx(0)}]
+    assert Query(place, query.offset, temps, readerFormat=v3.id.hex(), **options).batch() == [{"temp": 273.15}]
+    assert query.batch() == [{**NEW_ROW, "id": 3, "temp": pytest.approx(0)}]
+
+
+def test_latest_is_of_all_files_whatever_the_first_batch_has(sensors):
+    temps = StructType([StructField("temp", DoubleType())])
+    batches = Query(sensors, schema=temps, readerFormat="latest", maxFilesPerTrigger=1).batches()
+    assert batches == [[{"temp": pytest.approx(100)}], [{"temp": 0.0}]]
+
+
+def test_events_reach_the_type_of_their_channel_before_a_projection(tmp_path):
+    sales = pbio.ChannelSpace.create(tmp_path).create_channel("sales", EUROS)
+    sales.submit({"id": 2, "price": 250, "shop": "north"}, format=CENTS)
+    columns = pa.schema([("price", pa.float64()), ("shop", pa.string())])
+    assert read(tmp_path, channel="sales", schema=columns) == [{"price": 2.5, "shop": "north"}]

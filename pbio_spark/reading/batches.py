@@ -123,7 +123,7 @@ class BatchMaker:
         rejected: list[tuple[Rejection, npt.NDArray[np.int64]]],
     ) -> Iterable[tuple[AnyDecoder, npt.NDArray[np.int64]]]:
         """Each decoder with its sound entries. Clears `wanted` for formats that are not selected; fills `rejected`."""
-        found: dict[int, tuple[AnyDecoder, list[npt.NDArray[np.int64]]]] = {}
+        by_decoder: dict[int, tuple[AnyDecoder, list[npt.NDArray[np.int64]]]] = {}
         are_right = chunk.is_valid.all()
         for number, having in _by_format(chunk.formats[first:stop], first):
             if number >= 0 and not self._is_selected(self.formats[number]):
@@ -136,10 +136,10 @@ class BatchMaker:
             if isinstance(decoder, Rejection):
                 rejected.append((decoder, having))
             else:
-                found.setdefault(id(decoder), (decoder, []))[1].append(sound)
+                by_decoder.setdefault(id(decoder), (decoder, []))[1].append(sound)
         return [
             (decoder, parts[0] if len(parts) == 1 else np.sort(np.concatenate(parts)))
-            for decoder, parts in found.values()
+            for decoder, parts in by_decoder.values()
         ]
 
     def log_omissions(self) -> None:
@@ -183,12 +183,12 @@ class BatchMaker:
         Args:
             entries: the records' numbers in the chunk.
         """
-        found = unexpected_nulls(decoded.batch) if self._forbids_nulls else None
-        if not found:
+        null_paths = unexpected_nulls(decoded.batch) if self._forbids_nulls else None
+        if not null_paths:
             return decoded
         errors = dict(decoded.errors)
         records = np.arange(decoded.batch.num_rows) if decoded.rows is None else np.flatnonzero(decoded.rows >= 0)
-        for row, path in found.items():
+        for row, path in null_paths.items():
             record = int(records[row])
             if decoded.status[record] == 0:
                 decoded.status[record] = -1

@@ -107,10 +107,10 @@ class ValueReader:
         if store is None or not len(unknown):
             return walked
         ids = {legible_id(values[row].as_buffer()[:ID_LENGTH].to_pybytes()) for row in unknown.tolist()} - {b""}
-        found = store.find(sorted(ids)) if ids else []
-        if not found:
+        stored = store.find(sorted(ids)) if ids else []
+        if not stored:
             return walked
-        self._walker.learn(found)
+        self._walker.learn(stored)
         return self._walker.walk_values(values, self._kernel)
 
     def _in_place(self, batches: list[pa.RecordBatch], rows: npt.NDArray[np.int64], count: int) -> pa.StructArray:
@@ -129,11 +129,11 @@ class ValueReader:
         if not self._has_column:
             is_good = columns[_BAD].is_null().to_numpy(zero_copy_only=False)
         data = pa.StructArray.from_arrays([columns[part.name] for part in self._type], fields=list(self._type))
-        found = np.full(count, -1, np.int64)
-        found[rows[ordinals[is_good]]] = np.flatnonzero(is_good)
-        if count == len(data) and (found >= 0).all():
+        row_of_value = np.full(count, -1, np.int64)
+        row_of_value[rows[ordinals[is_good]]] = np.flatnonzero(is_good)
+        if count == len(data) and (row_of_value >= 0).all():
             return data
-        return data.take(pa.array(found, mask=found < 0))
+        return data.take(pa.array(row_of_value, mask=row_of_value < 0))
 
 
 class _ValueMaker(BatchMaker):
@@ -157,15 +157,15 @@ class _ValueMaker(BatchMaker):
         error.file, error.offset, error.record = f"binary value {row} of its batch", inside, None
         if self.origins is not None:
             origin = self.origins[row].as_py()
-            said = [f"{name} {value}" for name, value in origin.items()] if isinstance(origin, dict) else [str(origin)]
-            error.file = ", ".join(said)
+            parts = [f"{name} {value}" for name, value in origin.items()] if isinstance(origin, dict) else [str(origin)]
+            error.file = ", ".join(parts)
             error.offset, error.record = None, None if inside is None else f"byte {inside} of the record"
         return error
 
     def _corrupt_value(self, chunk: Chunk, entry: int, type_: pa.DataType, bad: Any) -> Any:
-        found = super()._corrupt_value(chunk, entry, type_, bad)
+        corrupt = super()._corrupt_value(chunk, entry, type_, bad)
         # The place in what is read as a file means nothing to the user: the columns beside it say where it was.
-        return {**found, "offset": None} if isinstance(found, dict) else found
+        return {**corrupt, "offset": None} if isinstance(corrupt, dict) else corrupt
 
 
 def _as_said(batch: pa.RecordBatch, schema: pa.Schema) -> pa.RecordBatch:
@@ -173,10 +173,10 @@ def _as_said(batch: pa.RecordBatch, schema: pa.Schema) -> pa.RecordBatch:
     if batch.schema.equals(schema):
         return batch
     if batch.schema.names != schema.names:
-        given, said = (", ".join(names)[:200] for names in (batch.schema.names, schema.names))
+        given, stated = (", ".join(names)[:200] for names in (batch.schema.names, schema.names))
         raise PbioError(
             "PBIO_INCOMPATIBLE_TYPE",
-            f"the column has the fields {given}, but to_pbio was given {said}",
+            f"the column has the fields {given}, but to_pbio was given {stated}",
             hint="give to_pbio the column's own schema, in the order of its fields",
         )
     for have, want in zip(batch.schema, schema, strict=True):

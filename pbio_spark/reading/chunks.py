@@ -154,15 +154,15 @@ class Chunker:
             false = self._false_length(walked, end)
             if false is not None:
                 walked = walked.without_last()
-            found = len(walked.positions)
-            if found:
+            count = len(walked.positions)
+            if count:
                 yield self._chunk(walked, ordinal)
-                ordinal += found
+                ordinal += count
             position = walked.next
             if walked.stop is Stop.FULL and false is None:
                 continue
             if false is None and walked.stop is Stop.END and self._ends_before(position, end):
-                is_more, position = self._more(position, end, found), 0
+                is_more, position = self._more(position, end, count), 0
                 if is_more:
                     continue
             if position >= len(self._data):
@@ -192,13 +192,13 @@ class Chunker:
         """The walk continued over format items, until something else needs a closer look."""
         seen = 0
         while walked.stop is Stop.OTHER:
-            found = len(walked.positions)
+            count = len(walked.positions)
             # An unknown record is looked up, and one that may be damaged is examined, before any more is read.
-            if found > seen and (not walked.is_valid[-1] or walked.formats[seen:].min() < 0):
+            if count > seen and (not walked.is_valid[-1] or walked.formats[seen:].min() < 0):
                 break
             if (after := self._after_format(walked.next, end)) is None:
                 break
-            walked, seen = self.walker.walk_on(after), found
+            walked, seen = self.walker.walk_on(after), count
         return walked
 
     def _after_format(self, position: int, end: int) -> int | None:
@@ -279,13 +279,13 @@ class Chunker:
         data = self._data.data
         new = {legible_id(bytes(data[at + 8 : min(at + 20, end)])) for at, end in places} - self._asked - {b""}
         store = self._store
-        found = [] if store is None or not new else store.find(sorted(new))
+        stored = [] if store is None or not new else store.find(sorted(new))
         if len(self._asked) + len(new) > ASKED:
             self._asked.clear()
         self._asked |= new
-        self.walker.learn(found)
-        self._scanner.formats.update((form.id, form) for form in found)
-        return bool(found)
+        self.walker.learn(stored)
+        self._scanner.formats.update((form.id, form) for form in stored)
+        return bool(stored)
 
     def _ends_before(self, position: int, end: int) -> bool:
         """Whether more data can complete the item at a position, since its length may be wrong.
@@ -306,14 +306,14 @@ class Chunker:
         last = self._offset + position + size
         return last <= end and last <= self.source.seek(0, os.SEEK_END)
 
-    def _more(self, position: int, end: int, found: int = 0) -> bool:
+    def _more(self, position: int, end: int, records_found: int = 0) -> bool:
         """Drop the data before a position, which becomes 0, and read more; False at the end.
 
         The window is sized for a chunk of records like the last ones, or an item that did not fit.
         """
         rest = self._data[position:]
-        if found:
-            size = min(self._limits.most_records * position // found + FIRST_WINDOW, self._limits.most_bytes)
+        if records_found:
+            size = min(self._limits.most_records * position // records_found + FIRST_WINDOW, self._limits.most_bytes)
         else:
             size = len(self._buffer)
         size = max(size, 2 * len(rest), FIRST_WINDOW)

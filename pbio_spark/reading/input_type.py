@@ -58,9 +58,9 @@ class _Seen:
         struct = self._own(path[:-1])
         if struct is None or default is None:
             return
-        for found in self._like(struct, path[-1]):
-            value = dict(found.notes.symbols).get(default, default) if isinstance(default, str) else default
-            self.structs[struct][found.name] = replace(found, notes=replace(found.notes, default=value))
+        for namesake in self._like(struct, path[-1]):
+            value = dict(namesake.notes.symbols).get(default, default) if isinstance(default, str) else default
+            self.structs[struct][namesake.name] = replace(namesake, notes=replace(namesake.notes, default=value))
 
     def _like(self, struct: str, name: str) -> tuple[Field, ...]:
         return Struct(struct, tuple(self.structs[struct].values())).like(name)

@@ -46,11 +46,11 @@ def warn_of_new_columns(
     """Warn about columns of a format that a query's schema lacks, once per query and process."""
     try:
         columns = renamed(record_to_arrow(form.record, presentation), aliases)
-        found = list(_beyond(columns, schema, ""))
+        beyond = list(_beyond(columns, schema, ""))
     except PbioError:  # such a field cannot be a column, and is left out anyway
-        found = [field.name for field in form.record.fields if valid_text(field.name) not in schema.names]
+        beyond = [field.name for field in form.record.fields if valid_text(field.name) not in schema.names]
     told = _told(query)
-    new = [path for path in found if path not in told]
+    new = [path for path in beyond if path not in told]
     if new:
         told.update(new)
         log.warning(
@@ -66,10 +66,10 @@ def _told(query: str) -> set[str]:
     return set()
 
 
-def _beyond(found: Iterable[pa.Field], known: Iterable[pa.Field], path: str) -> Iterator[str]:
+def _beyond(fields: Iterable[pa.Field], known: Iterable[pa.Field], path: str) -> Iterator[str]:
     """The paths of columns that are not known."""
     types = {field.name: field.type for field in known}
-    for field in found:
+    for field in fields:
         if field.name not in types:
             yield path + field.name
             continue

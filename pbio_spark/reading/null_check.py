@@ -32,14 +32,14 @@ def unexpected_nulls(batch: pa.RecordBatch) -> dict[int, str]:
     >>> unexpected_nulls(pa.RecordBatch.from_pylist([{"x": {"a": 1}}, {"x": None}, {"x": {"a": None}}], schema))
     {2: '$.x.a'}
     """
-    found: dict[int, str] = {}
+    path_by_row: dict[int, str] = {}
     if all(map(_is_clean, batch.schema, batch.columns)):
-        return found
+        return path_by_row
     rows = np.arange(batch.num_rows, dtype=np.int64)
     for path, bad in _below(zip(batch.schema, batch.columns, strict=True), rows, "$"):
         for row in np.unique(bad).tolist():
-            found.setdefault(row, path)
-    return found
+            path_by_row.setdefault(row, path)
+    return path_by_row
 
 
 def _is_clean(field: pa.Field, array: pa.Array) -> bool:

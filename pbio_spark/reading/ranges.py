@@ -132,12 +132,12 @@ def format_to_range_fields(form: Format) -> tuple[RangeField, ...]:
                     code = _LOADS.index(f"{load.type}{load.order}")
                     yield RangeField((*path, field.name), _KINDS[kind], (at, code, *null))
 
-    found = []
+    range_fields = []
     for field in walk(form.record.name, 0, ()):
-        found.append(field)
-        if len(found) == FIELDS:
+        range_fields.append(field)
+        if len(range_fields) == FIELDS:
             break
-    return tuple(found)
+    return tuple(range_fields)
 
 
 class RangeMaker:
@@ -205,13 +205,22 @@ def limited(ranges: Sequence[Ranges]) -> tuple[Ranges, ...]:
     ()
     """
     room = MOST_VALUES
-    made = []
-    for one in ranges:
-        kept = min(len(one.paths), room // max(one.blocks, 1))
-        room -= kept * one.blocks
-        size, nans = kept * len(one.counts), one.nans[: kept * one.blocks]
-        made.append(Ranges(one.counts, one.paths[:kept], one.kinds[:kept], one.least[:size], one.most[:size], nans))
-    return tuple(made)
+    kept_ranges = []
+    for of_format in ranges:
+        kept = min(len(of_format.paths), room // max(of_format.blocks, 1))
+        room -= kept * of_format.blocks
+        size, nans = kept * len(of_format.counts), of_format.nans[: kept * of_format.blocks]
+        kept_ranges.append(
+            Ranges(
+                of_format.counts,
+                of_format.paths[:kept],
+                of_format.kinds[:kept],
+                of_format.least[:size],
+                of_format.most[:size],
+                nans,
+            )
+        )
+    return tuple(kept_ranges)
 
 
 class RangeFinder:
@@ -235,8 +244,8 @@ class RangeFinder:
         for number in np.unique(chunk.formats).tolist():
             maker = self._makers.setdefault(number, RangeMaker(formats[number]))
             own = chunk.formats == number
-            found, firsts = np.unique(blocks[own], return_index=True)
-            for block, starts in zip(found.tolist(), np.split(chunk.starts[own], firsts[1:]), strict=True):
+            block_numbers, firsts = np.unique(blocks[own], return_index=True)
+            for block, starts in zip(block_numbers.tolist(), np.split(chunk.starts[own], firsts[1:]), strict=True):
                 maker.add(block, starts)
 
     def made(self, formats: Sequence[Format], blocks: int, *, is_limited: bool = True) -> tuple[Ranges, ...]:

@@ -224,5 +224,5 @@ def _recover_bodies(graph: TransformGraph, records: Iterable[Record]) -> None:
 def _mentioned(transforms: Iterable[Transform], store: FormatStore | None) -> Iterator[Format]:
     """The formats that transforms lead from and to, as far as the store has them."""
     for key in {key for transform in transforms for key in (transform.source, transform.target)}:
-        if store is not None and (found := store.get(bytes.fromhex(key))) is not None:
-            yield found
+        if store is not None and (stored := store.get(bytes.fromhex(key))) is not None:
+            yield stored

@@ -143,7 +143,7 @@ class _Writer:
         elif published.known:
             log.info("%s: %d of the events had been published before", self.root, published.known)
         if self._seconds is not None:
-            channels = {channel for one in packed for channel in one.own.rows["channel"].tolist()}
+            channels = {channel for output in packed for channel in output.own.rows["channel"].tolist()}
             wait_for_subscribers(space.folder, space.history, channels, published.version, self._seconds)
 
     def _warn_of_refusals(self, space: ChannelSpace, version: int | None) -> None:
@@ -161,7 +161,7 @@ class _Writer:
     def _discard(self, messages: Sequence[WriterCommitMessage | None]) -> None:
         """Remove the files of a job that failed before its commit; later they may already be published."""
         if None in messages:
-            remove_files(self._folder, [one.file for one in _packed(messages)])
+            remove_files(self._folder, [output.file for output in _packed(messages)])
 
 
 @says_reason_first
@@ -208,18 +208,18 @@ class ChannelStreamWriter(_Writer, DataSourceStreamArrowWriter):
 
 def _check_shared(space: ChannelSpace, packed: Iterable[Packed]) -> None:
     """Raise PBIO_PATH_NOT_FOUND if a task wrote to a disk of its own: a commit of that file would stop readers."""
-    for one in packed if space.folder.is_local else ():
-        if space.folder.size(one.file.path) is None:
+    for output in packed if space.folder.is_local else ():
+        if space.folder.size(output.file.path) is None:
             raise PbioError(
                 "PBIO_PATH_NOT_FOUND",
                 "the driver does not see a file that a task wrote, so nothing was published",
-                file=space.folder.path(one.file.path),
+                file=space.folder.path(output.file.path),
                 hint="mount the space under the same path on the driver and all executors, or keep it in a bucket",
             )
 
 
 def _packed(messages: Iterable[WriterCommitMessage | None]) -> list[Packed]:
-    return [one for message in messages if isinstance(message, TaskEvents) for one in message.packed]
+    return [output for message in messages if isinstance(message, TaskEvents) for output in message.packed]
 
 
 def _opened(root: str) -> ChannelSpace:
@@ -264,10 +264,10 @@ def _task_writer(space: ChannelSpace, options: Options, schema: pa.Schema, infos
     return _task_writers[key]
 
 
-def _targets(said: str, space: ChannelSpace, infos: Sequence[ChannelInfo]) -> Iterable[Format]:
+def _targets(name: str, space: ChannelSpace, infos: Sequence[ChannelInfo]) -> Iterable[Format]:
     """The formats in which a transform's type is searched: first those of the channels, then all."""
     own = [stored_format(info.format, space.formats) for info in infos]
-    return own if any(said in (form.name, form.id.hex()) for form in own) else space.formats
+    return own if any(name in (form.name, form.id.hex()) for form in own) else space.formats
 
 
 def _find_target(name: str, options: Options, formats: Sequence[Format]) -> Format:

@@ -157,8 +157,8 @@ def _as_arrow_has_it(type_: dict[str, Any]) -> dict[str, Any]:
 
 def _past_pandas(function: Callable[..., pa.Array], result: DataType, columns: Sequence[Column | str]) -> Column:
     call = _PastPandas(function)
-    given = (functions.col(one) if isinstance(one, str) else one for one in columns)
-    parcel = functions.struct(*(one.alias(f"{_MARK}{n}") for n, one in enumerate(given)))
+    given = (functions.col(column) if isinstance(column, str) else column for column in columns)
+    parcel = functions.struct(*(column.alias(f"{_MARK}{n}") for n, column in enumerate(given)))
     # Spark would take the annotations of a function for pandas' types.
     made = functions.pandas_udf(lambda arrays: call(arrays), StructType().add(_MARK, result))(parcel)
     return made[_MARK].alias(function.__name__)

@@ -24,10 +24,10 @@ import numba, pandas, pyarrow, pbio_spark
 def check_java() -> str:
     java = os.path.join(home, "bin", "java") if (home := os.environ.get("JAVA_HOME")) else "java"
     hint = f"install Java {JAVA} or later, and set JAVA_HOME to its folder"
-    found = re.search(r'version "((?:1\.)?(\d+)[^"]*)"', _run([java, "-version"], hint).stderr)
-    if found is None or int(found[2]) < JAVA:
-        raise _lacks(f"{java} is Java {found[1]}" if found else f"{java} does not say its version", hint)
-    return f"{found[1]}, {java}"
+    match = re.search(r'version "((?:1\.)?(\d+)[^"]*)"', _run([java, "-version"], hint).stderr)
+    if match is None or int(match[2]) < JAVA:
+        raise _lacks(f"{java} is Java {match[1]}" if match else f"{java} does not say its version", hint)
+    return f"{match[1]}, {java}"
 
 
 def check_spark() -> str:

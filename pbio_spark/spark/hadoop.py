@@ -22,9 +22,9 @@ _OF_SPARK = "spark.hadoop."
 
 def session_settings(spark: Any) -> dict[str, str]:
     """What a session has set for Hadoop's file systems, as far as its configuration shows."""
-    said = spark.conf.getAll
-    at_start = {name.removeprefix(_OF_SPARK): value for name, value in said.items() if name.startswith(_OF_SPARK)}
-    return wanted({**at_start, **said})
+    settings = spark.conf.getAll
+    at_start = {name.removeprefix(_OF_SPARK): value for name, value in settings.items() if name.startswith(_OF_SPARK)}
+    return wanted({**at_start, **settings})
 
 
 def complete(options: MutableMapping[str, str], registered: dict[str, str]) -> str | None:

@@ -43,12 +43,12 @@ def files_read(root: str) -> tuple[str, ...]:
     folder, above = _notes(), real_path(root).rstrip("/") + "/"
     if folder is None or not folder.is_dir():
         return ()
-    found: dict[str, None] = {}
+    paths: dict[str, None] = {}
     for note in folder.iterdir():
         with suppress(OSError):
             text = note.read_text(encoding="utf-8", errors="surrogateescape")
-            found |= dict.fromkeys(path for path in text.split("\0") if path.startswith(above))
-    return tuple(found)
+            paths |= dict.fromkeys(path for path in text.split("\0") if path.startswith(above))
+    return tuple(paths)
 
 
 def _notes() -> Path | None:

@@ -15,34 +15,34 @@ from pbio_spark.bp5.table.scan import Scanned
 from pbio_spark.errors import PbioError
 
 
-def problems(one: Scanned, each: Callable[[Sequence[Step]], Iterable[Step]]) -> Iterator[PbioError]:
+def problems(scanned: Scanned, each: Callable[[Sequence[Step]], Iterable[Step]]) -> Iterator[PbioError]:
     """Read every variable of every step, and report what fails.
 
     Args:
         each: passes the steps through, for a progress bar.
     """
-    dataset = one.dataset
+    dataset = scanned.dataset
     yield from (error for error in (dataset.index.damage, dataset.formats.damage) if error is not None)
     steps = dataset.steps
     flatten = dataset.index.header.flatten
     with DatasetFolder(dataset.path) as folder:
         for step in each(steps[:1] if flatten else steps):
             some = steps if flatten else (step,)
-            found = survey(dataset, folder, some, strict=False)
-            yield from {str(error): error for error in found.errors}.values()
-            if not found.errors:
-                yield from _of_step(found, folder, some)
+            surveyed = survey(dataset, folder, some, strict=False)
+            yield from {str(error): error for error in surveyed.errors}.values()
+            if not surveyed.errors:
+                yield from _of_step(surveyed, folder, some)
 
 
-def _of_step(found: Survey, folder: DatasetFolder, steps: Sequence[Step]) -> Iterator[PbioError]:
-    located = found.dataset.locate(folder, steps)
-    for name in found.types:
+def _of_step(surveyed: Survey, folder: DatasetFolder, steps: Sequence[Step]) -> Iterator[PbioError]:
+    located = surveyed.dataset.locate(folder, steps)
+    for name in surveyed.types:
         try:
-            (field,) = columns_of([found], [name], "decimal", scaled=False)
+            (field,) = columns_of([surveyed], [name], "decimal", scaled=False)
             wanted = Bp5ReadPlan(pa.schema([field]), (ColumnOf(field.name, name),))
-            content = read_content(found.dataset, located, name)
+            content = read_content(surveyed.dataset, located, name)
             content_to_column(
-                content, wanted.columns[0], wanted, DatasetPart(found.dataset, tuple(steps)), folder, steps
+                content, wanted.columns[0], wanted, DatasetPart(surveyed.dataset, tuple(steps)), folder, steps
             )
         except PbioError as error:
             yield error

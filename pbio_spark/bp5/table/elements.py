@@ -44,13 +44,13 @@ def plan_elements(surveys: Sequence[Survey], options: Bp5Options, *, is_stream: 
 
     Raises PBIO_UNFILLED, PBIO_BAD_OPTION, PBIO_INCOMPATIBLE_TYPE, PBIO_NAME_COLLISION.
     """
-    names = dict.fromkeys(name for found in surveys for name in found.types)
+    names = dict.fromkeys(name for surveyed in surveys for name in surveyed.types)
     if is_stream:  # variables in other steps are known, too
-        names |= dict.fromkeys(name for found in surveys for name in found.dataset.formats.variables)
+        names |= dict.fromkeys(name for surveyed in surveys for name in surveyed.dataset.formats.variables)
     variables = tuple(resolve(options.variables, names, options, is_stream=is_stream).values()) if surveys else ()
-    if not any(name in found.types for found in surveys for name in variables):
+    if not any(name in surveyed.types for surveyed in surveys for name in variables):
         return ElementColumns((), options.index_columns or ("index",))
-    dimensions = {_dimensions(found, name) for name in variables for found in surveys if name in found.types}
+    dimensions = {_dimensions(surveyed, name) for name in variables for surveyed in surveys if name in surveyed.types}
     named, count = _parts(surveys, options), max(dimensions)
     is_asked = bool(named) or (len(options.index_columns) == 1 and count > 1)
     shapes = _shapes(surveys, variables) if is_asked or (count > 1 and len(variables) > 1) else {}
@@ -66,10 +66,10 @@ def _shapes(surveys: Sequence[Survey], variables: Sequence[str]) -> dict[str, tu
     """The shape of each array where it first occurs; of a local array, that of its first block with elements."""
     shapes = {}
     for name in variables:
-        for found in (found for found in surveys if name in found.types and name not in shapes):
-            dataset = found.dataset
+        for surveyed in (surveyed for surveyed in surveys if name in surveyed.types and name not in shapes):
+            dataset = surveyed.dataset
             with DatasetFolder(dataset.path) as folder:
-                for step in dataset.steps[found.first[name] :]:
+                for step in dataset.steps[surveyed.first[name] :]:
                     try:
                         blocks = dataset.blocks(dataset.locate(folder, [step]), name)
                     except PbioError:
@@ -118,12 +118,12 @@ def element_fields(surveys: Sequence[Survey], options: Bp5Options) -> list[pa.Fi
     """All columns of elements. Raises as `plan_elements` and `columns_of`."""
     plan = plan_elements(surveys, options)
     fields = [pa.field(name, pa.int64()) for name in plan.index]
-    for one in columns_of(surveys, plan.variables, options.unsigned_long_as, scaled=options.apply_unit_si):
-        type_ = one.type
+    for column in columns_of(surveys, plan.variables, options.unsigned_long_as, scaled=options.apply_unit_si):
+        type_ = column.type
         while pa.types.is_list(type_):
             type_ = type_.value_type
-        names = [name for name, part in plan.parts.items() if valid_text(part.variable) == one.name]
-        fields += [one.with_type(type_).with_name(name) for name in (names if plan.parts else [one.name])]
+        names = [name for name, part in plan.parts.items() if valid_text(part.variable) == column.name]
+        fields += [column.with_type(type_).with_name(name) for name in (names if plan.parts else [column.name])]
     return fields
 
 
@@ -152,23 +152,23 @@ def check_shapes(plan: ElementColumns, variables: Sequence[str], surveys: Sequen
     if not plan.variables:
         return
     first, count = next(
-        (name, _dimensions(found, name)) for name in plan.variables for found in surveys if name in found.types
+        (name, _dimensions(surveyed, name)) for name in plan.variables for surveyed in surveys if name in surveyed.types
     )
     count = 1 if plan.parts else count
     for name in (name for name in dict.fromkeys(variables) if name not in plan.widths):
-        ways = [way for found in surveys for way in found.types.get(name, [])]
+        ways = [way for surveyed in surveys for way in surveyed.types.get(name, [])]
         if ways and all(way.is_array and dimensions != count for way, dimensions in ways):
             reason = f"{name!r} has {ways[0][1]} dimensions and {first!r} {count}; elements have one index"
             hint = "read variables of other shapes by themselves"
             raise PbioError("PBIO_INCOMPATIBLE_TYPE", reason, field=name, hint=hint)
 
 
-def _dimensions(found: Survey, name: str) -> int:
-    (variable, dimensions), *_ = found.types[name]
+def _dimensions(surveyed: Survey, name: str) -> int:
+    (variable, dimensions), *_ = surveyed.types[name]
     if variable.shape in (Shape.VALUE, Shape.LOCAL_VALUE) or not dimensions:
         reason = f"{name!r} is a {variable.shape}, which has no elements"
         raise PbioError(
-            "PBIO_INCOMPATIBLE_TYPE", reason, file=found.dataset.path, field=name, hint="read it with rows=steps"
+            "PBIO_INCOMPATIBLE_TYPE", reason, file=surveyed.dataset.path, field=name, hint="read it with rows=steps"
         )
     return dimensions
 
@@ -188,10 +188,10 @@ def _parts(surveys: Sequence[Survey], options: Bp5Options) -> tuple[str, ...]:
     if options.columns or options.column_attributes is None:
         return options.columns
     prefix = options.column_attributes
-    for found in surveys:
+    for surveyed in surveys:
         names: list[str] = []
-        while (one := found.attributes.get(f"{prefix} {len(names)}")) is not None:
-            names.append(valid_text(str(one.value)))
+        while (attribute := surveyed.attributes.get(f"{prefix} {len(names)}")) is not None:
+            names.append(valid_text(str(attribute.value)))
         if names:
             return tuple(names)
     raise PbioError(

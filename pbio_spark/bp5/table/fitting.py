@@ -59,11 +59,11 @@ def _is_alike(want: pa.DataType, own: pa.DataType) -> bool:
 class _Owner:
     """A dataset, and what is known about it."""
 
-    def __init__(self, one: Scanned, survey: Survey | None, *, scaled: bool) -> None:
-        self.dataset: Dataset = one.dataset
+    def __init__(self, scanned: Scanned, survey: Survey | None, *, scaled: bool) -> None:
+        self.dataset: Dataset = scanned.dataset
         self.survey = survey
         self.scaled = set(survey.units) if scaled and survey is not None else set[str]()
-        self._steps = iter(one.steps)
+        self._steps = iter(scanned.steps)
         self._seen: dict[Variable, set[int]] = {}
 
     def scale(self, way: Variable) -> float | None:
@@ -98,12 +98,12 @@ class _Owner:
 
 def _owners(scan: DatasetScan) -> dict[str, list[_Owner]]:
     """By variable, the datasets that have it."""
-    found: dict[str, list[_Owner]] = {}
-    for one, survey in zip(scan.found, scan.surveys or [None] * len(scan.found), strict=True):
-        owner = _Owner(one, survey, scaled=scan.options.apply_unit_si)
-        for name in one.dataset.formats.variables:
-            found.setdefault(name, []).append(owner)
-    return found
+    by_variable: dict[str, list[_Owner]] = {}
+    for scanned, survey in zip(scan.datasets, scan.surveys or [None] * len(scan.datasets), strict=True):
+        owner = _Owner(scanned, survey, scaled=scan.options.apply_unit_si)
+        for name in scanned.dataset.formats.variables:
+            by_variable.setdefault(name, []).append(owner)
+    return by_variable
 
 
 def _check(column: ColumnOf, name: str, wanted: Bp5ReadPlan, owners: Mapping[str, Sequence[_Owner]]) -> None:

@@ -43,15 +43,15 @@ class FolderFollower(Follower):
         at = self._options.starting_step
         if at == "earliest":
             return progress_to_json({})
-        found = {}
+        by_path = {}
         for file in self._files({}):
             known = self._whole(file)
             if known is not None:
                 dataset, steps = known
-                found[file.path] = self._place(
+                by_path[file.path] = self._place(
                     file, dataset, len(steps) if at == "latest" else min(int(at), len(steps))
                 )
-        return progress_to_json(found)
+        return progress_to_json(by_path)
 
     def stop_growing(self) -> None:
         files = list_datasets(self._paths, self._options, lambda path: True)
@@ -72,10 +72,10 @@ class FolderFollower(Follower):
         return end if last == reached else progress_to_json(last)
 
     def tasks(self, start: Offset, end: Offset) -> list[Task]:
-        found = self._scanned(json_to_progress(start), json_to_progress(end))
-        if not found:
+        with_steps = self._scanned(json_to_progress(start), json_to_progress(end))
+        if not with_steps:
             return []
-        scan = prepare_scan(DatasetScan(self._options, tuple(found)), self._schema, is_stream=True)
+        scan = prepare_scan(DatasetScan(self._options, tuple(with_steps)), self._schema, is_stream=True)
         wanted = scan_to_read_plan(scan, self._schema, is_stream=True)
         return [partial(read_parts, wanted, parts, self._options) for parts in plan_parts(scan, wanted)]
 
@@ -105,21 +105,21 @@ class FolderFollower(Follower):
 
     def _scanned(self, start: Progress, end: Progress) -> list[Scanned]:
         """The datasets with steps between two offsets, and these steps. Raises PBIO_ROWS_GONE."""
-        found = []
+        with_steps = []
         files = {file.path: file for file in self._files(end)} if end != start else {}
         for path, place in end.items():
             first = start.get(path, FolderProgress(0)).steps
             if place.steps <= first:
                 continue
             file = files.get(path)
-            one = None if file is None else scan_dataset(file, self._options)
-            if one is None or file is None or len(one.dataset.steps) < place.steps:
+            scanned = None if file is None else scan_dataset(file, self._options)
+            if scanned is None or file is None or len(scanned.dataset.steps) < place.steps:
                 raise _gone(path, f"steps {first} to {place.steps - 1} are gone")
-            self._check(file, place, len(one.dataset.steps))
+            self._check(file, place, len(scanned.dataset.steps))
             # Later steps must not matter, since a batch may be read again when they exist.
-            index = replace(one.dataset.index, steps=one.dataset.steps[: place.steps])
-            found.append(Scanned(file, replace(one.dataset, index=index), index.steps[first:]))
-        return found
+            index = replace(scanned.dataset.index, steps=scanned.dataset.steps[: place.steps])
+            with_steps.append(Scanned(file, replace(scanned.dataset, index=index), index.steps[first:]))
+        return with_steps
 
     def _files(self, start: Progress) -> list[ListedFile]:
         return list_datasets(self._paths, self._options, lambda path: bool(start) or is_pattern(path))
@@ -129,21 +129,21 @@ class FolderFollower(Follower):
         with DatasetFolder(file.path) as folder:
             if not is_file(file.path) and (folder.size(NAME) or 0) < HEADER:
                 return None
-        one = scan_dataset(file, self._options)
-        if one is None:
+        scanned = scan_dataset(file, self._options)
+        if scanned is None:
             return None
-        if one.dataset.index.header.flatten:
+        if scanned.dataset.index.header.flatten:
             raise PbioError(
                 "PBIO_UNSUPPORTED_BP5",
                 "a flattened dataset cannot be read as a stream",
                 file=file.path,
                 hint="read it with spark.read once it is complete",
             )
-        steps = one.dataset.steps
+        steps = scanned.dataset.steps
         with DatasetFolder(file.path) as folder:
-            while steps and one.dataset.index.header.is_active and not is_whole(one.dataset, folder, steps[-1]):
+            while steps and scanned.dataset.index.header.is_active and not is_whole(scanned.dataset, folder, steps[-1]):
                 steps = steps[:-1]
-        return one.dataset, steps
+        return scanned.dataset, steps
 
     def _place(self, file: ListedFile, dataset: Dataset, steps: int) -> FolderProgress:
         with DatasetFolder(file.path) as folder:

@@ -31,13 +31,13 @@ def list_datasets(
         if path not in plain:
             files |= {file.path: file for file in _iterations(path, options, may_be_gone)}
     files |= {file.path: file for file in list_files(plain, options, may_be_gone, mark=NAME)}
-    found = list(files.values())
-    named = {tuple(name for name, _ in file.partition): file for file in found}
+    datasets = list(files.values())
+    named = {tuple(name for name, _ in file.partition): file for file in datasets}
     if len(named) > 1:
-        one, other, *_ = named.values()
-        reason = f"the `k=v` folders of the datasets differ: {one.path} and {other.path}"
+        first, other, *_ = named.values()
+        reason = f"the `k=v` folders of the datasets differ: {first.path} and {other.path}"
         raise PbioError("PBIO_BAD_PARTITIONS", reason, hint="load them one by one")
-    return found
+    return datasets
 
 
 def _iterations(path: str, options: Bp5Options, may_be_gone: Callable[[str], bool]) -> list[ListedFile]:
@@ -52,13 +52,13 @@ def _iterations(path: str, options: Bp5Options, may_be_gone: Callable[[str], boo
     before, *_, after = _ITERATION.split(path.rstrip("/").rpartition("/")[2])
     ends = (".*?" if is_glob(end) else re.escape(end).replace("%E", "bp[45]?") for end in (before, after))
     pattern = re.compile(r"([0-9]+)".join(ends))
-    found: dict[tuple[str, int, str, str], ListedFile] = {}
+    by_iteration: dict[tuple[str, int, str, str], ListedFile] = {}
     for file in files:
         folder, _, name = file.path.rpartition("/")
         if match := pattern.fullmatch(name):
-            first = found.setdefault((folder, int(match[1]), name[: match.start(1)], name[match.end(1) :]), file)
+            first = by_iteration.setdefault((folder, int(match[1]), name[: match.start(1)], name[match.end(1) :]), file)
             if first is not file:
                 reason = f"two folders are iteration {int(match[1])}: {first.path.rpartition('/')[2]} and {name}"
                 hint = "they may be of two runs: remove one, or choose by a glob such as openpmd_??????.bp"
                 raise PbioError("PBIO_BAD_PATH", reason, file=path, hint=hint)
-    return [found[key] for key in sorted(found)]
+    return [by_iteration[key] for key in sorted(by_iteration)]

@@ -55,14 +55,14 @@ def _all_columns(scan: DatasetScan) -> pa.Schema:
     options = scan.options
     surveys = scan.surveys
     if options.rows == "series":
-        path = scan.found[0].dataset.path if scan.found else ""
+        path = scan.datasets[0].dataset.path if scan.datasets else ""
         return with_special_columns(series_fields(scan.iterations, options, path), scan)
     if options.rows == "elements":
         fields = [pa.field(options.step_column, pa.int64()), *element_fields(surveys, options)]
         return with_special_columns(fields, scan)
     if options.rows != "steps":
         return with_special_columns(_catalogue_fields(scan), scan)
-    names = list(dict.fromkeys(name for found in surveys for name in found.types))
+    names = list(dict.fromkeys(name for surveyed in surveys for name in surveyed.types))
     if options.variables:
         names = list(dict.fromkeys(resolve(options.variables, names, options, is_stream=False).values()))
     fields = columns_of(surveys, names, options.unsigned_long_as, scaled=options.apply_unit_si)
@@ -73,7 +73,11 @@ def _all_columns(scan: DatasetScan) -> pa.Schema:
 def _catalogue_fields(scan: DatasetScan) -> list[pa.Field]:
     options = scan.options
     if options.rows == "blocks":
-        types = [_element(one.dataset, *way, options) for one in scan.surveys for _, way in _arrays(one, options)]
+        types = [
+            _element(surveyed.dataset, *way, options)
+            for surveyed in scan.surveys
+            for _, way in _arrays(surveyed, options)
+        ]
         element = next(iter(types), pa.float64())
         for type_ in types:
             element = wider(element, type_) or pa.string()
@@ -81,10 +85,10 @@ def _catalogue_fields(scan: DatasetScan) -> list[pa.Field]:
     return list(VARIABLES if options.rows == "variables" else ATTRIBUTES)
 
 
-def _arrays(found: Survey, options: Bp5Options) -> Iterator[tuple[str, tuple[Variable, int]]]:
+def _arrays(surveyed: Survey, options: Bp5Options) -> Iterator[tuple[str, tuple[Variable, int]]]:
     """The requested arrays of a dataset, by name."""
-    asked = set(resolve(options.variables, found.types, options, is_stream=True).values())
-    for name, ways in found.types.items():
+    asked = set(resolve(options.variables, surveyed.types, options, is_stream=True).values())
+    for name, ways in surveyed.types.items():
         for way in ways:
             if way[0].is_array and (not options.variables or name in asked):
                 yield name, way
@@ -115,8 +119,8 @@ def _check_columns(schema: pa.Schema, options: Bp5Options) -> None:
             options.column_name_of_corrupt_record: "columnNameOfCorruptRecord",
         }
         alike = [option for name, option in special.items() if f"$.{name}".lower() == (error.field or "").lower()]
-        one = f"rename one with {alike[0]}" if alike else "read one at a time, with the option variables"
-        error.hint = f"{one}; or set spark.sql.caseSensitive=true and name the columns with .schema(...)"
+        remedy = f"rename one with {alike[0]}" if alike else "read one at a time, with the option variables"
+        error.hint = f"{remedy}; or set spark.sql.caseSensitive=true and name the columns with .schema(...)"
         raise
 
 
@@ -172,14 +176,14 @@ def _all_wanted(scan: DatasetScan, schema: pa.Schema, *, is_stream: bool) -> Bp5
     )
     if options.rows == "series":
         variables = list(series_kinds(scan.iterations))
-    if not scan.found or (options.rows == "series" and not variables):
+    if not scan.datasets or (options.rows == "series" and not variables):
         return wanted  # no rows, or only those of damage
     if options.rows in ("blocks", "variables", "attributes"):
         return _with_catalogue(wanted, scan, asked, is_stream=is_stream)
     if options.rows == "elements":
         return _with_elements(wanted, scan, asked, is_stream=is_stream)
-    found = resolve(asked, variables, options, is_stream=is_stream, are_columns=True)
-    columns = tuple(ColumnOf(name, variable) for name, variable in found.items())
+    resolved = resolve(asked, variables, options, is_stream=is_stream, are_columns=True)
+    columns = tuple(ColumnOf(name, variable) for name, variable in resolved.items())
     wanted = replace(wanted, columns=columns, where=scan_to_where(scan, (), {}, is_stream=is_stream))
     if options.rows == "series":
         check_records(wanted, scan.iterations)
@@ -192,7 +196,7 @@ def as_asked(name: str, schema: pa.Schema, variables: Sequence[str]) -> str:
     """The name of a special column in the schema's spelling, unless a variable has that name."""
     if name in schema.names:
         return name
-    near = [one for one in schema.names if one.lower() == name.lower() and one not in variables]
+    near = [column for column in schema.names if column.lower() == name.lower() and column not in variables]
     return near[0] if len(near) == 1 else name
 
 
@@ -202,8 +206,8 @@ def _with_catalogue(wanted: Bp5ReadPlan, scan: DatasetScan, asked: Sequence[str]
     columns = resolve(asked, known, options, is_stream=is_stream)
     arrays = [
         name
-        for one in scan.found
-        for name, ways in one.dataset.formats.variables.items()
+        for scanned in scan.datasets
+        for name, ways in scanned.dataset.formats.variables.items()
         if any(variable.is_array for variable in ways)
     ]
     if options.rows == "blocks":
@@ -225,7 +229,7 @@ def _with_catalogue(wanted: Bp5ReadPlan, scan: DatasetScan, asked: Sequence[str]
 def _check_have_blocks(scan: DatasetScan) -> None:
     """Refuse variables that are only scalars. Raises PBIO_INCOMPATIBLE_TYPE."""
     for name in scan.options.variables:
-        ways = [way for one in scan.found for way in one.dataset.formats.variables.get(name, [])]
+        ways = [way for scanned in scan.datasets for way in scanned.dataset.formats.variables.get(name, [])]
         if ways and not any(way.is_array for way in ways):
             reason, hint = (
                 f"{name!r} is a {ways[0].shape}, which has no blocks",
@@ -235,7 +239,7 @@ def _check_have_blocks(scan: DatasetScan) -> None:
 
 
 def _variables(scan: DatasetScan) -> list[str]:
-    return list(dict.fromkeys(name for one in scan.found for name in one.dataset.formats.variables))
+    return list(dict.fromkeys(name for scanned in scan.datasets for name in scanned.dataset.formats.variables))
 
 
 def _with_elements(wanted: Bp5ReadPlan, scan: DatasetScan, asked: Sequence[str], *, is_stream: bool) -> Bp5ReadPlan:
@@ -245,8 +249,8 @@ def _with_elements(wanted: Bp5ReadPlan, scan: DatasetScan, asked: Sequence[str],
     folded = {name.lower(): part for name, part in plan.parts.items()}
     index = {name.lower(): i for i, name in enumerate(plan.index)}
     others = [name for name in asked if name.lower() not in folded and name.lower() not in index]
-    found = resolve(others, _variables(scan), scan.options, is_stream=is_stream, are_columns=True)
-    columns = [ColumnOf(name, variable) for name, variable in found.items()]
+    resolved = resolve(others, _variables(scan), scan.options, is_stream=is_stream, are_columns=True)
+    columns = [ColumnOf(name, variable) for name, variable in resolved.items()]
     for column in columns:
         if plan.widths.get(column.variable):
             own = ", ".join(name for name, part in plan.parts.items() if part.variable == column.variable)
@@ -287,28 +291,30 @@ def plan_parts(scan: DatasetScan, wanted: Bp5ReadPlan) -> list[tuple[DatasetPart
 
 def _parts(scan: DatasetScan, wanted: Bp5ReadPlan, most: int) -> Iterator[_Sized]:
     scan, scaled = prepare_scan(scan, wanted.schema), set(_scaled(wanted))
-    for i, found in enumerate(scan.found):
-        partition = partition_values(found.file, wanted.partition_columns, wanted.schema)
-        one = replace(found, steps=wanted_steps(found, wanted, partition))
+    for i, scanned in enumerate(scan.datasets):
+        partition = partition_values(scanned.file, wanted.partition_columns, wanted.schema)
+        pruned_dataset = replace(scanned, steps=wanted_steps(scanned, wanted, partition))
         if wanted.rows == "series":
-            yield from _iterations(one, scan.iterations[i], wanted, partition, most) if one.steps else ()
+            yield from (
+                _iterations(pruned_dataset, scan.iterations[i], wanted, partition, most) if pruned_dataset.steps else ()
+            )
             continue
         scales = {}
         if scan.options.apply_unit_si:
             scales = scales_of(scan.surveys[i], filter(scaled.__contains__, scan.surveys[i].units))
-        for steps, size in _ranges(one, wanted, most):
+        for steps, size in _ranges(pruned_dataset, wanted, most):
             # A step that is too large for one task is divided, if it has more than one row.
-            is_one = len(steps) == 1 or one.dataset.index.header.flatten
+            is_one = len(steps) == 1 or pruned_dataset.dataset.index.header.flatten
             shares = -(-size // most) if wanted.rows in ("elements", "blocks") and is_one else 1
             for share in range(shares):
-                part = DatasetPart(one.dataset.without_steps(), steps, partition, scales, (share, shares))
+                part = DatasetPart(pruned_dataset.dataset.without_steps(), steps, partition, scales, (share, shares))
                 yield _Sized(part, size // shares)
 
 
 def _iterations(
-    one: Scanned, iterations: Sequence[Iteration], wanted: Bp5ReadPlan, partition: tuple[pa.Scalar, ...], most: int
+    scanned: Scanned, iterations: Sequence[Iteration], wanted: Bp5ReadPlan, partition: tuple[pa.Scalar, ...], most: int
 ) -> Iterator[_Sized]:
-    dataset, size = one.dataset.without_steps(), max(1, one.file.size // max(1, len(iterations)))
+    dataset, size = scanned.dataset.without_steps(), max(1, scanned.file.size // max(1, len(iterations)))
     shares = -(-size // most)
     for iteration in iterations:
         for share in range(shares) if may_be_wanted(iteration, wanted.bounds) else ():
@@ -355,11 +361,11 @@ def _named(scan: DatasetScan, schema: pa.Schema | None, *, folds: bool, is_strea
         options = replace(options, column_name_of_corrupt_record=free_name(CORRUPT, taken, asked))
     added = [options.metadata_column or "", "" if options.rows == "series" else options.step_column]
     taken = {name.lower() for name in (*own, *variables, *added)}
-    found = []
-    for one in scan.found:
-        partition = tuple((free_name(name, taken, asked), value) for name, value in one.file.partition)
-        found.append(replace(one, file=replace(one.file, partition=partition)))
-    return replace(scan, options=options, found=tuple(found), is_named=True)
+    renamed_datasets = []
+    for scanned in scan.datasets:
+        partition = tuple((free_name(name, taken, asked), value) for name, value in scanned.file.partition)
+        renamed_datasets.append(replace(scanned, file=replace(scanned.file, partition=partition)))
+    return replace(scan, options=options, datasets=tuple(renamed_datasets), is_named=True)
 
 
 def _scaled(wanted: Bp5ReadPlan) -> list[str]:
@@ -369,15 +375,15 @@ def _scaled(wanted: Bp5ReadPlan) -> list[str]:
     return list(dict.fromkeys([*(column.variable for column in wanted.columns), *asked]))
 
 
-def _ranges(one: Scanned, wanted: Bp5ReadPlan, most: int) -> Iterator[tuple[tuple[Step, ...], int]]:
+def _ranges(scanned: Scanned, wanted: Bp5ReadPlan, most: int) -> Iterator[tuple[tuple[Step, ...], int]]:
     """The steps of a dataset in ranges of about `most` bytes. A flattened dataset is one range."""
-    if not one.steps:
+    if not scanned.steps:
         return
-    each = max(1, one.file.size // max(1, len(one.dataset.steps)))
-    is_whole = one.dataset.index.header.flatten or wanted.rows in ("variables", "attributes")
-    count = len(one.steps) if is_whole else max(1, most // each)
-    for begin in range(0, len(one.steps), count):
-        steps = one.steps[begin : begin + count]
+    each = max(1, scanned.file.size // max(1, len(scanned.dataset.steps)))
+    is_whole = scanned.dataset.index.header.flatten or wanted.rows in ("variables", "attributes")
+    count = len(scanned.steps) if is_whole else max(1, most // each)
+    for begin in range(0, len(scanned.steps), count):
+        steps = scanned.steps[begin : begin + count]
         yield steps, each * len(steps)
 
 

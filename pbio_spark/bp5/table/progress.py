@@ -38,12 +38,16 @@ def digest_of(index: bytes) -> str:
 
 def progress_to_json(progress: Progress) -> dict[str, Any]:
     return BP5_OFFSET.marked(
-        {"folders": msgspec.to_builtins({str(path): one for path, one in sorted(progress.items())})}
+        {
+            "folders": msgspec.to_builtins(
+                {str(path): folder_progress for path, folder_progress in sorted(progress.items())}
+            )
+        }
     )
 
 
-def json_to_progress(said: Mapping[str, Any]) -> dict[str, FolderProgress]:
+def json_to_progress(offset: Mapping[str, Any]) -> dict[str, FolderProgress]:
     """The progress in an offset. Raises PBIO_BAD_OFFSET for an offset of another source."""
     hint = "the checkpoint belongs to another query; start with a new one"
-    with reading_offset(said, BP5_OFFSET, "is not an offset of BP5 folders", hint):
-        return msgspec.convert(said, _Stored).folders
+    with reading_offset(offset, BP5_OFFSET, "is not an offset of BP5 folders", hint):
+        return msgspec.convert(offset, _Stored).folders

@@ -42,29 +42,35 @@ def _bounds(wanted: Bp5ReadPlan, predicate: Predicate) -> Iterator[tuple[Given, 
     for column in wanted.columns if wanted.rows == "elements" else ():
         if column.variable in wanted.variables:
             own = (
-                name for name, one in wanted.parts.items() if (one.variable, one.part) == (column.variable, column.part)
+                name
+                for name, part in wanted.parts.items()
+                if (part.variable, part.part) == (column.variable, column.part)
             )
             names[column.name] = next(own, column.variable)
     if wanted.rows == "series":  # a narrower type than the values have would round them
-        names = {one.name: one.variable for one in wanted.columns if wanted.schema.field(one.name).type != pa.float32()}
+        names = {
+            other.name: other.variable
+            for other in wanted.columns
+            if wanted.schema.field(other.name).type != pa.float32()
+        }
     for condition in required(predicate):
         type_ = wanted.schema.field(condition.path[0]).type
         if condition.path[0] in names and (pa.types.is_signed_integer(type_) or pa.types.is_floating(type_)):
             yield Given(names[condition.path[0]], "f8" if pa.types.is_floating(type_) else "i8"), condition
 
 
-def wanted_steps(found: Scanned, wanted: Bp5ReadPlan, partition: tuple[pa.Scalar, ...]) -> tuple[Step, ...]:
+def wanted_steps(scanned: Scanned, wanted: Bp5ReadPlan, partition: tuple[pa.Scalar, ...]) -> tuple[Step, ...]:
     """The steps of a dataset from the first to the last that the predicate may want, by its folders and `step`."""
     if wanted.pushdown is None:
-        return found.steps
+        return scanned.steps
     folders: dict[Path, pa.Scalar] = {
-        (name,): one for name, one in zip(wanted.partition_columns, partition, strict=True)
+        (name,): value for name, value in zip(wanted.partition_columns, partition, strict=True)
     }
     predicate = assuming(wanted.pushdown.predicate, folders)
     step = wanted.step_column
-    has_steps = wanted.rows in ("steps", "elements", "blocks") and not found.dataset.index.header.flatten
+    has_steps = wanted.rows in ("steps", "elements", "blocks") and not scanned.dataset.index.header.flatten
     if step is None or not has_steps or not pa.types.is_integer(wanted.schema.field(step).type):
-        return () if predicate == FALSE else found.steps
-    numbers = np.array([one.number for one in found.steps], np.int64)
+        return () if predicate == FALSE else scanned.steps
+    numbers = np.array([step.number for step in scanned.steps], np.int64)
     kept = np.flatnonzero(may_hold(predicate, {(step,): Statistics(numbers, numbers)}.get, len(numbers)))  # type: ignore[arg-type]
-    return found.steps[kept[0] : kept[-1] + 1] if len(kept) else ()
+    return scanned.steps[kept[0] : kept[-1] + 1] if len(kept) else ()

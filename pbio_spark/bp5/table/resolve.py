@@ -26,29 +26,29 @@ def resolve(
     folded: dict[str, list[str]] = {}
     for name in variables:
         folded.setdefault(name.lower(), []).append(name)
-    found: dict[str, str] = {}
+    resolved: dict[str, str] = {}
     for name in asked:
         near = folded.get(name.lower(), [])
         if name in variables:
-            found[name] = variables[name]
+            resolved[name] = variables[name]
         elif len(near) == 1:
-            found[name] = variables[near[0]]
+            resolved[name] = variables[near[0]]
         elif near:
             reason = f"the column {name!r} may be any of {', '.join(map(repr, near))}"
             raise PbioError("PBIO_AMBIGUOUS_NAME", reason, field=name, hint="spell it exactly as one of them")
-    unread = variables.keys() - map(valid_text, found.values())
+    unread = variables.keys() - map(valid_text, resolved.values())
     for name in asked:
-        if name not in found:
-            may_come = is_stream or (are_columns and bool(found) and not misspelled(name, unread))
+        if name not in resolved:
+            may_come = is_stream or (are_columns and bool(resolved) and not misspelled(name, unread))
             _unfilled(name, variables, options, may_come=may_come)
-    return found
+    return resolved
 
 
 def _unfilled(name: str, variables: Mapping[str, str], options: Bp5Options, *, may_come: bool) -> None:
     reason = f"no dataset has a variable {name!r}"
-    said = options.on_unfilled or ("warn" if may_come else "fail")
-    if said == "fail":
+    action = options.on_unfilled or ("warn" if may_come else "fail")
+    if action == "fail":
         hint = did_you_mean(name, variables) or "rows=variables lists the variables;"
         raise PbioError("PBIO_UNFILLED", reason, field=name, hint=f"{hint} onUnfilled=warn or ignore accepts it")
-    if said == "warn":
+    if action == "warn":
         log.warning("%s", reason)

@@ -49,7 +49,7 @@ class DatasetScan:
     """
 
     options: Bp5Options
-    found: tuple[Scanned, ...]
+    datasets: tuple[Scanned, ...]
     surveys: tuple[Survey, ...] = ()
     iterations: tuple[tuple[Iteration, ...], ...] = ()
     skipped: tuple[PbioError, ...] = ()
@@ -57,7 +57,7 @@ class DatasetScan:
 
     @property
     def files(self) -> list[ListedFile]:
-        return [one.file for one in self.found]
+        return [scanned.file for scanned in self.datasets]
 
     def surveyed(self, *, is_stream: bool = False) -> DatasetScan:
         """The scan, surveyed; variables named by the option that no wanted step has are searched in other steps.
@@ -67,28 +67,28 @@ class DatasetScan:
         if self.surveys or self.iterations:
             return self
         if self.options.rows == "series":
-            datasets = [(one.dataset, one.steps) for one in self.found]
+            datasets = [(scanned.dataset, scanned.steps) for scanned in self.datasets]
             return replace(self, iterations=scan_series(datasets, self.options, is_stream=is_stream))
         strict = is_strict(self.options)
         surveys = []
-        for one in self.found:
-            with DatasetFolder(one.file.path) as folder:
-                surveys.append(survey(one.dataset, folder, one.steps, strict=strict))
+        for scanned in self.datasets:
+            with DatasetFolder(scanned.file.path) as folder:
+                surveys.append(survey(scanned.dataset, folder, scanned.steps, strict=strict))
         if not is_stream or self.options.rows == "elements":
             self._look_further(surveys)
         return replace(self, surveys=tuple(surveys))
 
     def _look_further(self, surveys: Sequence[Survey]) -> None:
         """Take the types of requested variables from other steps, if no wanted step has them."""
-        there = {name.lower() for found in surveys for name in found.types}
+        there = {name.lower() for surveyed in surveys for name in surveyed.types}
         asked = {name.lower() for name in self.options.variables} - there
-        for one, found in zip(self.found, surveys, strict=True):
-            names = [name for name in one.dataset.formats.variables if name.lower() in asked]
+        for scanned, surveyed in zip(self.datasets, surveys, strict=True):
+            names = [name for name in scanned.dataset.formats.variables if name.lower() in asked]
             if names:
-                with DatasetFolder(one.file.path) as folder:
-                    everything = survey(one.dataset, folder, one.dataset.steps, strict=False)
+                with DatasetFolder(scanned.file.path) as folder:
+                    everything = survey(scanned.dataset, folder, scanned.dataset.steps, strict=False)
                 for name in filter(everything.types.__contains__, names):
-                    found.types[name], found.first[name] = everything.types[name], everything.first[name]
+                    surveyed.types[name], surveyed.first[name] = everything.types[name], everything.first[name]
 
 
 def scan_datasets(paths: Sequence[str], options: Bp5Options) -> DatasetScan:
@@ -101,12 +101,12 @@ def scan_datasets(paths: Sequence[str], options: Bp5Options) -> DatasetScan:
     if not files:
         raise _nothing(paths[0])
     skipped: list[PbioError] = []
-    found = [one for file in files if (one := scan_dataset(file, options, skipped.append)) is not None]
-    if skipped and not found and not options.ignore_corrupt_files:
+    datasets = [scanned for file in files if (scanned := scan_dataset(file, options, skipped.append)) is not None]
+    if skipped and not datasets and not options.ignore_corrupt_files:
         raise skipped[0]
     for error in skipped:
         log.warning("left out: %s", error)
-    return DatasetScan(options, tuple(found), skipped=tuple(skipped))
+    return DatasetScan(options, tuple(datasets), skipped=tuple(skipped))
 
 
 def _nothing(path: str) -> PbioError:

@@ -54,25 +54,27 @@ def scan_to_where(
 def _refuse(name: str, known: Sequence[str], scan: DatasetScan, *, is_stream: bool) -> None:
     """Refuse an unknown name in a program, unless it may appear later. Raises PBIO_BAD_PROGRAM."""
     options = scan.options
-    variable = next((ways[0] for one in scan.found for ways in [one.dataset.formats.variables.get(name)] if ways), None)
+    variable = next(
+        (ways[0] for scanned in scan.datasets for ways in [scanned.dataset.formats.variables.get(name)] if ways), None
+    )
     if variable is not None:
         shown = f"a {variable.shape} of {variable.type_name}"
         reason = f"where: {name!r} is {shown}, which a program for rows={options.rows} cannot ask about"
         hint = "it sees scalars that are numbers or strings; for rows=elements also the named variables"
         if variable.is_array and options.rows == "elements" and name in options.variables:
-            hint = f"name one of its columns: {', '.join(one for one in known if one.startswith(name))}"
+            hint = f"name one of its columns: {', '.join(variable for variable in known if variable.startswith(name))}"
         if variable.is_array and options.rows == "steps":
             hint = (
                 f"with the options rows=elements and variables={name} rows are its elements, and the program sees them"
             )
         raise PbioError("PBIO_BAD_PROGRAM", reason, hint=hint)
     near = did_you_mean(name, known)
-    said = options.on_unfilled or ("fail" if near or not is_stream else "warn")
-    if said == "fail":
+    action = options.on_unfilled or ("fail" if near or not is_stream else "warn")
+    if action == "fail":
         later = "onUnfilled=warn or ignore takes it as absent, since it may appear later"
         hint = f"{near} {later}" if near else f"rows=variables lists the variables; {later}"
         raise PbioError("PBIO_BAD_PROGRAM", f"where: no dataset has a variable {name!r}", hint=hint)
-    if said == "warn":
+    if action == "warn":
         log.warning("where: no dataset has a variable %r yet", name)
 
 
@@ -85,7 +87,7 @@ def _given(scan: DatasetScan, index: Sequence[str], parts: Mapping[str, ColumnOf
                 yield Given(name, common_kind(own))
         return
     kinds = _kinds(scan)
-    scaled = {name for one in scan.surveys for name in one.units} if scan.options.apply_unit_si else set()
+    scaled = {name for surveyed in scan.surveys for name in surveyed.units} if scan.options.apply_unit_si else set()
 
     def kind_of(variable: str) -> str | None:
         numbers = [kind for kind in kinds[variable] if kind is not None]
@@ -105,11 +107,11 @@ def _given(scan: DatasetScan, index: Sequence[str], parts: Mapping[str, ColumnOf
 def _kinds(scan: DatasetScan) -> dict[str, list[np.dtype[Any] | None]]:
     """By variable, the numpy type of its values in each format; None for strings."""
     kinds: dict[str, list[np.dtype[Any] | None]] = {}
-    for one in scan.found:
-        for name, variables in one.dataset.formats.variables.items():
+    for scanned in scan.datasets:
+        for name, variables in scanned.dataset.formats.variables.items():
             for variable in variables:
                 is_asked = variable.shape is Shape.VALUE or (scan.options.rows == "elements" and variable.is_array)
                 if is_asked and variable.type not in _NO_NUMBERS:
-                    kind = None if variable.type == STRING else one.dataset.kind(variable)
+                    kind = None if variable.type == STRING else scanned.dataset.kind(variable)
                     kinds.setdefault(name, []).append(kind)
     return kinds

@@ -33,23 +33,23 @@ def scan_series(
 
     Raises PBIO_UNFILLED for a species or mesh that none has; under FAILFAST also what is wrong with an iteration.
     """
-    found, known, walked, is_series = [], set[str](), list[str](), False
+    by_dataset, known, walked, is_series = [], set[str](), list[str](), False
     for dataset, steps in datasets:
         series = Series(dataset, options.species, options.mesh)
         with DatasetFolder(dataset.path) as folder:
             snapshots = series.walk(folder, steps)
         own = [Iteration((step,), damage=error) for step, error in series.damage]
-        own += [_iteration(one, dataset, options, steps[0].number if is_stream else 0) for one in snapshots]
-        for error in (one.damage for one in own if one.damage is not None):
+        own += [_iteration(snapshot, dataset, options, steps[0].number if is_stream else 0) for snapshot in snapshots]
+        for error in (iteration.damage for iteration in own if iteration.damage is not None):
             if options.mode == "FAILFAST" and not (options.ignore_corrupt_files and error.code in DAMAGE):
                 raise error
-        found.append(tuple(own))
+        by_dataset.append(tuple(own))
         walked += [dataset.path] if steps else []
         known |= series.known
         is_series = is_series or series.is_openpmd or bool(series.damage)
     if walked:
         _check_names(sorted(known), walked[0], options, is_series=is_series, is_stream=is_stream)
-    return tuple(found)
+    return tuple(by_dataset)
 
 
 def _iteration(snapshot: Snapshot, dataset: Dataset, options: Bp5Options, delivered: int) -> Iteration:
@@ -74,42 +74,46 @@ def _check_names(known: list[str], path: str, options: Bp5Options, *, is_series:
         hint = f"{did_you_mean(name, known)} the series has: {', '.join(listed) or 'none'}".strip()
         if not is_series:
             reason, hint = "not an openPMD series: the attribute /openPMD is missing", f"leave the option {what} out"
-        said = options.on_unfilled or ("warn" if is_stream else "fail")
-        if said == "fail":
+        action = options.on_unfilled or ("warn" if is_stream else "fail")
+        if action == "fail":
             raise PbioError("PBIO_UNFILLED", reason, file=path, hint=hint)
-        if said == "warn":
+        if action == "warn":
             warn_once(f"{reason}; {hint}")
 
 
 def with_free_names(iterations: Iterations, asked: Collection[str]) -> Iterations:
     """Iterations whose added columns give way to records of the same names."""
-    taken = {name.lower() for one in _each(iterations) for name in one.records}
-    added = {name for one in _each(iterations) for name in one.added}
+    taken = {name.lower() for iteration in _each(iterations) for name in iteration.records}
+    added = {name for iteration in _each(iterations) for name in iteration.added}
     names = {name: free_name(name, taken, asked) for name in added}
-    return tuple(tuple(one.renamed(names) for one in some) for some in iterations)
+    return tuple(tuple(iteration.renamed(names) for iteration in some) for some in iterations)
 
 
 def series_kinds(iterations: Iterations) -> dict[str, list[np.dtype[Any]]]:
     """By column, in their order, the numpy types of its values. Those of empty iterations count only alone."""
-    filled = [one for one in _each(iterations) if all(one.shape)]
+    filled = [iteration for iteration in _each(iterations) if all(iteration.shape)]
     kinds: dict[str, list[np.dtype[Any]]] = {}
-    for some in (filled, [one for one in _each(iterations) if not all(one.shape)]):
+    for some in (filled, [iteration for iteration in _each(iterations) if not all(iteration.shape)]):
         known = set(kinds)
-        for name, kind in dict.fromkeys([(n, origin.kind) for one in some for n, origin in one.columns.items()]):
+        for name, kind in dict.fromkeys(
+            [(n, origin.kind) for iteration in some for n, origin in iteration.columns.items()]
+        ):
             if name not in known:
                 kinds.setdefault(name, []).append(kind)
-    records = {name for one in _each(iterations) for name in one.records}
+    records = {name for iteration in _each(iterations) for name in iteration.records}
     return {name: kinds[name] for name in [*(name for name in kinds if name not in records), *sorted(records)]}
 
 
 def series_fields(iterations: Iterations, options: Bp5Options, path: str) -> list[pa.Field]:
     """All columns of a series. Raises PBIO_CANNOT_MERGE."""
-    fields, filled = [], [one for one in _each(iterations) if all(one.shape)]
+    fields, filled = [], [iteration for iteration in _each(iterations) if all(iteration.shape)]
     for name, kinds in series_kinds(iterations).items():
         type_ = None
         for kind in kinds:
             type_ = merged_type(type_, kind_to_type(kind, options.unsigned_long_as), name, path)
-        notes = groupby(one.notes[name] for one in filled if name in one.notes)  # most iterations repeat them
+        notes = groupby(
+            iteration.notes[name] for iteration in filled if name in iteration.notes
+        )  # most iterations repeat them
         fields.append(pa.field(name, type_, metadata=agreed(note for own, _ in notes for note in own.items())))
     return fields or [pa.field("iteration", pa.int64()), pa.field("time", pa.float64())]
 
@@ -126,4 +130,4 @@ def check_records(wanted: Bp5ReadPlan, iterations: Iterations) -> None:
 
 
 def _each(iterations: Iterations) -> Iterator[Iteration]:
-    return (one for some in iterations for one in some)
+    return (iteration for some in iterations for iteration in some)

@@ -144,7 +144,7 @@ def verify(folders: Folders) -> None:
     scan = scan_datasets(folders, _options(None, mode="PERMISSIVE", ignoreCorruptFiles="true"))
     failed = bool(scan.skipped)  # the scan has said why
     with progress_bar() as bar:
-        for one in scan.found:
+        for one in scan.datasets:
             wrong = 0
             for problem in problems(one, lambda steps: bar.track(steps, description="checking")):
                 problem.hint = None if problem.hint == VERIFY else problem.hint

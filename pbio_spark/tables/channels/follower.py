@@ -55,10 +55,12 @@ class ChannelFollower(Follower):
         self._made: Offset | None = None
         self._has_moved = False
 
-    def _open(self, said: Mapping[str, Any] | None = None) -> tuple[ChannelLog, ChannelTasks, StreamSubscriber | None]:
-        """The log; `said` is the offset at which the first batch of a run begins, if the query ran before."""
+    def _open(
+        self, stored: Mapping[str, Any] | None = None
+    ) -> tuple[ChannelLog, ChannelTasks, StreamSubscriber | None]:
+        """The log; `stored` is the offset at which the first batch of a run begins, if the query ran before."""
         if self._opened is None:
-            reader = said.get(READER) if isinstance(said, Mapping) else None  # it may be of another source
+            reader = stored.get(READER) if isinstance(stored, Mapping) else None  # it may be of another source
             if reader is not None and not str(reader).startswith(ANONYMOUS):
                 raise PbioError(
                     "PBIO_BAD_OFFSET",
@@ -67,7 +69,7 @@ class ChannelFollower(Follower):
                 )
             log, name = ChannelLog(self._root, self._options, reader), self._options.subscriber
             try:
-                planner = self._start_planning(log, said or {})
+                planner = self._start_planning(log, stored or {})
             except BaseException:
                 if log.eager is not None and log.eager.is_new:
                     log.eager.leave()
@@ -90,17 +92,17 @@ class ChannelFollower(Follower):
     def _to_json(self, offset: LogOffset) -> Offset:
         """An offset, with the name under which sources know the query, so that it is recognised by its checkpoint."""
         log, *_ = self._open()
-        made = offset_to_json(offset, log.space.id)
+        stored = offset_to_json(offset, log.space.id)
         if log.eager is not None and log.eager.is_anonymous:
-            made[READER] = log.eager.name
+            stored[READER] = log.eager.name
         if self._fixed:
-            made[READER_FORMATS] = self._fixed
-        return made
+            stored[READER_FORMATS] = self._fixed
+        return stored
 
-    def _resumed(self, said: Mapping[str, Any]) -> LogOffset:
+    def _resumed(self, stored: Mapping[str, Any]) -> LogOffset:
         """A stored offset, for the channels that are read now."""
-        log, *_ = self._open(said)
-        offset = json_to_offset(said, log.space.id)
+        log, *_ = self._open(stored)
+        offset = json_to_offset(stored, log.space.id)
         return log.resumed(offset if log.eager is None else log.eager.resumed(offset))
 
     def initial_offset(self) -> Offset:
@@ -118,8 +120,8 @@ class ChannelFollower(Follower):
 
     def latest_offset(self, start: Offset, limits: TriggerLimits) -> Offset:
         log, _, subscriber = self._open(start)
-        said = json_to_offset(start, log.space.id)
-        log.checked(max((said.position, *said.starts.values())))
+        stored = json_to_offset(start, log.space.id)
+        log.checked(max((stored.position, *stored.starts.values())))
         place = self._resumed(start)
         if log.eager is not None:
             log.eager.stay()
@@ -134,7 +136,7 @@ class ChannelFollower(Follower):
         if not is_idle:
             self._backoff.reset()
         self._pause = self._backoff.pause() if is_idle else 0.0
-        self._made = self._to_json(said if latest == place else latest)
+        self._made = self._to_json(stored if latest == place else latest)
         return self._made
 
     def available(self, end: Offset) -> Offset:
@@ -149,7 +151,7 @@ class ChannelFollower(Follower):
         if any(self._fixed.get(name, key) != key for name, key in _stored_types(end).items()):
             planner = self._start_planning(log, end)  # the first batch is run again, after a version has come
             self._opened = log, planner, subscriber
-        first, last = (json_to_offset(said, log.space.id) for said in (start, end))
+        first, last = (json_to_offset(stored, log.space.id) for stored in (start, end))
         pieces = log.pieces(self._resumed(start), last.position)
         # A failed batch is planned again without announcing its formats: the user has seen why it failed.
         known = first.formats if end == self._made else None

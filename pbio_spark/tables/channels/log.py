@@ -63,10 +63,10 @@ class ChannelLog(LogFollower):
         """Where reading begins, by the options."""
         if self._options.starting_timestamp is not None:
             return self.start(self._options.starting_timestamp)
-        said = self._options.starting_offsets
-        if isinstance(said, tuple):
-            return self.start(Position(*said))
-        return self.start("latest" if (said or default) == "latest" else "earliest")
+        starting = self._options.starting_offsets
+        if isinstance(starting, tuple):
+            return self.start(Position(*starting))
+        return self.start("latest" if (starting or default) == "latest" else "earliest")
 
 
 def options_to_modulator(options: Options) -> Modulator:

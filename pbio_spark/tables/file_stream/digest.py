@@ -113,12 +113,12 @@ class Marks:
     """The result of reading a file up to some places.
 
     Attributes:
-        found: by offset, the marks of the places that are ends of records.
+        marks: by offset, the marks of the places that are ends of records.
         digest: the digest of everything read.
         formats: the formats known there.
     """
 
-    found: Mapping[int, Mark]
+    marks: Mapping[int, Mark]
     digest: Digest
     formats: Mapping[bytes, Format]
 
@@ -143,7 +143,7 @@ def read_marks(
     """
     chunker = chunker_of(source, file, formats)
     digest = Digest(base, head)
-    found: dict[int, Mark] = {}
+    marks_by_offset: dict[int, Mark] = {}
     for chunk in chunker.chunks(base.offset, offsets[-1], base.ordinal):
         if chunk.error is not None:
             break
@@ -154,8 +154,8 @@ def read_marks(
             if row < len(ends) and int(ends[row]) == offset:
                 digest.add(chunk, done, row + 1)
                 done = row + 1
-                found[offset] = digest.mark(offset, chunk.ordinal + done)
+                marks_by_offset[offset] = digest.mark(offset, chunk.ordinal + done)
         digest.add(chunk, done, len(ends))
         if heads and digest.head not in heads:
             return Marks({}, digest, {})
-    return Marks(found, digest, {form.id: form for form in chunker.formats})
+    return Marks(marks_by_offset, digest, {form.id: form for form in chunker.formats})

@@ -81,7 +81,7 @@ class FileFollower:
             stats = self.folders.look(start)
             matched = self.match(start.files, stats)
         if not start.files:
-            check_finished([one.file for one in stats if time.time() - one.file.modified > ABANDONED], self._options)
+            check_finished([stat.file for stat in stats if time.time() - stat.file.modified > ABANDONED], self._options)
         lost = [file for file in matched.gone if file.has_more]
         for file in lost:
             refuse_loss(replace(file, start=None), options=self._options)
@@ -97,11 +97,11 @@ class FileFollower:
                 offset = 0 if origin is None else origin.to.offset
                 if stat.file.size > offset and (stat.stamp, offset) not in self._seen:
                     left_over.append(stat.file.size - offset)
-            elif (found := self._advance(stat, origin, room)) is not None:
-                taken[stat.path] = found
-                room = None if room is None else room - (found.to.offset - found.start.offset)
-                if not found.is_all:
-                    left_over.append(stat.file.size - found.to.offset)
+            elif (step := self._advance(stat, origin, room)) is not None:
+                taken[stat.path] = step
+                room = None if room is None else room - (step.to.offset - step.start.offset)
+                if not step.is_all:
+                    left_over.append(stat.file.size - step.to.offset)
         self.unread = len(left_over), sum(left_over)
         gone = {(file.key, file.to.digest) for file in matched.gone}
         # Of files in a folder that is gone nothing is known; a file that has returned is missed no longer.
@@ -155,9 +155,9 @@ class FileFollower:
                 return _together(batch, seen, matched)
         stats = self.folders.look(end)
         matched = self.match(end.files, stats)
-        found = _together(batch, stats, matched)
+        located = _together(batch, stats, matched)
         by_path = {stat.path: stat for stat in stats}
-        there = {file for file, _ in found}
+        there = {file for file, _ in located}
         for file in batch:
             if file in there:
                 continue
@@ -165,12 +165,12 @@ class FileFollower:
                 refuse_loss(file, options=self._options)
             else:
                 log.warning("%s was overwritten before it had been read; reading it as it is now", file.path)
-        return found
+        return located
 
     def has_damage(self, stat: FileStat, file: FileProgress) -> bool:
         """Whether the damage after the read part of a file still exists."""
-        found = self._read_on(stat, file, stat.file.size, None)
-        return found is not None and found.damage is not None and found.to.offset == file.to.offset
+        step = self._read_on(stat, file, stat.file.size, None)
+        return step is not None and step.damage is not None and step.to.offset == file.to.offset
 
     def _is_replaced(self, file: FileProgress, stat: FileStat | None, origin: FileProgress | None) -> bool:
         """Whether the records that a batch was to read from a file were replaced, while those before are unchanged.
@@ -183,14 +183,14 @@ class FileFollower:
         if stat is None or not (is_taken_back or (origin is None and file.start == NOWHERE)):
             return False
         try:
-            found = self._read_on(stat, origin, stat.file.size, 1)
+            step = self._read_on(stat, origin, stat.file.size, 1)
         except FileNotFoundError:
             return False
         except PbioError as error:
             if error.code not in FILE_ERRORS:
                 raise
             return True  # the next batch reports what is wrong with it
-        return found is not None and not found.is_empty
+        return step is not None and not step.is_empty
 
     def _formats_of(self, mark: Mark) -> Iterable[Format]:
         return self._formats.get(mark.digest, {}).values()
@@ -213,29 +213,29 @@ class FileFollower:
             self._report_cut(stat, origin, end - start.offset)
             return None
         try:
-            found = self._read_on(stat, origin, end, room)
+            step = self._read_on(stat, origin, end, room)
         except FileNotFoundError:
             return None
         except PbioError as error:
             if error.code not in FILE_ERRORS or not self._options.ignore_corrupt_files:
                 raise
             log.warning("%s", error)
-            found = None
-        cut: TruncatedError | None = None if found is None else found.cut
+            step = None
+        cut: TruncatedError | None = None if step is None else step.cut
         if cut is not None and self._options.truncated_tail == "error":
             raise cut
-        damage = None if found is None else found.damage
-        if found is not None and damage is not None:
-            if origin is not None and origin.damaged is not None and found.to.offset == start.offset:
-                found = None  # already reported
+        damage = None if step is None else step.damage
+        if step is not None and damage is not None:
+            if origin is not None and origin.damaged is not None and step.to.offset == start.offset:
+                step = None  # already reported
             elif self._options.mode == "FAILFAST" and not self._options.ignore_corrupt_files:
                 raise damage
             else:
                 log.warning("%s", damage)
-        if (found is None or found.is_all) and not stat.is_fresh and end == stat.file.size:
-            to = start if found is None else found.to
+        if (step is None or step.is_all) and not stat.is_fresh and end == stat.file.size:
+            to = start if step is None else step.to
             self._seen[stat.stamp, to.offset] = cut is not None
-        return None if found is None or found.is_empty else found
+        return None if step is None or step.is_empty else step
 
     def _read_on(self, stat: FileStat, origin: FileProgress | None, end: int, room: int | None) -> Advance | None:
         with open_unchanged(stat) as source:
@@ -247,8 +247,8 @@ class FileFollower:
             if mark.base.offset and not formats:
                 formats = formats_before(source, stat.file, min(mark.base.offset, HEAD))
             read = read_marks(source, stat.file, [mark.offset], mark.base, formats.values(), origin.head)
-            found = read.found.get(mark.offset)
-            if found is None or found.digest != mark.digest:
+            reread = read.marks.get(mark.offset)
+            if reread is None or reread.digest != mark.digest:
                 return None  # overwritten since the check: the next check finds out
             return advance(source, stat.file, end, mark, read.digest, {**formats, **read.formats}, room)
 
@@ -259,9 +259,9 @@ class FileFollower:
         names, formats, new = self._names(start, taken)
         files: list[FileProgress] = []
         for stat in stats:
-            origin, found = matched.origins.get(stat.path), taken.get(stat.path)
-            if found is not None:
-                files.append(self._after(stat, found))
+            origin, step = matched.origins.get(stat.path), taken.get(stat.path)
+            if step is not None:
+                files.append(self._after(stat, step))
             elif origin is not None:
                 files.append(self._unread(stat, origin))
         watermark = max([start.watermark, *(stat.file.modified for stat in stats if stat.path in taken)])
@@ -274,7 +274,7 @@ class FileFollower:
         ]
         gone = sorted((file for file in gone if file.modified >= oldest), key=lambda file: file.modified)
         gone = gone[-max(REMEMBERED, len(files)) :]
-        digests = {file.to.digest for file in files[-SHOWN:]} | {found.to.digest for found in taken.values()}
+        digests = {file.to.digest for file in files[-SHOWN:]} | {step.to.digest for step in taken.values()}
         self._formats = {digest: known for digest, known in self._formats.items() if digest in digests}
         stamps = {stat.stamp for stat in stats}
         self._seen = {key: is_cut for key, is_cut in self._seen.items() if key[0] in stamps}
@@ -312,34 +312,34 @@ class FileFollower:
             now = replace(now, stamp=stat.stamp, is_fresh=False, has_more=False)
         return now
 
-    def _after(self, stat: FileStat, found: Advance) -> FileProgress:
+    def _after(self, stat: FileStat, step: Advance) -> FileProgress:
         """The progress of a file after a batch that reads from it."""
-        if found.to.digest:
-            self._formats[found.to.digest] = found.formats
-        has_more = not found.is_all
+        if step.to.digest:
+            self._formats[step.to.digest] = step.formats
+        has_more = not step.is_all
         # Data after the fixed sizes has not been looked for.
-        is_known = found.is_all and (self._fixed is None or self._fixed[stat.id or stat.path] >= stat.file.size)
+        is_known = step.is_all and (self._fixed is None or self._fixed[stat.id or stat.path] >= stat.file.size)
         return FileProgress(
             stat.key,
-            found.to,
-            found.head,
+            step.to,
+            step.head,
             stat.id,
             stat.stamp if is_known or has_more else "",
             stat.file.modified,
             stat.path,
-            found.start,
+            step.start,
             stat.file.partition,
             stat.is_fresh,
             has_more,
-            stat.file.size if found.damage is not None else None,
+            stat.file.size if step.damage is not None else None,
         )
 
     def _names(
         self, start: Progress, taken: Mapping[str, Advance]
     ) -> tuple[tuple[str, ...], tuple[bytes, ...], tuple[Format, ...]]:
         """The names of the formats that the stream reads, if not given: those seen so far, and new ones."""
-        used = dict.fromkeys(f for found in taken.values() for f in found.used if is_wanted(f, self._options))
-        described = dict.fromkeys(form for found in taken.values() for form in found.formats.values())
+        used = dict.fromkeys(f for step in taken.values() for f in step.used if is_wanted(f, self._options))
+        described = dict.fromkeys(form for step in taken.values() for form in step.formats.values())
         self.summary = InputSummary(tuple(used), described, units=start.units)
         met = dict.fromkeys(start.formats)
         new = tuple(form for form in used if form.id not in met) if met else ()
@@ -389,9 +389,9 @@ def _together(
     batch: Sequence[FileProgress], stats: Iterable[FileStat], matched: Matched
 ) -> list[tuple[FileProgress, FileStat]]:
     """The files of a batch that were found, in order, and where."""
-    found = {
+    stat_by_mark = {
         (origin.path, origin.to): stat
         for stat in stats
         if (origin := matched.origins.get(stat.path)) is not None and origin.start is not None
     }
-    return [(file, found[file.path, file.to]) for file in batch if (file.path, file.to) in found]
+    return [(file, stat_by_mark[file.path, file.to]) for file in batch if (file.path, file.to) in stat_by_mark]

@@ -69,15 +69,15 @@ class Comparer:
         unknown = {n: file for n, file in asked.items() if n not in known}
         if unknown:
             try:
-                found = self._digests(stat, list(unknown.values()), whole=whole)
+                digests = self._digests(stat, list(unknown.values()), whole=whole)
             except FileNotFoundError:
                 return []
             except PbioError as error:
                 if error.code not in FILE_ERRORS:
                     raise
-                found = {}
+                digests = {}
             for n, file in unknown.items():
-                known[n] = found.get(file.to.offset) == file.to.digest
+                known[n] = digests.get(file.to.offset) == file.to.digest
                 if not stat.is_fresh:
                     self._known[keys[n]] = known[n]
         return [n for n, is_same in known.items() if is_same]
@@ -90,7 +90,7 @@ class Comparer:
         with open_unchanged(stat) as source:
             heads = frozenset(file.head for file in files)
             marks = read_marks(source, stat.file, offsets, base, formats, head, heads)
-        return {offset: mark.digest for offset, mark in marks.found.items()}
+        return {offset: mark.digest for offset, mark in marks.marks.items()}
 
 
 @dataclass(frozen=True, slots=True)
@@ -150,8 +150,8 @@ class _Matching:
 
     def _take(self, number: int, stat: FileStat, file: FileProgress | None = None) -> None:
         del self._stats[stat.path]
-        found = self._files.pop(number)
-        self._origins[stat.path] = file or found
+        progress = self._files.pop(number)
+        self._origins[stat.path] = file or progress
 
     def _by_stamp(self) -> None:
         stamps: dict[str, list[int]] = {}
@@ -198,9 +198,9 @@ class _Matching:
     def _by_content(self) -> None:
         for stat in sorted(self._stats.values(), key=lambda stat: (stat.file.modified, stat.path)):
             likely = [number for number, file in self._files.items() if self._may_be(file, stat)]
-            found = self._comparer.which(stat, [self._files[number] for number in likely]) if likely else None
-            if found is not None:
-                self._take(likely[found], stat)
+            same_content = self._comparer.which(stat, [self._files[number] for number in likely]) if likely else None
+            if same_content is not None:
+                self._take(likely[same_content], stat)
 
     def _may_be(self, file: FileProgress, stat: FileStat) -> bool:
         if file.to.offset > stat.file.size:

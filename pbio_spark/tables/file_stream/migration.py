@@ -63,7 +63,7 @@ class _Entry:
         return hashlib.sha256(record).hexdigest()[:16] == self.hash
 
 
-def migrate(said: Mapping[str, Any], before: Mapping[str, Any], folders: Folders) -> Progress:
+def migrate(offset: Mapping[str, Any], before: Mapping[str, Any], folders: Folders) -> Progress:
     """The progress in an offset of version 1.
 
     Args:
@@ -72,12 +72,12 @@ def migrate(said: Mapping[str, Any], before: Mapping[str, Any], folders: Folders
 
     Raises PBIO_BAD_OFFSET, PBIO_FILE_CHANGED, PBIO_PATH_NOT_FOUND, and what `Folders.look` raises.
     """
-    with parsing(said):
-        made = msgspec.convert(said, _Stored)
-        copies = {path for path, file in said["files"].items() if file == before.get("files", {}).get(path)}
-    entries = {key_of(path): _entry(path, file, is_read=path not in copies) for path, file in made.files.items()}
+    with parsing(offset):
+        stored = msgspec.convert(offset, _Stored)
+        copies = {path for path, file in offset["files"].items() if file == before.get("files", {}).get(path)}
+    entries = {key_of(path): _entry(path, file, is_read=path not in copies) for path, file in stored.files.items()}
     files = {key: entry.file for key, entry in entries.items()}
-    progress = Progress(made.names, (), made.watermark, tuple(files.values()))
+    progress = Progress(stored.names, (), stored.watermark, tuple(files.values()))
     formats: set[bytes] = set()
     stats = folders.look(progress)
     for path in folders.absent:  # all its files would count as new when it returns
@@ -92,22 +92,22 @@ def migrate(said: Mapping[str, Any], before: Mapping[str, Any], folders: Folders
     return replace(progress, formats=tuple(sorted(formats)), files=tuple(files.values()))
 
 
-def _entry(path: str, said: _File, *, is_read: bool) -> _Entry:
+def _entry(path: str, stored: _File, *, is_read: bool) -> _Entry:
     def mark(offset: int, ordinal: int) -> Mark:
         return Mark(offset, ordinal, "0" * DIGITS if offset else "")
 
     file = FileProgress(
         key_of(path),
-        mark(*said.to),
+        mark(*stored.to),
         head="0" * HEAD_DIGITS,
         id="",
         stamp="",
-        modified=said.modified,
+        modified=stored.modified,
         path=path,
-        start=mark(*said.start) if is_read and said.start else None,
-        damaged=said.damaged,
+        start=mark(*stored.start) if is_read and stored.start else None,
+        damaged=stored.damaged,
     )
-    return _Entry(file, *said.last)
+    return _Entry(file, *stored.last)
 
 
 def _find(
@@ -133,8 +133,8 @@ def _digested(file: FileProgress, stat: FileStat, source: BinaryIO, formats: set
         file,
         key=stat.key,
         path=stat.path,
-        to=marks.found.get(file.to.offset, file.to),
-        start=file.start and marks.found.get(file.start.offset, file.start),
+        to=marks.marks.get(file.to.offset, file.to),
+        start=file.start and marks.marks.get(file.start.offset, file.start),
         head=marks.digest.head,
         id=stat.id,
         stamp=stat.stamp,

@@ -133,7 +133,7 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
         rest = SHOWN - sum(map(_waits, shown))
         shown = [file for file in shown if _waits(file) or (rest := rest - 1) >= 0]
     paths = {file.path for file in shown}
-    said: dict[str, Any] = {
+    offset: dict[str, Any] = {
         "names": list(progress.names),
         "formats": [form.hex() for form in progress.formats],
         "watermark": progress.watermark,
@@ -141,14 +141,14 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
     }
     packed = [file for file in progress.files if file.is_gone or file.path not in paths]
     if packed:
-        said["remembered"] = pack([_to_row(file) for file in packed])
+        offset["remembered"] = pack([_to_row(file) for file in packed])
     if progress.units.wanted:
-        said["units"] = [[*path, unit] for path, unit in progress.units.wanted]
+        offset["units"] = [[*path, unit] for path, unit in progress.units.wanted]
     if progress.bodies:
-        said["bodies"] = pack_bodies(progress.bodies)
+        offset["bodies"] = pack_bodies(progress.bodies)
     if progress.reader_types:
-        said["readerFormats"] = dict(progress.reader_types)
-    return FILE_OFFSET.marked(said)
+        offset["readerFormats"] = dict(progress.reader_types)
+    return FILE_OFFSET.marked(offset)
 
 
 def _waits(file: FileProgress) -> bool:
@@ -157,19 +157,19 @@ def _waits(file: FileProgress) -> bool:
 
 
 def _file_to_json(file: FileProgress) -> dict[str, Any]:
-    said: dict[str, Any] = {"to": _mark_to_json(file.to), "head": file.head, "id": file.id, "stamp": file.stamp}
-    said["modified"] = file.modified
+    entry: dict[str, Any] = {"to": _mark_to_json(file.to), "head": file.head, "id": file.id, "stamp": file.stamp}
+    entry["modified"] = file.modified
     if file.start is not None:
-        said["from"] = _mark_to_json(file.start)
+        entry["from"] = _mark_to_json(file.start)
     if file.folders:
-        said["folders"] = [list(pair) for pair in file.folders]
+        entry["folders"] = [list(pair) for pair in file.folders]
     if file.is_fresh:
-        said["fresh"] = True
+        entry["fresh"] = True
     if file.has_more:
-        said["more"] = True
+        entry["more"] = True
     if file.damaged is not None:
-        said["damaged"] = file.damaged
-    return said
+        entry["damaged"] = file.damaged
+    return entry
 
 
 def _mark_to_json(mark: Mark) -> list[Any]:
@@ -183,40 +183,40 @@ def _to_row(file: FileProgress) -> Row:
     return *names, modified, mark.offset, mark.ordinal, file.is_gone
 
 
-def progress_from_json(said: Mapping[str, Any]) -> Progress:
+def progress_from_json(stored_json: Mapping[str, Any]) -> Progress:
     """The progress in an offset of version 2 or later; `migration` reads version 1. Raises PBIO_BAD_OFFSET."""
-    with parsing(said):
-        made = msgspec.convert(said, _Stored)
-        files = [_file_from_json(path, file) for path, file in made.files.items()]
-        rows = unpack(made.remembered, has_ids=made.version > 2)
+    with parsing(stored_json):
+        stored = msgspec.convert(stored_json, _Stored)
+        files = [_file_from_json(path, file) for path, file in stored.files.items()]
+        rows = unpack(stored.remembered, has_ids=stored.version > 2)
         for key, id_, stamp, head, digest, modified, offset, ordinal, is_gone in rows:
             mark = Mark(offset, ordinal, digest)
             known = "" if id_ == NO_ID else id_
             files.append(FileProgress(key, mark, head, known, stamp, modified / 1e6, is_gone=is_gone))
-        if not math.isfinite(made.watermark):
-            raise ValueError(f"the watermark is {made.watermark}")
-        units = Units(tuple((tuple(path), unit) for *path, unit in made.units))
-        formats, bodies = tuple(map(bytes.fromhex, made.formats)), unpack_bodies(made.bodies)
+        if not math.isfinite(stored.watermark):
+            raise ValueError(f"the watermark is {stored.watermark}")
+        units = Units(tuple((tuple(path), unit) for *path, unit in stored.units))
+        formats, bodies = tuple(map(bytes.fromhex, stored.formats)), unpack_bodies(stored.bodies)
         return Progress(
-            made.names, formats, made.watermark, tuple(files), units, bodies, tuple(made.reader_types.items())
+            stored.names, formats, stored.watermark, tuple(files), units, bodies, tuple(stored.reader_types.items())
         )
 
 
-def version_of(said: Mapping[str, Any]) -> int:
+def version_of(offset: Mapping[str, Any]) -> int:
     """The version of an offset. Raises PBIO_BAD_OFFSET."""
-    with parsing(said):
-        return FILE_OFFSET.version_of(msgspec.convert(said, dict[str, Any]))
+    with parsing(offset):
+        return FILE_OFFSET.version_of(msgspec.convert(offset, dict[str, Any]))
 
 
-def parsing(said: Mapping[str, Any]) -> AbstractContextManager[None]:
+def parsing(offset: Mapping[str, Any]) -> AbstractContextManager[None]:
     """Raises PBIO_BAD_OFFSET if the block finds that an offset has the wrong form."""
     hint = "give the query a new checkpoint; it reads all existing files from their start"
-    return reading_offset(said, FILE_OFFSET, "does not belong to this source", hint)
+    return reading_offset(offset, FILE_OFFSET, "does not belong to this source", hint)
 
 
-def _file_from_json(path: str, said: _File) -> FileProgress:
-    known = key_of(path), said.to, said.head, short_id(said.id), said.stamp, said.modified
-    return FileProgress(*known, path, said.start, said.folders, said.fresh, said.more, said.damaged)
+def _file_from_json(path: str, stored: _File) -> FileProgress:
+    known = key_of(path), stored.to, stored.head, short_id(stored.id), stored.stamp, stored.modified
+    return FileProgress(*known, path, stored.start, stored.folders, stored.fresh, stored.more, stored.damaged)
 
 
 def read_to(file: FileProgress, mark: Mark) -> FileProgress:

@@ -161,10 +161,10 @@ def _short(text: str, digits: int) -> str:
     return hashlib.sha256(text.encode("utf-8", "surrogatepass")).hexdigest()[:digits]
 
 
-def _from_disk(file: ListedFile, found: FileVersion) -> FileStat:
-    file_id = f"{found.inode:x}.{found.born_ns:x}"
-    stamp = _short(f"{file_id}|{found.size}|{found.modified_ns}|{found.changed_ns}", 16)
-    is_fresh = time.time() - found.changed_ns / 1e9 < SETTLED
-    is_same = (file.version, file.version.changed_ns) == (found, found.changed_ns)
-    file = replace(file, version=found, frames=file.frames if is_same else None)
-    return FileStat(file, short_id(file_id), bool(found.born_ns), stamp, is_fresh)
+def _from_disk(file: ListedFile, version: FileVersion) -> FileStat:
+    file_id = f"{version.inode:x}.{version.born_ns:x}"
+    stamp = _short(f"{file_id}|{version.size}|{version.modified_ns}|{version.changed_ns}", 16)
+    is_fresh = time.time() - version.changed_ns / 1e9 < SETTLED
+    is_same = (file.version, file.version.changed_ns) == (version, version.changed_ns)
+    file = replace(file, version=version, frames=file.frames if is_same else None)
+    return FileStat(file, short_id(file_id), bool(version.born_ns), stamp, is_fresh)

@@ -16,7 +16,7 @@ from pbio_spark.wire.hints.sidecar import sample_of, sampled
 HINT = "start the query again; have writers create new files and rename them when complete"
 
 
-def check_planned(split: Split, source: BinaryIO, found: FileVersion) -> None:
+def check_planned(split: Split, source: BinaryIO, current: FileVersion) -> None:
     """Raise PBIO_FILE_CHANGED if splits would take the rows of one file from two, or from two states of it.
 
     A file that only grew is as planned. A split that reads a file of the planned size whole takes what it finds,
@@ -24,19 +24,19 @@ def check_planned(split: Split, source: BinaryIO, found: FileVersion) -> None:
     Where neither time nor identity decides, the split's samples do.
     """
     file = split.file
-    is_size, is_time = found.size == file.version.size, bool(found.modified) and found.modified == file.modified
-    if found.size < file.version.size:
+    is_size, is_time = current.size == file.version.size, bool(current.modified) and current.modified == file.modified
+    if current.size < file.version.size:
         if file.frames is not None:
-            check_size(split, source, found)  # before it seems corrupt
+            check_size(split, source, current)  # before it seems corrupt
         return
     if is_size and (split.start, split.end) == (0, file.size) and file.frames is None:
         return
-    is_another = file.version.is_another(found)
+    is_another = file.version.is_another(current)
     if is_another and not is_time:  # with the same time, the file system may only have numbered its files anew
         raise _changed(split, "the file was replaced since it was listed")
-    is_known = is_time if found.modified else bool(found.identity)
+    is_known = is_time if current.modified else bool(current.identity)
     if not is_size or not is_known or is_another:
-        is_rewritten = is_size and bool(found.modified) and not is_time
+        is_rewritten = is_size and bool(current.modified) and not is_time
         _check_bytes(split, source, "since it was listed", is_rewritten=is_rewritten)
 
 
@@ -46,22 +46,22 @@ def check_unchanged(split: Split, source: BinaryIO, before: FileVersion, after: 
         _check_bytes(split, source, "while it was read", is_rewritten=after.size == before.size)
 
 
-def check_size(split: Split, source: BinaryIO, found: FileVersion) -> None:
+def check_size(split: Split, source: BinaryIO, current: FileVersion) -> None:
     """Refuse a file that ends before its split: truncation at an item boundary leaves no other trace."""
     frames = frames_of(source)
-    if found.size < (split.end if frames is None else frames.stored):
+    if current.size < (split.end if frames is None else frames.stored):
         size = split.file.size if frames is None else frames.stored
-        reason = f"the file had {size} bytes when it was listed and has {found.size} now"
+        reason = f"the file had {size} bytes when it was listed and has {current.size} now"
         reason += ": it was truncated or overwritten meanwhile"
         raise PbioError("PBIO_ROWS_GONE", reason, file=split.file.path, hint=HINT)
 
 
-def check_sums(split: Split, source: BinaryIO, found: FileVersion) -> None:
+def check_sums(split: Split, source: BinaryIO, current: FileVersion) -> None:
     """Raise PBIO_CHECKSUM if a block of the split has other bytes than its checksum is of.
 
     A block that holds some of what appending overwrites is not compared if the file grew.
     """
-    changed = _overwritten(split, source) if split.blocks and found.size > split.file.version.size else range(0)
+    changed = _overwritten(split, source) if split.blocks and current.size > split.file.version.size else range(0)
     for block in split.blocks:
         if not _meet(range(block.start, block.end), changed):
             block.check(source, split.file.path)
@@ -89,9 +89,9 @@ def _overwritten(split: Split, source: BinaryIO) -> range:
     return range(0)
 
 
-def _meet(one: range, other: range) -> bool:
+def _meet(span: range, other: range) -> bool:
     """Whether two runs of bytes have some in common."""
-    return max(one.start, other.start) < min(one.stop, other.stop)
+    return max(span.start, other.start) < min(span.stop, other.stop)
 
 
 def _changed(split: Split, reason: str) -> PbioError:

@@ -41,9 +41,9 @@ class EarlierFormats:
         Raises what the store raises.
         """
         wanted, store = set(format_ids), self._plan.store
-        found = [form for form in self._walked(start).formats if form.id in wanted]
-        missing = wanted - {form.id for form in found}
-        return found if store is None or not missing else found + store.find(sorted(missing))
+        described = [form for form in self._walked(start).formats if form.id in wanted]
+        missing = wanted - {form.id for form in described}
+        return described if store is None or not missing else described + store.find(sorted(missing))
 
     def _walked(self, start: int) -> Chunker:
         """The walk up to an item boundary at least. It resumes after damage, which the split that has it reports."""

@@ -96,9 +96,9 @@ def index_files(
 
     def file_index(file: ListedFile) -> FileIndex:
         try:
-            found, error = _file_index(file, file.path in walked, options, store, is_read=file.path not in unread)
+            indexed, error = _file_index(file, file.path in walked, options, store, is_read=file.path not in unread)
         except FileNotFoundError:
-            found = FileIndex(file.size, file.modified, (), (), (), False)
+            indexed = FileIndex(file.size, file.modified, (), (), (), False)
             error = PbioError(
                 "PBIO_PATH_NOT_FOUND",
                 "the file has vanished since it was listed",
@@ -106,7 +106,7 @@ def index_files(
                 hint="read again; write to folders other than those being read",
             )
         if isinstance(error, TruncatedError) or error is None or file.path in unread:
-            return found
+            return indexed
         match error.code:
             case "PBIO_PATH_NOT_FOUND":
                 is_tolerated = options.ignore_missing_files
@@ -117,7 +117,7 @@ def index_files(
         if not is_tolerated:
             raise error
         log.warning("%s", error)
-        return found
+        return indexed
 
     with ThreadPoolExecutor(min(THREADS, os.cpu_count() or 1)) as pool:
         file_indexes = list(pool.map(file_index, files))
@@ -176,12 +176,12 @@ def _file_index(
         source = decompressed(stored, file.path)
         walker = partial(index_file, stop=None if walk else HEAD, store=store, resync=options.resync)
         if source is stored:
-            found, error = _by_heads(file, source) or walker(file, source)
+            file_index, error = _by_heads(file, source) or walker(file, source)
         else:
-            found, error = _of_compressed(file, source, walker, is_head=not walk)
+            file_index, error = _of_compressed(file, source, walker, is_head=not walk)
     if file.size >= REMEMBERED and error is None and store is None:
-        _remember(file, found)
-    return found, error
+        _remember(file, file_index)
+    return file_index, error
 
 
 def _of_compressed(
@@ -190,8 +190,8 @@ def _of_compressed(
     """Finding the frames costs a pass over the file. If only its head matters, that is left to the task."""
     try:
         if is_head and len(head := source.read(2 * HEAD)) == 2 * HEAD:
-            found, error = walker(replace(file, version=FileVersion(len(head), file.modified)), BytesIO(head))
-            return replace(found, size=file.size), error
+            file_index, error = walker(replace(file, version=FileVersion(len(head), file.modified)), BytesIO(head))
+            return replace(file_index, size=file.size), error
         return walker(replace(file, frames=frames_of(source)), source)
     except PbioError as corrupt:
         return FileIndex(file.size, file.modified, (), (), (), False), corrupt

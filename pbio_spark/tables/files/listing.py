@@ -96,7 +96,7 @@ def list_files(
     Raises PBIO_PATH_NOT_FOUND, PBIO_BAD_PARTITIONS, PBIO_CHANNEL_SPACE, PBIO_NOT_FFS for another format's folder, and
     PBIO_BAD_OPTION for a file outside `basePath`.
     """
-    found: dict[str, ListedFile] = {}
+    by_path: dict[str, ListedFile] = {}
     listers: list[_Lister] = []
     for path in paths:
         try:
@@ -109,17 +109,17 @@ def list_files(
         if inside is not None:
             raise _space_to_error(inside)
     for lister in listers:
-        found |= {file.path: file for file in lister.files(may_be_gone)}
-    files = list(found.values())
+        by_path |= {file.path: file for file in lister.files(may_be_gone)}
+    files = list(by_path.values())
     if options.base_path is not None and files and not options.recursive_file_lookup:
         _, base = locate(like(options.base_path, paths[0]))
         files = [replace(file, partition=_below(base, file.path, is_folder=mark is not None)) for file in files]
     named = {tuple(name for name, _ in file.partition): file for file in files}
     if len(named) > 1:
-        one, other, *_ = named.values()
+        first, other, *_ = named.values()
         raise PbioError(
             "PBIO_BAD_PARTITIONS",
-            f"the `k=v` folders of the files differ: {one.path} and {other.path}",
+            f"the `k=v` folders of the files differ: {first.path} and {other.path}",
             hint="load the folders one by one, or with recursiveFileLookup=true, which makes no columns from them",
         )
     return files
@@ -146,8 +146,8 @@ def refuse_folder_of_spaces(paths: Sequence[str]) -> None:
     """Raise PBIO_CHANNEL_SPACE if a folder without files holds a channel space."""
     for path in paths:
         fs, root = _file_system(path)
-        found = find_entry(fs, root)
-        if found is None or found.kind != "folder":
+        top = find_entry(fs, root)
+        if top is None or top.kind != "folder":
             continue
         for _, entry in sorted(folder_entries(fs, root).items()):
             if entry.kind == "folder" and _is_space(fs, entry.path):

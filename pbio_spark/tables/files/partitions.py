@@ -48,14 +48,14 @@ def may_have_rows(files: Iterable[ListedFile], predicate: Predicate, schema: pa.
 
     Raises what `partition_value` raises.
     """
-    tested = {one.path[0].lower(): schema.field(one.path[0]) for one in conditions(predicate)}
+    tested = {condition.path[0].lower(): schema.field(condition.path[0]) for condition in conditions(predicate)}
     known: dict[object, bool] = {}
 
     def decide(file: ListedFile) -> bool:
         if file.partition not in known:
             folders = ((tested[name.lower()], text) for name, text in file.partition if name.lower() in tested)
             values: dict[Path, pa.Scalar] = {
-                (one.name,): partition_value(text, one, file.path) for one, text in folders
+                (folder.name,): partition_value(text, folder, file.path) for folder, text in folders
             }
             known[file.partition] = assuming(predicate, values) != FALSE
         return known[file.partition]
@@ -65,9 +65,11 @@ def may_have_rows(files: Iterable[ListedFile], predicate: Predicate, schema: pa.
 
 def with_tested_folders(schema: pa.Schema, files: Sequence[ListedFile], predicate: Predicate | None) -> pa.Schema:
     """A schema with the columns of folders that only a predicate names."""
-    tested = {one.path[0].lower() for one in conditions(predicate or TRUE)} - {name.lower() for name in schema.names}
+    tested = {condition.path[0].lower() for condition in conditions(predicate or TRUE)} - {
+        name.lower() for name in schema.names
+    }
     return (
-        pa.schema([*schema, *(one for one in partition_schema(files) if one.name.lower() in tested)])
+        pa.schema([*schema, *(column for column in partition_schema(files) if column.name.lower() in tested)])
         if tested
         else schema
     )

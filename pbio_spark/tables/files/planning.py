@@ -110,7 +110,10 @@ def plan_partitions(
 
 def _with_frames(files: Sequence[ListedFile], file_indexes: Sequence[FileIndex]) -> tuple[ListedFile, ...]:
     pairs = zip(files, file_indexes, strict=True)
-    return tuple(file if file.frames is one.frames else replace(file, frames=one.frames) for file, one in pairs)
+    return tuple(
+        file if file.frames is file_index.frames else replace(file, frames=file_index.frames)
+        for file, file_index in pairs
+    )
 
 
 def _kept_splits(
@@ -125,12 +128,12 @@ def _kept_splits(
         for file, file_index in zip(files, file_indexes, strict=True)
         if file_index.ranges and (excluded := pruner.excluded_blocks(file_index)).any()
     }
-    found = [
-        with_skips(one, *known[one.file.path]) if one.file.path in known and one.counted is None else one
-        for one in splits
+    with_skipped = [
+        with_skips(split, *known[split.file.path]) if split.file.path in known and split.counted is None else split
+        for split in splits
     ]
-    log_skips(found)
-    return joined(found, options.max_partition_bytes or PARTITION_BYTES)
+    log_skips(with_skipped)
+    return joined(with_skipped, options.max_partition_bytes or PARTITION_BYTES)
 
 
 def pack(splits: Iterable[Split], options: Options) -> list[tuple[Split, ...]]:
@@ -216,7 +219,9 @@ def scan_files(
     """
     table = with_tested_folders(pa.schema([]) if schema is None else schema, files, options.predicate)
     folders = {name.lower() for file in files[:1] for name, _ in file.partition}
-    of_folders = rewritten(options.predicate or TRUE, lambda one: one if one.path[0].lower() in folders else TRUE)
+    of_folders = rewritten(
+        options.predicate or TRUE, lambda condition: condition if condition.path[0].lower() in folders else TRUE
+    )
     known = options_to_pushdown(replace(options, predicate=of_folders), table, pushdown) or Pushdown(table)
     are_read = may_have_rows(files, known.predicate, table)
     unread = frozenset(file.path for file, is_read in zip(files, are_read, strict=True) if not is_read)

@@ -152,8 +152,10 @@ def _with_next(split: Split, after: Split) -> Split:
     skips = [*split.skips, *after.skips]
     at = len(split.skips)
     if 0 < at < len(skips) and skips[at - 1].end == skips[at].start:
-        one, other = skips[at - 1], skips.pop(at)
-        skips[at - 1] = Skip(one.start, other.end, one.blocks + other.blocks, one.records + other.records, other.next)
+        earlier, other = skips[at - 1], skips.pop(at)
+        skips[at - 1] = Skip(
+            earlier.start, other.end, earlier.blocks + other.blocks, earlier.records + other.records, other.next
+        )
     return replace(
         split,
         end=after.end,

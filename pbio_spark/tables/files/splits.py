@@ -62,8 +62,8 @@ def read_splits(
     PBIO_FILE_CHANGED for one that is not the planned one any more; PBIO_CHECKSUM; PBIO_UNEXPECTED_NULL.
     """
     began, rows = time.monotonic(), 0
-    found = (batch for split in splits for batch in _read_split(plan, split, options, opener, is_stream))
-    for batch in gather(found, plan.limits):
+    decoded = (batch for split in splits for batch in _read_split(plan, split, options, opener, is_stream))
+    for batch in gather(decoded, plan.limits):
         rows += batch.num_rows
         yield batch
     log.info(

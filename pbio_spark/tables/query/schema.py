@@ -46,16 +46,16 @@ def wanted_formats(file_indexes: Sequence[FileIndex], options: Options) -> list[
     Raises PBIO_SEVERAL_FORMATS, and PBIO_NO_SCHEMA if `formatName` or `formatId` names a format that certainly does not
     exist.
     """
-    found = dict.fromkeys(declared_formats(options), 0) | formats_with_records(file_indexes)
+    counts = dict.fromkeys(declared_formats(options), 0) | formats_with_records(file_indexes)
     names, ids = options.format_name, options.format_id
-    wanted = [f for f in found if is_wanted(f, options)]
-    if not wanted and found and (names or ids) and all(file_index.is_whole for file_index in file_indexes):
-        raise no_such_format(options, found)
+    wanted = [f for f in counts if is_wanted(f, options)]
+    if not wanted and counts and (names or ids) and all(file_index.is_whole for file_index in file_indexes):
+        raise no_such_format(options, counts)
     if not (names or ids or options.reader_format) and len({f.name for f in wanted}) > 1:
         at_least = "" if all(file_index.is_whole for file_index in file_indexes) else "at least "
         totals: dict[str, int] = {}
         for format in wanted:  # noqa: A001
-            totals[format.name] = totals.get(format.name, 0) + found[format]
+            totals[format.name] = totals.get(format.name, 0) + counts[format]
         raise several_formats([f"{name} ({at_least}{count} records)" for name, count in totals.items()])
     return wanted
 
@@ -75,10 +75,10 @@ def no_such_format(options: Options, formats: Iterable[Format]) -> PbioError:
     return PbioError("PBIO_NO_SCHEMA", f"no file has a format {missing}", hint=hint)
 
 
-def several_formats(found: Iterable[str]) -> PbioError:
+def several_formats(names: Iterable[str]) -> PbioError:
     return PbioError(
         "PBIO_SEVERAL_FORMATS",
-        f"the files hold formats of several names: {', '.join(found)}",
+        f"the files hold formats of several names: {', '.join(names)}",
         hint="say which to read with the option formatName; several names, separated by commas, are read as one union",
     )
 

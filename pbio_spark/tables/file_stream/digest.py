@@ -113,12 +113,12 @@ class Marks:
     """The result of reading a file up to some places.
 
     Attributes:
-        marks: by offset, the marks of the places that are ends of records.
+        by_offset: the marks of the places that are ends of records.
         digest: the digest of everything read.
         formats: the formats known there.
     """
 
-    marks: Mapping[int, Mark]
+    by_offset: Mapping[int, Mark]
     digest: Digest
     formats: Mapping[bytes, Format]
 

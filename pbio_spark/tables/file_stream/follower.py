@@ -247,7 +247,7 @@ class FileFollower:
             if mark.base.offset and not formats:
                 formats = formats_before(source, stat.file, min(mark.base.offset, HEAD))
             read = read_marks(source, stat.file, [mark.offset], mark.base, formats.values(), origin.head)
-            reread = read.marks.get(mark.offset)
+            reread = read.by_offset.get(mark.offset)
             if reread is None or reread.digest != mark.digest:
                 return None  # overwritten since the check: the next check finds out
             return advance(source, stat.file, end, mark, read.digest, {**formats, **read.formats}, room)

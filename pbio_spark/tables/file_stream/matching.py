@@ -90,7 +90,7 @@ class Comparer:
         with open_unchanged(stat) as source:
             heads = frozenset(file.head for file in files)
             marks = read_marks(source, stat.file, offsets, base, formats, head, heads)
-        return {offset: mark.digest for offset, mark in marks.marks.items()}
+        return {offset: mark.digest for offset, mark in marks.by_offset.items()}
 
 
 @dataclass(frozen=True, slots=True)

@@ -194,14 +194,14 @@ def test_a_digest_depends_on_records_only(tmp_path: Path, monkeypatch: pytest.Mo
     path = values(tmp_path / "a", *range(40))
     listed = ListedFile(str(path), FileVersion(path.stat().st_size, 0.0))
     with path.open("rb") as source:
-        ends = read_marks(source, listed, [path.stat().st_size]).found
+        ends = read_marks(source, listed, [path.stat().st_size]).by_offset
         (last,) = ends.values()
         assert 0 < last.base.offset < last.offset
         again = read_marks(source, listed, [last.offset], last.base, [formatted(MIDDLE)])
-        assert again.found[last.offset] == last
+        assert again.by_offset[last.offset] == last
     with values(tmp_path / "b", *range(40), indexed=True).open("rb") as source:
         size = os.fstat(source.fileno()).st_size
-        assert [mark.digest for mark in read_marks(source, listed, [size]).found.values()] == [last.digest]
+        assert [mark.digest for mark in read_marks(source, listed, [size]).by_offset.values()] == [last.digest]
     assert Digest().mark(0, 0).digest != last.digest
     assert BLOCK == 4 << 20
 

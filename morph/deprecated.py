@@ -94,7 +94,8 @@ def _read(kind: Any, data: Any, path: str) -> Any:
     if origin is tuple:
         if not isinstance(data, list):
             raise _bad(path, "an array", data)
-        return tuple(_read(inner[0], item, f"{path}[{i}]") for i, item in enumerate(data))
+        kinds = inner if ... not in inner and len(inner) == len(data) else inner[:1] * len(data)
+        return tuple(_read(kinds[i], item, f"{path}[{i}]") for i, item in enumerate(data))
     if isinstance(kind, type) and issubclass(kind, StrEnum):
         if data not in list(kind):
             raise _bad(path, f"one of {', '.join(kind)}", data)

@@ -46,13 +46,13 @@ def _html_row(tag: str, cells: tuple[str, ...]) -> str:
 
 
 def _headline(answer: Resolution | Rejection) -> str:
-    who = f"{answer.name} {answer.incoming}".strip()
+    who = dict(answer.versions).get(answer.incoming) or f"{answer.name} {answer.incoming}".strip()
     if isinstance(answer, Rejection):
         return f"{who} is rejected: {answer.reason}"
     way = (
         f" through {' -> '.join(t.target + ' (derived)' * t.is_derived for t in answer.route)}" if answer.route else ""
     )
-    return f"{who} reaches {answer.wanted}{way}: {describe(answer.comparison)}"
+    return f"{who} reaches {answer.with_versions(answer.wanted + way)}: {describe(answer.comparison)}"
 
 
 def describe(comparison: Comparison) -> str:
@@ -75,8 +75,8 @@ def _row(answer: Resolution | Rejection, candidate: Candidate) -> tuple[str, ...
     )
     return (
         "*" if is_winner else " ",
-        candidate.wanted,
-        candidate.reached,
+        answer.with_versions(candidate.wanted),
+        answer.with_versions(candidate.reached),
         str(candidate.hops),
         f"{comparison.diff:g}",
         f"{comparison.mismatch_ratio:.2f}",
@@ -92,7 +92,7 @@ def _remarks(answer: Resolution | Rejection) -> Iterator[str]:
             yield f"hint: {answer.hint}"
     else:
         yield from _remarks_on_fields(answer.fields, answer.unwritten)
-    yield from (f"problem: {problem}" for problem in answer.problems)
+    yield from (f"problem: {answer.with_versions(problem)}" for problem in answer.problems)
 
 
 def _remarks_on_fields(maps: tuple[StructMap, ...], unwritten: tuple[str, ...]) -> Iterator[str]:

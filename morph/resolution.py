@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+import re
+from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import cast
 
@@ -48,6 +49,8 @@ class _Answer(JsonMethods):
         considered: the best candidates, the best one first.
         passed_over: the number of other candidates.
         problems: problems of the transforms on the considered routes.
+        versions: the formats that it mentions, each with the version by which messages call it, such as `sensor@2`;
+            empty unless the graph shows versions.
     """
 
     incoming: Key
@@ -55,6 +58,14 @@ class _Answer(JsonMethods):
     considered: tuple[Candidate, ...]
     passed_over: int
     problems: tuple[Problem, ...]
+    versions: tuple[tuple[Key, str], ...] = field(default=(), kw_only=True, compare=False)
+
+    def with_versions(self, text: object) -> str:
+        """A key, a transform or a problem as text, with versions in place of keys."""
+        if not self.versions or (isinstance(text, Problem) and text.code == "MORPH_TRANSFORMS_DISAGREE"):
+            return str(text)  # only keys tell formats of one version apart
+        versions = dict(self.versions)
+        return re.sub(r"\w+", lambda word: versions.get(word[0], word[0]), str(text))
 
     def explain(self) -> str:
         """A few lines: the winner or the reason, the candidates and why they lost, where fields come from and go."""

@@ -17,6 +17,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 from heapq import nsmallest
+from itertools import islice
 from types import MappingProxyType
 
 from ecode.suggest import did_you_mean
@@ -24,11 +25,13 @@ from ecode.types import Record
 from morph.comparison.ffs_rule import ffs_match
 from morph.effects import Copy, Unwritten, effect_at, unwritten_paths
 from morph.errors import MorphError, Problem
+from morph.evolution.lineages import labels_of, lineage
 from morph.explain import FIELDS_SHOWN, describe
 from morph.field_map import StructMap, fills_by_name, map_fields
 from morph.matcher import Matcher
 from morph.policy import PAPER, Policy, Rule
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
+from morph.shortform.suggest import changes_to_json, suggest_changes
 from morph.transforms import Key, Route, Transform, TransformGraph, nominal_cost, record_to_meaning
 from morph.units import NO_UNITS, Path, Units, field_at, has_units, record_to_paths
 from morph.written import without_fields
@@ -37,6 +40,8 @@ NO_PROBLEMS: Mapping[Transform, Problem] = MappingProxyType({})
 
 SHOWN = 8
 """The number of candidates that an answer keeps."""
+
+CHANGES_SHOWN = 20
 
 
 def resolve(
@@ -60,6 +65,7 @@ class Resolver:
         self.policy = policy
         self._matcher = Matcher(wanted, policy, units)
         self._scores: dict[tuple[Key, tuple[Path, ...]], tuple[list[Candidate], int]] = {}
+        self._versions: tuple[int, Mapping[Key, str]] = -1, {}
 
     def resolve(self, incoming: Key, unusable: Mapping[Transform, Problem] = NO_PROBLEMS) -> Resolution | Rejection:
         """Which wanted type records of a format reach.
@@ -82,8 +88,22 @@ class Resolver:
                 "supply its body: from a format store, or from the first file of the stream",
             )
         if self.policy.rule is Rule.FFS:
-            return self._by_ffs(incoming, record)
-        return self._with_inverses(self._by_paper(incoming, record, unusable), unusable)
+            answer = self._by_ffs(incoming, record)
+        else:
+            answer = self._with_inverses(self._by_paper(incoming, record, unusable), unusable)
+        if not self.graph.shows_versions:
+            return answer
+        keys = [incoming, *(key for pair in answer.considered for key in (pair.reached, pair.wanted))]
+        keys += [hop.target for hop in answer.route] if isinstance(answer, Resolution) else []
+        keys += [key for problem in answer.problems for key in problem.at.split()]
+        versions = self._find_versions()
+        return replace(answer, versions=tuple({key: versions[key] for key in keys if key in versions}.items()))
+
+    def _find_versions(self) -> Mapping[Key, str]:
+        """The version of each described format, if messages show versions."""
+        if self.graph.shows_versions and self._versions[0] != self.graph.revision:
+            self._versions = self.graph.revision, labels_of(type_ for type_ in lineage(self.graph).types if type_.name)
+        return self._versions[1]
 
     def _by_paper(self, incoming: Key, record: Record, unusable: Mapping[Transform, Problem]) -> Resolution | Rejection:
         """Routes compete by their types, and the best one is then held to the thresholds by what it really writes.
@@ -294,19 +314,29 @@ class Resolver:
     def _why(self, name: str, considered: tuple[Candidate, ...]) -> tuple[str, str]:
         """Why nothing matches, and what would help."""
         if considered:
-            best = considered[0]
+            best, versions = considered[0], self._find_versions()
+            wanted, reached = (versions.get(key, key) for key in (best.wanted, best.reached))
+            transform = f"add a transform from {reached} to {wanted}{self._show_changes(best)}"
             if conflict := self._matcher.units[best.wanted].conflict(self.graph.known(best.reached)):
-                return str(conflict), "give its format a transform that converts the unit, or leave the field out"
-            return (
-                f"the nearest reader schema is {best.wanted} with {describe(best.comparison)}: {best.verdict}",
-                "raise the threshold, or give its format a transform to a reader schema",
-            )
+                return str(conflict), f"{transform}, which converts the unit; or leave the field out"
+            reason = f"the nearest reader schema is {wanted} with {describe(best.comparison)}: {best.verdict}"
+            return reason, f"{transform}; or raise the threshold"
         names = sorted({record.name for record in self._matcher.wanted.values()})
         near = f"the format is called {name!r}; is a reader schema misspelled?" if did_you_mean(name, names) else ""
         return (
             f"no reader schema has the name {name!r}; wanted: {', '.join(names) or 'nothing'}",
-            near or "add a transform to a type of another name, or set `same_name` to False to ignore names",
+            near or f"call the reader schema {name!r}, or add a transform to it",
         )
+
+    def _show_changes(self, candidate: Candidate) -> str:
+        """The short form that would make a candidate match, as far as names and types suggest it."""
+        try:
+            changes = suggest_changes(self._matcher.wanted[candidate.wanted], self.graph.known(candidate.reached))
+        except MorphError:
+            return ""
+        if len(changes) <= CHANGES_SHOWN:
+            return f', such as "changes": {changes_to_json(changes)}'
+        return f', whose "changes" begin with {changes_to_json(dict(islice(changes.items(), CHANGES_SHOWN)))}'
 
     def _fields(self, reached: Key, wanted: Key) -> tuple[StructMap, ...]:
         return map_fields(self.graph.known(reached), self._matcher.wanted[wanted], self.policy.convertible)

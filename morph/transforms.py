@@ -166,9 +166,14 @@ class TransformGraph:
 
     Formats of one record type are one node. `problems` collects what is wrong with formats and transforms; a problem
     affects nothing else.
+
+    Attributes:
+        shows_versions: whether messages call formats by their versions, because keys mean nothing to people.
+        revision: changes whenever a format or a transform is added.
     """
 
     def __init__(self, records: Mapping[Key, Record] | None = None, transforms: Collection[Transform] = ()) -> None:
+        self.shows_versions, self.revision = False, 0
         self._records: dict[Key, Record | None] = {}
         self._types: dict[Record, Key] = {}
         """For each record type, its first described format."""
@@ -202,6 +207,7 @@ class TransformGraph:
             )
         if self.record(key) is None:
             self._records[key] = record
+            self.revision += 1
             first = self._firsts[key] = self._types.setdefault(record_to_meaning(record), key)
             self._formats.setdefault(first, []).append(key)
 
@@ -215,6 +221,7 @@ class TransformGraph:
             self._records.setdefault(key, None)
         known = self._transforms.setdefault((transform.source, transform.target, transform.is_own), transform)
         if known is transform:
+            self.revision += 1
             self._from.setdefault(transform.source, []).append(transform)
             self._inverses.setdefault(transform.target, []).append(transform.invert())
         elif known.ecode != transform.ecode:

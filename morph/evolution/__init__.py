@@ -4,7 +4,6 @@ edits         how one record type becomes another
 renames       fields that may have changed only their names
 changes       the changes of fields, and what old readers lose by them
 compatibility what they lose after transforms
-draft         a transform to start from
 lineages      which format can become which
 score_matrix  all against all
 """

@@ -8,4 +8,5 @@ writer       what fills each field -> E-code
 fills        `changes` and `upgrade` -> what fills each field
 inverse      a transform -> the program towards the newer version
 complete     `changes` and E-code beside them -> a complete program
+suggest      two record types -> the `changes` to start from
 """

@@ -9,16 +9,26 @@ import typer
 
 from morph import MorphError, Transform
 from morph.evolution.compatibility import compatibility
-from morph.evolution.draft import draft_transform
+from morph.shortform.complete import complete_transform
+from morph.shortform.suggest import changes_to_json, suggest_changes
 from morph.transforms import record_to_meaning
 from morph.units import record_to_paths
-from pbio_spark.cli.console import printable, printable_lines, report, said_text
-from pbio_spark.cli.matching import chosen_among, chosen_in_file, declared_format, formats_beside, split_spec
+from pbio_spark.cli.console import printable, report
+from pbio_spark.cli.matching import (
+    TRANSFORM_HELP,
+    chosen_among,
+    chosen_in_file,
+    declared_format,
+    formats_beside,
+    parse_transform,
+    split_spec,
+)
 from pbio_spark.cli.query import TableFlags, with_query
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CLists
 from pbio_spark.formats.formats_to_graph import formats_to_graph
+from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.options import values
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
@@ -31,10 +41,8 @@ _LISTS = {f"c_{name}" for name in CLists.__annotations__}
 def check(
     old: Annotated[str, typer.Argument(metavar="OLD", help="What readers know.")],
     new: Annotated[str, typer.Argument(metavar="NEW", help="What will be written.")],
-    suggest: Annotated[bool, typer.Option("--suggest", help="Print a transform to start from.")] = False,
-    transform: Annotated[
-        str | None, typer.Option("--transform", metavar="ECODE", help="Fills `old` from `new`; or @FILE.")
-    ] = None,
+    suggest: Annotated[bool, typer.Option("--suggest", help="Print the changes to start a transform from.")] = False,
+    transform: Annotated[str | None, typer.Option("--transform", metavar="CHANGES", help=TRANSFORM_HELP)] = None,
     allow: Annotated[str, typer.Option("--allow", metavar="A,B", help="Old fields whose losses are accepted.")] = "",
     *,
     query: TableFlags,
@@ -50,14 +58,14 @@ def check(
     \b
     Examples:
       pbio check old.ffs readings.ffs
-      pbio check '{"T": {"s": "long"}}' '{"T": {"ms": "long"}}' --transform '{ old.s = new.ms / 1000; }'
+      pbio check '{"T": {"s": "long"}}' '{"T": {"ms": "long"}}' --transform '{"changes": {"s": "ms / 1000"}}'
     """
     machine = query.pop("machine", "native")
     try:
         of_c = {name.removeprefix("c_"): _names(text) if name in _LISTS else text for name, text in query.items()}
         gate = _Gate(_formats(old, machine, of_c), _formats(new, machine, of_c), _names(allow))
         if transform is not None:
-            gate.add_transform(said_text(transform))
+            gate.add_transform(parse_transform(transform))
         lines = list(gate.lines(suggest=suggest))
     except (PbioError, MorphError, OSError, typer.Exit) as error:
         if not isinstance(error, typer.Exit):  # which follows a report
@@ -112,13 +120,15 @@ class _Gate:
         for name in sorted(set(allowed) - known):
             raise PbioError("PBIO_BAD_OPTION", f"OLD has no field {name!r}", hint="--allow takes paths: gps.lat")
 
-    def add_transform(self, ecode: str) -> None:
-        """Raises PBIO_SEVERAL_FORMATS, MORPH_BAD_TRANSFORM."""
+    def add_transform(self, text: TransformText) -> None:
+        """Raises PBIO_SEVERAL_FORMATS, MORPH_BAD_CHANGES, MORPH_BAD_TRANSFORM."""
         new = self._written()
         if len(self._old) != 1 or len(new) > 1:
             hint = "choose them with #NAME@VERSION or #ID; `pbio formats` lists them"
             raise PbioError("PBIO_SEVERAL_FORMATS", "--transform needs one old and one new record type", hint=hint)
-        transform = Transform((new or self._new)[0].id.hex(), self._old[0].id.hex(), ecode, is_own=True)
+        source, target = (new or self._new)[0], self._old[0]
+        ecode, upgrade = complete_transform(target.record, source.record, text.changes, text.ecode, text.upgrade)
+        transform = Transform(source.id.hex(), target.id.hex(), ecode, is_own=True, upgrade=upgrade)
         self._graph.add_transform(transform)
         self._graph.program(transform)
 
@@ -131,7 +141,7 @@ class _Gate:
         return [form for form in fresh if not any(reached[form] < others for others in reached.values())]
 
     def lines(self, *, suggest: bool) -> Iterator[str]:
-        """The report; with `suggest` as comments of E-code, before each transform."""
+        """The report; with `suggest` as comments before the short form of each transform."""
         start, written = "// " * suggest, self._written()
         names = {form: self._names_of(form) for form in self._new}
         for old in self._old:
@@ -143,7 +153,7 @@ class _Gate:
                 before = self.losses
                 yield from (start + printable(line) for line in self._report(old, new))
                 if suggest and self.losses > before:
-                    yield printable_lines(draft_transform(old.record, new.record))
+                    yield f'{{"changes": {changes_to_json(suggest_changes(old.record, new.record))}}}'
         count = f"{self.losses} loss{'es' * (self.losses > 1)}"
         yield start + (f"breaking: {count} for old readers" if self.losses else "compatible: old readers lose nothing")
 

@@ -7,8 +7,8 @@ from typing import Annotated
 
 import typer
 
-from pbio_spark.cli.console import printable, said_text
-from pbio_spark.cli.matching import declared_format, one_format
+from pbio_spark.cli.console import printable
+from pbio_spark.cli.matching import TRANSFORM_HELP, declared_format, one_format, parse_transform
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.chosen import split_choice
@@ -31,7 +31,7 @@ def c_sender(
     ] = None,
     transform: Annotated[
         list[str] | None,
-        typer.Option("--transform", metavar="ECODE", help="Fills `old`, of the older type, from `new`; or @FILE."),
+        typer.Option("--transform", metavar="CHANGES", help=TRANSFORM_HELP),
     ] = None,
 ) -> None:
     """Write one C99 header with the struct of a record type, and functions that write its records to a file, a gateway
@@ -44,7 +44,7 @@ def c_sender(
     Examples:
       pbio generate c '{"Load": {"host": "string", "values": "float64[]"}}' -o load.h
       pbio generate c readings.ffs --machine cortex-m
-      pbio generate c '{"T": {"ms": "long"}}' --older '{"T": {"s": "long"}}' --transform '{ old.s = new.ms / 1000; }'
+      pbio generate c '{"T": {"id": "int"}}' --older '{"T": {"n": "int"}}' --transform '{"changes": {"n": "id"}}'
     """
     from pbio_spark.c_sender import format_to_header
     from pbio_spark.formats.evolve import evolve
@@ -53,7 +53,8 @@ def c_sender(
         raise typer.BadParameter("give one --transform for each --older")
     form = _format(type_, machine)
     for old, code in zip(older or (), transform or (), strict=True):
-        form = evolve(_format(old, machine), form, said_text(code))
+        given = parse_transform(code)
+        form = evolve(_format(old, machine), form, given.ecode, changes=given.changes, upgrade=given.upgrade)
     text = format_to_header(form, machine, name=name)
     if output is None:
         print(text, end="")

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import math
 import os
+import re
 from functools import cache
 from typing import Annotated, Any
 
 import typer
 
+from ecode.json_text import parse_json
 from ecode.types import NO_NOTES, Record, references
 from morph import FFS, Policy, Resolution, Resolver, compare, edit_script
 from morph import lineage as graph_to_lineage
@@ -21,13 +23,18 @@ from morph.evolution.lineages import labels_of
 from morph.evolution.renames import suspected_renames
 from morph.explain import describe
 from morph.transforms import record_to_meaning
-from pbio_spark.cli.console import Files, each_file, printable, printable_lines, said_type, table
+from pbio_spark.cli.console import Files, each_file, printable, printable_lines, said_text, said_type, table
 from pbio_spark.cli.formats import FoundFormats, logical
+from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.chosen import only_choice, split_choice, unknown_choice
 from pbio_spark.formats.formats_to_graph import formats_to_graph, versions
 from pbio_spark.formats.history import with_histories, without_history
+from pbio_spark.formats.transform_text import TransformText, json_to_transform
 
+TRANSFORM_HELP = (
+    'JSON such as {"changes": {"old field": "expression"}}, or E-code that fills `old` from `new`; or @FILE.'
+)
 RENAMED = "map it with fieldAliases if it means the same in the same unit, else with a transform"
 
 
@@ -92,7 +99,8 @@ def match(
         for answer in answers:
             by_ffs = ffs.resolve(answer.incoming)
             print(printable_lines(answer.explain()))
-            print(f"  FFS itself {f'chooses {by_ffs.wanted}' if isinstance(by_ffs, Resolution) else 'skips it'}")
+            choice = f"chooses {labels[by_ffs.wanted]}" if isinstance(by_ffs, Resolution) else "skips it"
+            print(printable(f"  FFS itself {choice}"))
     else:
         rows = [
             (
@@ -105,8 +113,10 @@ def match(
             for answer in answers
         ]
         print(table(("name", "incoming", "reaches", "transforms", "how"), rows, right="transforms"))
-        for problem in dict.fromkeys(problem for answer in answers for problem in answer.problems):
-            print(printable_lines(str(problem)))
+        for problem in dict.fromkeys(
+            answer.with_versions(problem) for answer in answers for problem in answer.problems
+        ):
+            print(printable_lines(problem))
     for answer in answers:
         if answer.considered:
             best = answer.considered[0]
@@ -130,6 +140,22 @@ def lineage(
     each_file(files, found.add)
     picture = graph_to_lineage(formats_to_graph(found.formats.values()))
     print(printable_lines(picture.to_dot() if dot else str(picture)))
+
+
+def parse_transform(argument: str) -> TransformText:
+    """The value of --transform: E-code, or the short form as JSON beside lines of comment. Raises PBIO_BAD_OPTION."""
+    text = said_text(argument)
+    short = re.sub(r"(?m)^[ \t]*//.*$", "", text)
+    if not re.match(r'\s*\{\s*"', short):
+        return TransformText(ecode=text)
+    try:
+        transform = json_to_transform(parse_json(short))
+        if transform.source or transform.target:
+            raise ValueError("other arguments name the two types, so leave out 'from' and 'to'")
+    except ValueError as error:
+        hint = 'give {"changes": {"old field": "expression"}}, with "upgrade" and "ecode" if need be; or E-code'
+        raise PbioError("PBIO_BAD_OPTION", f"--transform is wrong: {error}", hint=hint) from None
+    return transform
 
 
 def one_format(spec: str) -> Format:

@@ -172,7 +172,7 @@ def as_read(
         format_to_plan(Format.of(reached), spec)
     except PbioError as error:
         said = answer.incoming, answer.name, answer.considered, answer.passed_over, answer.problems
-        return Rejection(*said, f"{error.field}: {error.reason}", error.hint or "")
+        return Rejection(*said, f"{error.field}: {error.reason}", error.hint or "", versions=answer.versions)
     filling = {one.name: one.field.name for one in map_columns(reached, spec) if one.field is not None}
     top, *inner = answer.fields
     fields = tuple(replace(one, is_present=one.is_present or one.name in filling) for one in top.fields)

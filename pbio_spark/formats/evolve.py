@@ -69,7 +69,7 @@ def evolve(
         hint += 'E-code as a string: "{ old.load = new.user + new.system; }"'
         raise PbioError("PBIO_BAD_PROGRAM", f"a transform cannot be of type {type(ecode).__name__}", hint=hint)
     if any(transform.prior == old.id for transform in new.transforms):
-        reason = f"the format already carries a transform to {old.id.hex()}"
+        reason = f"the format already carries a transform to this version of {old.name}"
         raise MorphError("MORPH_TRANSFORMS_DISAGREE", reason, new.name, "start from the format without transforms")
     history = tuple(dict.fromkeys((*new.history, old, *old.history)))
     if changes is not None:

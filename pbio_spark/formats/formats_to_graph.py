@@ -41,6 +41,7 @@ def formats_to_graph(
     Transforms that cannot be read are problems of the graph. Raises what the store raises, and MORPH_FORMAT_CONFLICT.
     """
     graph = TransformGraph()
+    graph.shows_versions = True
     waiting = list(formats)
     met = {format_.id for format_ in waiting}
     for format_ in waiting:  # grows during the loop

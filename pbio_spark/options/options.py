@@ -15,6 +15,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.machine import MACHINES, machine_named
 from pbio_spark.formats.spellings import DEFAULT_NAME
+from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.options import values
 
 if TYPE_CHECKING:
@@ -327,15 +328,16 @@ class Options:
         *DECODES,
         doc="The weights of fields in MaxMatch, if not 1. For `readerFormat` and channels.",
     )
-    transforms: tuple[values.TransformText, ...] = option(
+    transforms: tuple[TransformText, ...] = option(
         values.transforms,
         (),
         *DECODES,
         *WRITES,
-        doc="E-code that fills a record of one type (`old`, `to` or `output`) from one of another (`new`, `from` "
-        "or `input`). For reading, these take precedence over the transforms that formats carry. For writing, the "
-        "format carries them (as `old` and `new`); the formats that they lead to are in `formatStore` or, for a "
-        "channel, in the space.",
+        doc="How records of one type become those of another. `changes` gives, for a field of `to`, an expression over "
+        "the fields of `from`, or null; other fields are copied by name. `ecode` fills `old` from `new`; in a reader's "
+        "transform without `changes` also `to` from `from`, or `output` from `input`. For reading, these take "
+        "precedence over the transforms that formats carry. For writing, the format carries them; the formats "
+        "that they lead to are in `formatStore` or, for a channel, in the space.",
     )
     on_reject: Literal["fail", "drop", "corrupt"] = option(
         values.one_of("fail", "drop", "corrupt"),

@@ -7,14 +7,13 @@ package.
 
 from __future__ import annotations
 
-import json
 import math
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, tzinfo
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 from zoneinfo import ZoneInfo
 
 from ecode.json_text import parse_json
@@ -22,6 +21,7 @@ from ecode.suggest import did_you_mean
 from ecode.types import Default, Record
 from pbio_spark.formats.body.lookup3 import id_length
 from pbio_spark.formats.record_json import json_to_record
+from pbio_spark.formats.transform_text import TransformText, json_to_transform
 from pbio_spark.quantities import parse_duration, parse_size
 from pbio_spark.storage.files import opened, saved_text
 from pbio_spark.storage.globs import compile_glob
@@ -325,10 +325,6 @@ def published_since(value: str) -> int:
     return 1000 * number
 
 
-TransformText: TypeAlias = tuple[str, str, str]
-"""The source (empty: the written format) and the target of a transform, by ID or name, and its program."""
-
-
 def reader_formats(value: str) -> tuple[str | Record, ...]:
     """`latest`, `oldest`, `name@version`, a name, an ID, JSON `{"name": {"field": "type"}}`, or a JSON list of these"""
     stripped = value.strip()
@@ -368,37 +364,33 @@ def weights(value: str) -> dict[str, float]:
 
 
 def transforms(value: str) -> tuple[TransformText, ...]:
-    """a JSON list `[{"from": type, "to": type, "ecode": program}]` of types as in `readerFormat`, or a folder of \
-files `<to>.ecode`"""
+    """a JSON list of `{"from": type, "to": type, "changes": {field: expression}}`, with types as in `readerFormat` \
+and `upgrade` and `ecode` as in `evolve`; for writing also a folder of files `<to>.ecode`"""
     if value.lstrip().startswith("["):
-        return tuple(_transform(one) for one in parse_json(value))
+        return tuple(map(_parse_transform, parse_json(value)))
     fs, folder = locate(value)
-    found = find_entry(fs, folder)
-    if found is None or found.kind != "folder":
+    entry = find_entry(fs, folder)
+    if entry is None or entry.kind != "folder":
         raise NotAValue(f"{value} is neither a JSON list nor a folder")
+    entries = sorted(folder_entries(fs, folder).items())
+    paths = {name: entry.path for name, entry in entries if entry.kind == "file" and not name.startswith(".")}
     programs: list[TransformText] = []
-    for name, entry in sorted(folder_entries(fs, folder).items()):
-        if entry.kind == "file" and name.endswith(".ecode"):
-            with opened(full_path(fs, entry.path)) as source:
-                programs.append(("", name.removesuffix(".ecode"), saved_text(source, entry.path)))
+    for name, path in paths.items():
+        if name.endswith(".ecode"):
+            with opened(full_path(fs, path)) as source:
+                programs.append(TransformText("", name.removesuffix(".ecode"), saved_text(source, path)))
+        elif (end := name.lower().rfind(".ecode")) > 0 and f"{name[:end]}.ecode" not in paths:
+            raise NotAValue(f"the file {name} would not be used; rename it to {name[:end]}.ecode")
+    if paths and not programs:
+        raise NotAValue(f"none of the files of {value} is called <to>.ecode")
     return tuple(programs)
 
 
-def _transform(said: object) -> TransformText:
-    if not isinstance(said, dict):
-        raise NotAValue("expected a JSON list of objects of strings")
-    for key in said:
-        if key not in ("from", "to", "ecode"):
-            raise NotAValue(did_you_mean(key, ("from", "to", "ecode")) or f"unknown key {key!r} of a transform")
-    source, target = (one if isinstance(one, str) else _type_text(one) for one in (said.get("from", ""), said["to"]))
-    if not isinstance(said["ecode"], str):
-        raise NotAValue("expected a JSON list of objects of strings")
-    return source, target, said["ecode"]
-
-
-def _type_text(said: object) -> str:
-    """A record type as JSON within JSON. Raises PBIO_BAD_TYPE."""
-    if not isinstance(said, dict):
-        raise NotAValue("expected a JSON list of objects of strings")
-    json_to_record(said)
-    return json.dumps(said)
+def _parse_transform(value: object) -> TransformText:
+    try:
+        transform = json_to_transform(value)
+    except ValueError as error:
+        raise NotAValue(str(error)) from None
+    if not transform.target:
+        raise NotAValue("'to' is missing")
+    return transform

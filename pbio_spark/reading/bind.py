@@ -11,12 +11,14 @@ import pyarrow as pa
 from ecode.suggest import did_you_mean
 from ecode.types import Record
 from morph import MorphError, Policy, Transform, compile_transform
+from morph.shortform.complete import complete_transform
 from morph.transforms import record_to_meaning
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from pbio_spark.formats.arrow.metadata import has_notes
 from pbio_spark.formats.formats_to_graph import carries_transforms
+from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.reading.catalogue import Catalogue, order_versions, record_to_known
 from pbio_spark.reading.request import BoundRequest, ReadRequest, records_to_targets
 from pbio_spark.reading.resolve import merge_formats
@@ -143,18 +145,21 @@ def _bind_transforms(
     wanted = [record_to_known(record, known) for record in targets]
     transforms: dict[tuple[Record, Record], Transform] = {}
     named: list[Format] = []
-    for source, to, program in request.transforms:
+    for text in request.transforms:
+        source, to = text.source, text.target
         if not source:
             raise PbioError(
                 "PBIO_BAD_OPTION",
                 f"a transform of the option 'transforms', to {to!r}, lacks its `from`",
-                hint='add the type or format that the program reads: {"from": ..., "to": ..., "code": ...}',
+                hint='give a JSON list, not a folder, with the type that each reads: [{"from": ..., '
+                '"to": ..., "changes": ...}], or with "ecode" for a program',
             )
         try:
             if request.is_stream:
                 catalogue.check_lasting(source)
                 catalogue.check_lasting(to, [record.name for record in targets])
-                if not catalogue.has(source, formats):
+                is_wanted = source.lstrip().startswith("{") and catalogue.find(source, formats) in wanted
+                if not is_wanted and not catalogue.has(source, formats):  # old records may need its inverse
                     log.info("the transform from %r to %r waits for records of its type", source, to)
                     continue
             sources = catalogue.find_alike(source, formats)
@@ -165,10 +170,9 @@ def _bind_transforms(
                 error.code, error.reason, field=f"transforms, from {source!r} to {to!r}", hint=error.hint or ""
             ) from None
         for new in sources:
-            transform = Transform(new.id.hex(), old.id.hex(), program, is_own=True)
-            _check_transform(transform, new.record, old.record, f"from {source!r} to {to!r}")
+            transform = _make_transform(text, new, old)
             ends = record_to_meaning(new.record), record_to_meaning(old.record)
-            if transforms.setdefault(ends, transform).ecode != program:
+            if transforms.setdefault(ends, transform).ecode != transform.ecode:
                 raise PbioError(
                     "PBIO_BAD_OPTION",
                     f"option 'transforms' has two programs from {source!r} to {to!r}",
@@ -178,9 +182,10 @@ def _bind_transforms(
     return tuple(transforms.values()), tuple(dict.fromkeys(named))
 
 
-def _check_transform(transform: Transform, new: Record, old: Record, what: str) -> None:
-    """Raise PBIO_BAD_PROGRAM for a user's transform that is useless."""
-    if record_to_meaning(new) == record_to_meaning(old):
+def _make_transform(text: TransformText, new: Format, old: Format) -> Transform:
+    """A user's transform as a complete program. Raises PBIO_BAD_PROGRAM if it is wrong or useless."""
+    what = f"from {text.source!r} to {text.target!r}"
+    if record_to_meaning(new.record) == record_to_meaning(old.record):
         raise PbioError(
             "PBIO_BAD_PROGRAM",
             f"the transform {what} leads from a record type to itself: no record ever needs it",
@@ -188,16 +193,16 @@ def _check_transform(transform: Transform, new: Record, old: Record, what: str) 
             f"{new.name}@1, or types as JSON",
         )
     try:
-        program = compile_transform(transform.ecode, new, old, is_own=True)
+        ecode, upgrade = complete_transform(old.record, new.record, text.changes, text.ecode, text.upgrade)
+        program = compile_transform(ecode, new.record, old.record, is_own=True)
     except MorphError as error:
-        raise PbioError(
-            "PBIO_BAD_PROGRAM",
-            f"the transform {what} {error.reason.removeprefix('the transform ')}",
-            hint=error.hint,
-        ) from error
+        reason = error.reason.removeprefix("the transform ")
+        reason = f"is wrong: {reason}" if reason == error.reason else reason
+        raise PbioError("PBIO_BAD_PROGRAM", f"the transform {what} {reason}", hint=error.hint) from error
     if program.statics:
         raise PbioError(
             "PBIO_BAD_PROGRAM",
             f"the transform {what} keeps state ({', '.join(program.statics)}), but the records of a read have no order",
             hint="keep state in Spark",
         )
+    return Transform(new.id.hex(), old.id.hex(), ecode, is_own=True, upgrade=upgrade)

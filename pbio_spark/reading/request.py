@@ -15,6 +15,7 @@ from morph.units import NO_UNITS, Units
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.schema import DEFAULT, Presentation, record_to_arrow
+from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.pushdown.pruning import Pushdown
 
 PARAMETERS = "param"
@@ -139,7 +140,7 @@ class ReadRequest:
         is_projection: whether the user named the columns; otherwise they were inferred.
         reader_types: the wanted record types, or their names in the catalogue. With any, MaxMatch may reject a format.
         policy: of MaxMatch, for `reader_types`.
-        transforms: the reader's own, as (from, to, E-code); the ends are names in the catalogue.
+        transforms: the reader's own, whose ends are names in the catalogue.
         filter: E-code that says which records are kept; its parameter is `input`.
         transform: E-code that makes the columns, `output`, from `input`; returning 0 leaves the record out.
         pushdown: what the query needs of the columns; None for all rows and columns.
@@ -153,7 +154,7 @@ class ReadRequest:
     is_projection: bool = False
     reader_types: tuple[Record | str, ...] = ()
     policy: Policy = PAPER
-    transforms: tuple[tuple[str, str, str], ...] = ()
+    transforms: tuple[TransformText, ...] = ()
     filter: str | None = None
     transform: str | None = None
     context: ProgramContext = ProgramContext()

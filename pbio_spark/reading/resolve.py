@@ -79,7 +79,8 @@ def find_route(
             answer, unusable = _resolved(resolver, resolver.graph, form, unusable)
             if isinstance(answer, Rejection) and request.targets:
                 return answer
-            _log_problems(form, answer.problems)
+            for problem in answer.problems:
+                log.warning("%s: %s", answer.with_versions(answer.incoming), answer.with_versions(problem))
         if isinstance(answer, Resolution):
             route = _follow(answer, resolver.graph)
         if isinstance(answer, Resolution) and request.targets:
@@ -121,7 +122,7 @@ def _projection(request: BoundRequest) -> Record | None:
 
 
 def _follow(answer: Resolution, graph: TransformGraph) -> RecordRoute:
-    programs = tuple((f"transform {hop}", graph.program(hop)) for hop in answer.route)
+    programs = tuple((f"transform {answer.with_versions(hop)}", graph.program(hop)) for hop in answer.route)
     return RecordRoute(_describe(answer.route), None, programs, hops=answer.route, reached=graph.known(answer.reached))
 
 

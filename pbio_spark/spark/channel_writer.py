@@ -243,8 +243,8 @@ def _task_writer(space: ChannelSpace, options: Options, schema: pa.Schema, infos
     key = space, schema, options_to_key(replace(options, txn_version=None))
     if key not in _task_writers:
         transforms = tuple(
-            (_find_target(target, options, list(_targets(target, space, infos))), program)
-            for _, target, program in options.transforms
+            (_find_target(text.target, options, list(_targets(text.target, space, infos))), text)
+            for text in options.transforms
         )
         nulls = None if options.nulls is None else nulls_of(options)
         preparer = Preparer(

@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 
 import pbio_spark as pb
-from morph import compile_transform
 from morph.evolution.changes import ChangeKind, field_changes
 from tests.test_layers import ROOT
 
@@ -82,15 +81,34 @@ def test_what_is_a_loss(pbio, old, new, said) -> None:
     assert (ran.code, ran.err) == (bool(said), "")
     assert said in "".join(line for line in ran.out.splitlines() if "LOSS" in line)
     if said:
-        compile_transform(ran.out, form(**new).record, form(**old).record)
+        assert pbio("check", typed(**old), typed(**new), "--transform", ran.out).err == ""
 
 
-def test_renamed_neighbours_and_an_unfinished_suggestion(pbio) -> None:
-    old, new = typed(a="int", v=unit("V", "int[2]")), typed(b="int", w=unit("mV", "int[2]"))
-    code = pbio("check", old, new, "--suggest").out
-    assert ("old.a = new.b;" in code, "old.v[i0] = new.w[i0];  // to do: convert mV to V" in code) == (True, True)
-    assert "only copies it" in pbio("check", old, new, "--transform", code).out
-    assert pbio("check", old, new, "--transform", code.replace("w[i0]", "w[i0] / 1000")).code == 0
+def short_form(suggestion: str) -> dict:
+    return json.loads(next(line for line in suggestion.splitlines() if not line.startswith("//")))
+
+
+def test_a_suggestion_has_renames_and_leaves_the_rest_null(pbio) -> None:
+    old = typed(a="int", v=unit("V", "int[2]"), m=unit("kg"), **{"t\u00a0C": "string"})
+    new = typed(b="int", w=unit("mV", "int[2]"), m=unit("s"))
+    suggestion = pbio("check", old, new, "--suggest").out
+    assert short_form(suggestion) == {"changes": {"a": "b", "v": "w", "m": None, "t\u00a0C": None}}
+    assert pbio("check", old, new, "--transform", suggestion).code == 1
+    assert pbio("check", old, new, "--transform", suggestion, "--allow", "m,t\u00a0C").code == 0
+
+
+@pytest.mark.parametrize(
+    ("transform", "reason"),
+    [
+        ('{"change": {}}', "did you mean 'changes'?"),
+        ('{"changes": {}}', "nothing fills the old field 'a'"),
+        ('{"to": "T", "changes": {}}', "leave out 'from' and 'to'"),
+        ('{"changes": ', "--transform is wrong"),
+    ],
+)
+def test_a_wrong_short_form(pbio, transform, reason) -> None:
+    ran = pbio("check", typed(a="int"), typed(b="int"), "--transform", transform)
+    assert (ran.code, reason in ran.err) == (2, True)
 
 
 def test_changes_are_data() -> None:
@@ -112,7 +130,7 @@ def test_a_suggestion_passes_the_gate_and_converts_records(pbio, tmp_path) -> No
     row = {"id": 1, "key": "k", "v": [1, 2], "m": [[1, 2], [3, 4]], "tag": "ab", "ps": [{"x": 1}], "maybe": None}
     row |= {"if": 4, 'a "b"': 3}
     before = pb.Format.of(pb.parse_record(old))
-    after = pb.evolve(before, pb.Format.of(pb.parse_record(new)), code)
+    after = pb.evolve(before, new, **short_form(code))
     with pb.open_writer(tmp_path / "a.ffs", after, beside=[before]) as writer:
         writer.write({**row, "temperature": 0.5})
     assert list(pb.read(tmp_path / "a.ffs", readerFormat=old)) == [{**row, "temp": 0.5}]

@@ -132,10 +132,10 @@ def test_match_shows_what_may_only_have_changed_its_name(pbio: Pbio, tmp_path: P
 def test_match_explains(pbio: Pbio, monitors: tuple[Path, Path]) -> None:
     old, new = monitors
     assert pbio("match", "--explain", new, old).out.splitlines() == [
-        f"NewMonitoringMsg {NEW_ID} reaches {OLD_ID} through {OLD_ID}: a perfect match",
-        "     wanted                    from                      transforms  diff  Mr",
-        f"  *  {OLD_ID}  {OLD_ID}  1           0     0.00  perfect",
-        f"  FFS itself chooses {OLD_ID}",
+        "NewMonitoringMsg@1 reaches MonitoringMsg@1 through MonitoringMsg@1: a perfect match",
+        "     wanted           from             transforms  diff  Mr",
+        "  *  MonitoringMsg@1  MonitoringMsg@1  1           0     0.00  perfect",
+        "  FFS itself chooses MonitoringMsg@1",
     ]
 
 

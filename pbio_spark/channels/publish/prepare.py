@@ -33,6 +33,7 @@ from pbio_spark.formats.body.opt_info import Nulls, nulls_in
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.formats.transform_text import TransformText
 
 _MANY_ROWS = 1000
 """How many rows for each type are worth an encoder of its own: fewer cost less together with those of similar types."""
@@ -65,7 +66,7 @@ class Preparer:
         formats: FormatStore,
         *,
         machine: str = "native",
-        transforms: Sequence[tuple[Format, str]] = (),
+        transforms: Sequence[tuple[Format, TransformText]] = (),
         nulls: Nulls | None = None,
         null_value: NullValue | None = None,
     ) -> None:
@@ -73,7 +74,7 @@ class Preparer:
 
         Args:
             machine: the machine that events are laid out for; `native` is that of the channel's own format.
-            transforms: those that the format of events carries: the older format, and the program that converts to it.
+            transforms: those that the format of events carries: the older format, and how to convert to it.
             nulls: how a format made from columns represents null; None: as in the channel's own format.
             null_value: what replaces a null that a format cannot represent, as for `format_to_encoder`.
         """
@@ -189,8 +190,8 @@ class Preparer:
         is_own = has_all and not self._transforms and nulls == own_nulls
         record = own.record if is_own else columns_to_record(schema, own.name, nulls)
         form = own if is_own and self._machine == "native" else record_to_format(record, self._machine)
-        for prior, program in self._transforms:
-            form = evolve(prior, form, program)
+        for prior, text in self._transforms:
+            form = evolve(prior, form, text.ecode, changes=text.changes, upgrade=text.upgrade)
         return form
 
     def _by_type(self, submission: Submission, find: Find) -> Iterator[_Alike]:

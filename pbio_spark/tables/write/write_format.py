@@ -47,8 +47,9 @@ def format_to_write(options: Options, schema: pa.Schema, target: str | None) -> 
         form = _given(options, options.write_format, target)
     else:
         form = record_to_format(columns_to_record(schema, name_of(options), nulls_of(options)), machine_of(options))
-        for _, prior, program in options.transforms:
-            form = evolve(options_to_catalogue(options).find(prior), form, program)
+        for text in options.transforms:
+            prior = options_to_catalogue(options).find(text.target)
+            form = evolve(prior, form, text.ecode, changes=text.changes, upgrade=text.upgrade)
     store = store_of(options)
     return form if store is None else with_history(form, store.get)
 

@@ -1,0 +1,38 @@
+"""`suggest_changes`: the short form of a transform between two record types, for a person to check and complete.
+
+>>> from ecode.types import FLOAT64, INT32, Field, Notes, record
+>>> old = record("reading", [Field("temp", FLOAT64, Notes(units="C")), Field("id", INT32), Field("x", INT32)])
+>>> new = record("reading", [Field("temp_k", FLOAT64, Notes(units="K")), Field("id", INT32)])
+>>> suggest_changes(old, new)
+{'temp': 'temp_k', 'x': None}
+"""
+
+from __future__ import annotations
+
+import json
+
+from ecode.types import Record
+from morph.evolution.changes import ChangeKind, field_changes
+from morph.shortform.fills import Changes
+from morph.shortform.writer import ProgramDraft, Take
+
+
+def suggest_changes(old: Record, new: Record) -> dict[str, str | None]:
+    """The renames that names, types and places suggest, and None for each old field that nothing else fills.
+
+    Raises MORPH_TOO_COMPLEX.
+    """
+    names = {
+        change.path: change.new.name
+        for change in field_changes(old, new)
+        if change.kind is ChangeKind.RENAMED and change.new is not None
+    }
+    sources = {path: tuple(names.get(path[: depth + 1], name) for depth, name in enumerate(path)) for path in names}
+    draft = ProgramDraft(new, old, {path: Take(source) for path, source in sources.items()})
+    return {".".join(path): None if path in draft.gaps else ".".join(sources[path]) for path in (*sources, *draft.gaps)}
+
+
+def changes_to_json(changes: Changes) -> str:
+    """JSON in which every character can be seen."""
+    text = json.dumps(changes, ensure_ascii=False)
+    return text if text.isprintable() else json.dumps(changes)

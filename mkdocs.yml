@@ -38,6 +38,7 @@ nav:
   - When to use it: why.md
   - Formats:
       - explore.md
+      - programs/evolution.md
       - programs/matching.md
       - programs/check.md
       - programs/e-code.md

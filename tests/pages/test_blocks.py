@@ -25,6 +25,7 @@ RUN_BY = {
     "docs/events/kafka.md": {"python sh": "tests/kafka/test_page.py"},
     "docs/programs/check.md": {"console": "tests/cli/test_check.py"},
     "docs/programs/e-code.md": {"ecode json": "tests/ecode/test_pages.py"},
+    "docs/programs/evolution.md": {"pycon": "tests/pages/test_evolution.py"},
     "docs/programs/matching.md": {"pycon": "tests/pages/test_matching.py"},
     "docs/programs/python-types.md": {"pycon": "tests/values/test_python_types.py"},
     "docs/programs/safe-filters.md": {"ecode json": "tests/ecode/test_pages.py"},

@@ -25,7 +25,9 @@ from ecode.types import Record
 from morph.comparison.ffs_rule import ffs_match
 from morph.effects import Copy, Unwritten, effect_at, unwritten_paths
 from morph.errors import MorphError, Problem
+from morph.evolution.changes import NO_RENAMES
 from morph.evolution.lineages import labels_of, lineage
+from morph.evolution.renames import known_renames
 from morph.explain import FIELDS_SHOWN, describe
 from morph.field_map import StructMap, fills_by_name, map_fields
 from morph.matcher import Matcher
@@ -330,8 +332,11 @@ class Resolver:
 
     def _show_changes(self, candidate: Candidate) -> str:
         """The short form that would make a candidate match, as far as names and types suggest it."""
+        graph, wanted = self.graph, self._matcher.wanted[candidate.wanted]
         try:
-            changes = suggest_changes(self._matcher.wanted[candidate.wanted], self.graph.known(candidate.reached))
+            key = graph.find_type(wanted)
+            renames = NO_RENAMES if key is None else known_renames(graph, key, candidate.reached)
+            changes = suggest_changes(wanted, graph.known(candidate.reached), renames)
         except MorphError:
             return ""
         if len(changes) <= CHANGES_SHOWN:

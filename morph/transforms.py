@@ -248,6 +248,10 @@ class TransformGraph:
         """The format that represents a format's record type: the first described one; itself if none is described."""
         return self._firsts.get(key, key)
 
+    def find_type(self, record: Record) -> Key | None:
+        """The format that represents a record type; None if no format has it."""
+        return self._types.get(record_to_meaning(record))
+
     def formats_of(self, key: Key) -> tuple[Key, ...]:
         """All formats of a format's record type, in the order of adding."""
         return tuple(self._formats.get(self.type_of(key), (key,)))

@@ -12,19 +12,21 @@ from __future__ import annotations
 import json
 
 from ecode.types import Record
-from morph.evolution.changes import ChangeKind, field_changes
+from morph.evolution.changes import NO_RENAMES, ChangeKind, field_changes
+from morph.evolution.renames import Renames
 from morph.shortform.fills import Changes
 from morph.shortform.writer import ProgramDraft, Take
 
 
-def suggest_changes(old: Record, new: Record) -> dict[str, str | None]:
-    """The renames that names, types and places suggest, and None for each old field that nothing else fills.
+def suggest_changes(old: Record, new: Record, renames: Renames = NO_RENAMES) -> dict[str, str | None]:
+    """The renames that transforms show or that names, types and places suggest, and None for each old field that
+    nothing else fills.
 
     Raises MORPH_TOO_COMPLEX.
     """
     names = {
         change.path: change.new.name
-        for change in field_changes(old, new)
+        for change in field_changes(old, new, renames)
         if change.kind is ChangeKind.RENAMED and change.new is not None
     }
     sources = {path: tuple(names.get(path[: depth + 1], name) for depth, name in enumerate(path)) for path in names}

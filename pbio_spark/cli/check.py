@@ -9,6 +9,7 @@ import typer
 
 from morph import MorphError, Transform
 from morph.evolution.compatibility import compatibility
+from morph.evolution.renames import known_renames
 from morph.shortform.complete import complete_transform
 from morph.shortform.suggest import changes_to_json, suggest_changes
 from morph.transforms import record_to_meaning
@@ -153,7 +154,8 @@ class _Gate:
                 before = self.losses
                 yield from (start + printable(line) for line in self._report(old, new))
                 if suggest and self.losses > before:
-                    yield f'{{"changes": {changes_to_json(suggest_changes(old.record, new.record))}}}'
+                    renames = known_renames(self._graph, old.id.hex(), new.id.hex())
+                    yield f'{{"changes": {changes_to_json(suggest_changes(old.record, new.record, renames))}}}'
         count = f"{self.losses} loss{'es' * (self.losses > 1)}"
         yield start + (f"breaking: {count} for old readers" if self.losses else "compatible: old readers lose nothing")
 

@@ -157,7 +157,7 @@ def test_the_corpus_as_a_person_would_want_it(pbio: Pbio) -> None:
         ran = pbio("match", "--explain", path, oldest)
         assert ran.code == 0, path
         assert [line.strip() for line in ran.out.splitlines() if "FFS" in line] == [
-            "FFS itself chooses 0200001b54f71865393441e7",
+            "FFS itself chooses reading@1",
             "FFS itself skips it",
             "FFS itself skips it",
         ]

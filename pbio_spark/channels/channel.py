@@ -26,13 +26,14 @@ from pbio_spark.channels.subscribe.consumer import Demodulator, Handlers
 from pbio_spark.channels.subscribe.eager import EagerSubscription
 from pbio_spark.channels.subscribe.options import Start, Subscribing, SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Subscription
-from pbio_spark.channels.types import channel_format
+from pbio_spark.channels.types import AnyType, channel_format, event_format, is_event_type
 from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
-from pbio_spark.formats import Format
+from pbio_spark.formats import Format, check_format
 from pbio_spark.formats.history import with_history
 from pbio_spark.keywords import suggesting
 from pbio_spark.quantities import Duration, Size, to_bytes, to_seconds
+from pbio_spark.reading.catalogue import resolve_label
 from pbio_spark.values.frames import as_rows
 
 if TYPE_CHECKING:
@@ -107,12 +108,21 @@ class Channel:
             raise dropped_to_error(self.name, recreated=True).at(file=self.space.root)
         return info
 
+    def _to_format(self, type_: AnyType | None) -> Format | None:
+        """The format that the keyword `format` gives, in any spelling. Raises PBIO_BAD_TYPE, PBIO_UNKNOWN_FORMAT."""
+        if type_ is None:
+            return None
+        type_ = resolve_label(type_, self.space.formats)
+        if not is_event_type(type_):
+            check_format(type_)
+        return event_format(type_)
+
     @suggesting
     def submit(
         self,
         events: Rows | Mapping[str, Any],
         *,
-        format: Format | None = None,  # noqa: A002
+        format: AnyType | None = None,  # noqa: A002
         producer: str | None = None,
         sequence: int | None = None,
         event_time: datetime | None = None,
@@ -142,8 +152,9 @@ class Channel:
             is_one = type(events) is dict or is_dataclass(type(events))
             if is_one and format is None and sequence is None and event_time is None and columns is _NO_COLUMNS:
                 return self.space.live.submit(self._info, events, producer, seconds)
-        rows = as_rows(events, lambda: format or self.format)
-        submission = Submission(self.name, rows, format, producer, sequence, event_time, columns)
+        form = self._to_format(format)
+        rows = as_rows(events, lambda: form or self.format)
+        submission = Submission(self.name, rows, form, producer, sequence, event_time, columns)
         if self.is_live:
             prepared = self.space.preparer.prepare_all([submission], self._find)
             return self.space.live.publish(self._info, prepared, seconds)
@@ -153,7 +164,7 @@ class Channel:
     def sender(
         self,
         *,
-        format: Format | None = None,  # noqa: A002
+        format: AnyType | None = None,  # noqa: A002
         producer: str | None = None,
         sequence: int | None = None,
         linger: Duration | None = None,
@@ -172,8 +183,9 @@ class Channel:
 
         Raises PBIO_BAD_OPTION, PBIO_UNKNOWN_CHANNEL; PBIO_REJECTED if `format` does not reach the channel's type.
         """
-        check_submission(Submission(self.name, [], format, producer, sequence))
-        form, info, first = format or self.format, self._find(self.name), sequence
+        form = self._to_format(format) or self.format
+        check_submission(Submission(self.name, [], form, producer, sequence))
+        info, first = self._find(self.name), sequence
         if producer is not None and sequence is None:
             last = self.last_sequence(producer)
             first = 0 if last is None else last + 1

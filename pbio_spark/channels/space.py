@@ -36,7 +36,7 @@ from pbio_spark.channels.publish.packed import pack_all
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.channels.publish.submission import Submission, in_pieces
-from pbio_spark.channels.types import AnyType, channel_format, is_format_of, type_to_format
+from pbio_spark.channels.types import AnyType, channel_format, event_format, is_format_of
 from pbio_spark.channels.upkeep.retention import Removed, compact, vacuum
 from pbio_spark.columns import checksum_kernel
 from pbio_spark.errors import PbioError
@@ -44,6 +44,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.keywords import suggesting
 from pbio_spark.quantities import Duration, Size
+from pbio_spark.reading.catalogue import resolve_label
 
 if TYPE_CHECKING:  # ZeroMQ is imported with the first live channel
     from pbio_spark.channels.live.recording import Recording
@@ -171,10 +172,10 @@ class ChannelSpace:
 
         Raises:
             PbioError: PBIO_CHANNEL_EXISTS, with `exist_ok` only if it is of another type, or derived; PBIO_BAD_OPTION
-                for an invalid name; what `type_to_format` raises for the type.
+                for an invalid name; what `event_format` raises for the type.
         """
         check_name(name, "channel")  # checked before the type, as the two may be swapped
-        return self._create(name, type, None, keep, exist_ok, live)
+        return self._create(name, resolve_label(type, self.formats), None, keep, exist_ok, live)
 
     def derive_channel(
         self,
@@ -235,7 +236,7 @@ class ChannelSpace:
         if not isinstance(live, bool) or (live and keep != "always"):
             reason = "a live channel keeps no events" if live is True else f"live cannot be {live!r:.80}"
             raise PbioError("PBIO_BAD_OPTION", reason, hint="give live=True without keep=, or live=False")
-        form = type_to_format(type_)
+        form = event_format(type_)
         kept: Keep = "never" if live else keep_to_value(keep)
         check_name(name, "channel")
         if not form.record.fields:

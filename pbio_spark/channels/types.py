@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any, Protocol, TypeAlias
-
-import pyarrow as pa
+from typing import Any, Protocol, TypeAlias, cast
 
 from ecode.types import Notes, Record
 from morph import Policy
@@ -16,11 +14,9 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import NOTE_KEYS, notes_to_metadata
 from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
-from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls, nulls_in
-from pbio_spark.formats.layout import record_to_format
-from pbio_spark.formats.python_types import is_python_type, python_to_format
-from pbio_spark.formats.record_json import json_to_record
+from pbio_spark.formats.python_types import is_python_type
+from pbio_spark.formats.spellings import RecordType, is_spelling, type_to_format
 from pbio_spark.formats.store import FormatStore
 
 
@@ -31,8 +27,8 @@ class SparkSchema(Protocol):
         """The schema as JSON values."""
 
 
-AnyType: TypeAlias = "Format | Record | pa.Schema | SparkSchema | str | Mapping[str, Any] | type"
-"""What a channel's type may be given as; the last two are a record type as JSON."""
+AnyType: TypeAlias = "RecordType | SparkSchema"
+"""What the type of events may be given as. In a space, a string may also be `name@version` or a format ID."""
 
 
 WHOLE = Policy(mismatch_threshold=0.0, same_name=False, unwritten_is_missing=False)
@@ -58,38 +54,26 @@ def stored_format(format_id: str, formats: FormatStore) -> Format:
     return found
 
 
-def type_to_format(type_: AnyType, nulls: Nulls = "mask") -> Format:
-    """The format for a channel's type. Channels of equal schemas share it, and so what is compiled for one of them.
+def event_format(type_: AnyType, nulls: Nulls = "mask") -> Format:
+    """The format for a type of events. Channels of equal schemas share it, and so what is compiled for one of them.
 
     The format represents nulls, where the schema allows them, in hidden fields; other fields do not change.
 
-    Raises what `record_to_format`, `columns_to_record` and `json_to_record` raise; PBIO_UNSUPPORTED_TYPE;
-    PBIO_BAD_OPTION for no type.
+    Raises what `type_to_format` raises; PBIO_BAD_OPTION for no type.
     """
-    if isinstance(type_, str) and not type_.lstrip().startswith("{"):
-        raise PbioError(
-            "PBIO_BAD_OPTION",
-            f"not a type of events: {type_[:80]!r}",
-            hint='a record type is JSON, {"stock": {"price": "float64"}}; StructType.fromDDL(...) makes a schema',
-        )
-    if isinstance(type_, str | Mapping):
-        type_ = json_to_record(type_)
-    if isinstance(type_, Format):
-        return type_
-    if isinstance(type_, Record):
-        return record_to_format(type_)
-    if is_python_type(type_):
-        return python_to_format(type_, name="event")
-    if isinstance(type_, pa.Schema):
-        return record_to_format(columns_to_record(type_, "event", nulls))
-    if isinstance(type_, type) or not hasattr(type_, "jsonValue"):
-        raise PbioError(
-            "PBIO_BAD_OPTION",
-            f"not a type of events: {str(type_)[:80]!r}",
-            hint="a Record, such as record('stock', [Field('price', FLOAT64)]), a Format, an Arrow or Spark schema, or "
-            'JSON: {"stock": {"price": "float64"}}',
-        )
-    return record_to_format(columns_to_record(spark_json_to_arrow(type_.jsonValue()), "event", nulls))
+    if not is_event_type(type_):
+        hint = "a Record, such as record('stock', [Field('price', FLOAT64)]), a Format, a dataclass, an Arrow or "
+        hint += 'Spark schema, or JSON: {"stock": {"price": "float64"}}'
+        if isinstance(type_, str):
+            hint = 'a record type is JSON, {"stock": {"price": "float64"}}; StructType.fromDDL(...) makes a schema'
+        raise PbioError("PBIO_BAD_OPTION", f"not a type of events: {str(type_)[:80]!r}", hint=hint)
+    spelling = type_ if is_spelling(type_) else spark_json_to_arrow(cast("SparkSchema", type_).jsonValue())
+    return type_to_format(cast("RecordType", spelling), name="event", nulls=nulls)
+
+
+def is_event_type(value: object) -> bool:
+    """Whether a value is of a kind that `event_format` takes."""
+    return is_spelling(value) or (hasattr(value, "jsonValue") and not isinstance(value, type))
 
 
 def is_format_of(type_: AnyType, stored: Format, *, is_of_first_release: bool) -> bool:
@@ -98,7 +82,7 @@ def is_format_of(type_: AnyType, stored: Format, *, is_of_first_release: bool) -
     Releases differ in the hidden fields that they give a schema (0.1.0 has none for nulls) and in stored names; up to
     0.9.0 they take no notes from its metadata.
     """
-    made = type_to_format(type_, nulls_in(stored.record) if is_of_first_release else "mask")
+    made = event_format(type_, nulls_in(stored.record) if is_of_first_release else "mask")
     if isinstance(type_, Format | Record | Mapping | str) or is_python_type(type_):
         return (made.record, made.machine, made.transforms) == (stored.record, stored.machine, stored.transforms)
     is_noted = all(

@@ -7,13 +7,15 @@ True
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, TypeAlias
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, TypeAlias, TypeGuard
 
 import numpy as np
 
-from ecode.types import Record
+from ecode.types import Record, references
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.format import Format
@@ -29,6 +31,11 @@ RecordType: TypeAlias = "Format | Record | pa.Schema | Mapping[str, Any] | str |
 """How records may be described; a string or a mapping is the JSON of a record type."""
 
 DEFAULT_NAME = "record"
+
+ANY_NAME = "?"
+"""Ends the name of a reader's type that also fits records of another name; see `Catalogue.find_types`."""
+
+_LABEL = re.compile(r"[^{]+@\d+|(?:[0-9a-fA-F]{2}){8,12}")
 
 
 def type_to_format(
@@ -62,6 +69,36 @@ def type_to_format(
             hint = "give the schema that it gets in Arrow: pyarrow.Schema.from_pandas(frame)"
         raise PbioError("PBIO_BAD_TYPE", f"{str(type_)[:80]!r} is not a type of records", hint=hint)
     return record_to_format(type_, machine)
+
+
+def type_to_reader_type(type_: RecordType) -> Record:
+    """The record type for a reader. The name of a class is not chosen to match a sender's, so it need not agree.
+
+    >>> type_to_reader_type(np.dtype([("n", "i4")])).name, type_to_reader_type({"load": {"n": "int32"}}).name
+    ('record?', 'load')
+    """
+    if isinstance(type_, Record):
+        return type_
+    record = type_to_format(type_).record
+    return with_name(record, record.name + ANY_NAME) if is_python_type(type_) or _is_schema(type_) else record
+
+
+def with_name(record: Record, name: str) -> Record:
+    """A record type under another name; unchanged if it refers to itself, or has a structure of that name."""
+    top, *inner = record.structs
+    used = {target for struct in record.structs for field in struct.fields for target in references(field.type)}
+    return record if not used.isdisjoint((top.name, name)) else Record((replace(top, name=name), *inner))
+
+
+def is_spelling(value: object) -> bool:
+    """Whether a value is of a kind that `type_to_format` takes."""
+    is_json = isinstance(value, Mapping) or (isinstance(value, str) and value.lstrip().startswith("{"))
+    return is_json or isinstance(value, Format | Record) or is_python_type(value) or _is_schema(value)
+
+
+def is_label(value: object) -> TypeGuard[str]:
+    """Whether a value is `name@version` or a format ID, which mean a type only where formats are known."""
+    return isinstance(value, str) and _LABEL.fullmatch(value) is not None
 
 
 def is_nameless(type_: RecordType) -> bool:

@@ -17,7 +17,6 @@ import os
 from collections.abc import Iterable, Mapping
 from typing import Any, TypeAlias
 
-import numpy as np
 import pyarrow as pa
 from cachetools import FIFOCache
 
@@ -26,7 +25,7 @@ from morph.units import NO_UNITS
 from pbio_spark.columns import RowWriter, with_row
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.python_types import is_python_type
+from pbio_spark.formats.spellings import RecordType, is_label, is_spelling, type_to_format, type_to_reader_type
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.kafka.settings import NO_SETTINGS
 from pbio_spark.kafka.stores import format_of_record, to_store
@@ -34,7 +33,7 @@ from pbio_spark.keywords import suggesting_class
 from pbio_spark.quantities import Duration
 from pbio_spark.reading.batches import MODE_HINT
 from pbio_spark.reading.binary import ValueReader
-from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.reading.catalogue import Catalogue, resolve_label
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.request import ReadRequest
 from pbio_spark.values.objects import as_mapping
@@ -45,9 +44,6 @@ from pbio_spark.wire.container import legible_id
 
 AnyStore: TypeAlias = "FormatStore | str | os.PathLike[str]"
 """A store, or the address of one: a folder, or `kafka://host:port/topic`."""
-
-RecordType: TypeAlias = "Format | Record | type | np.dtype[Any]"
-"""A format, or what `Format.of` takes."""
 
 MOST_FORMATS = 1000
 """How many compiled formats a deserialiser caches."""
@@ -63,7 +59,7 @@ class PbioSerializer:
         format: of the records.
 
     Args:
-        type: the format, or a record type or a dataclass, which gets this machine's layout.
+        type: the format; a type in any spelling, which gets this machine's layout; or `name@version` in the store.
         store: where readers find the format.
         beside: more formats for the store; the `history` of the format is stored anyway.
         settings: of the client, for a store in Kafka, as Spark names them without `kafka.`.
@@ -79,8 +75,9 @@ class PbioSerializer:
         beside: Iterable[Format] = (),
         settings: Mapping[str, str] = NO_SETTINGS,
     ) -> None:
-        self.format = _to_format(type)
+        _check_type(type)
         formats = to_store(store, settings)
+        self.format = type_to_format(resolve_label(type, formats))
         for form in (*beside, self.format):
             formats.put(form)
         self._writer = None if _shown(self.format) is None else RowWriter(self.format)
@@ -112,7 +109,7 @@ class PbioDeserializer:
 
     Args:
         store: where formats are found.
-        type: the type that every record becomes.
+        type: the type that every record becomes, as for `PbioSerializer`.
         settings: of the client, for a store in Kafka.
         wait: seconds to wait for a format that the store lacks.
 
@@ -127,8 +124,12 @@ class PbioDeserializer:
         settings: Mapping[str, str] = NO_SETTINGS,
         wait: Duration = 0.0,
     ) -> None:
-        self._type = type if isinstance(type, Record | None) else _to_format(type).record
+        if type is not None:
+            _check_type(type)
         self._formats = to_store(store, settings, wait)
+        wanted = None if type is None else resolve_label(type, self._formats)
+        self._type = None if wanted is None else type_to_reader_type(wanted)
+        self._own_formats = [wanted] if isinstance(wanted, Format) else []
         self._known: FIFOCache[bytes, tuple[Format, Shown | None]] = FIFOCache(MOST_FORMATS)
         self._readers: FIFOCache[bytes, ValueReader] = FIFOCache(MOST_FORMATS)
         self._units = NO_UNITS
@@ -177,7 +178,7 @@ class PbioDeserializer:
     def _reader(self, form: Format, type_: Record) -> ValueReader:
         reader = self._readers.get(form.id)
         if reader is None:
-            planner = ReadPlanner(ReadRequest.of_type(type_), Catalogue(store=self._formats))
+            planner = ReadPlanner(ReadRequest.of_type(type_), Catalogue(self._own_formats, self._formats))
             plan = planner.plan(InputSummary([form], units=self._units))
             self._units = plan.selection.units
             reader = self._readers[form.id] = ValueReader(plan)
@@ -192,12 +193,11 @@ def _shown(form: Format) -> Shown | None:
         return None
 
 
-def _to_format(type_: Any) -> Format:
-    if not (isinstance(type_, Format | Record) or is_python_type(type_)):
+def _check_type(type_: object) -> None:
+    if not (is_spelling(type_) or is_label(type_)):
         raise PbioError(
             "PBIO_BAD_TYPE",
             f"{str(type_)[:80]!r} is not a type of records",
-            hint="give a Format, a dataclass, or a Record such as parse_record({'Load': {'load': 'float64'}}); "
-            "the arguments are PbioSerializer(type, store) and PbioDeserializer(store, type)",
+            hint="give a Format, a dataclass, an Arrow schema, name@version, or JSON such as {'Load': {'load': "
+            "'float64'}}; the arguments are PbioSerializer(type, store) and PbioDeserializer(store, type)",
         )
-    return type_ if isinstance(type_, Format) else Format.of(type_)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Iterable, Mapping
+from dataclasses import is_dataclass
 from datetime import datetime, timedelta
 from typing import Any
 
@@ -12,10 +13,14 @@ from ecode.suggest import did_you_mean
 from ecode.types import Record
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.python_types import is_python_type
 from pbio_spark.formats.record_json import record_to_json
+from pbio_spark.formats.spellings import RecordType, is_spelling, type_to_format, type_to_reader_type
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.options.options import Options, Scope
 from pbio_spark.options.parse import check_known, parse_options
+
+_OF_TYPES = ("readerformat", "writeformat", "transforms")
 
 
 def options_of(options: Mapping[str, Any], scope: Scope, own: Iterable[str], path: str = "") -> Options:
@@ -38,10 +43,19 @@ def options_to_strings(options: Mapping[str, Any]) -> dict[str, str]:
         if folded.setdefault(name.lower(), name) != name:
             reason = f"options {folded[name.lower()]!r} and {name!r} are one option"
             raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
-    return {name: _option_to_string(name, value) for name, value in given.items()}
+    formats: list[Format] = []
+    strings = {name: _option_to_string(name, value, formats) for name, value in given.items()}
+    if formats:
+        name = folded.get("formatbodies", "formatBodies")
+        bodies = (f"{form.id.hex()}:{form.body.hex()}" for form in dict.fromkeys(formats))
+        strings[name] = ",".join(filter(None, (strings.get(name), *bodies)))
+    return strings
 
 
-def _option_to_string(name: str, value: Any) -> str:
+def _option_to_string(name: str, value: Any, formats: list[Format]) -> str:
+    """The text of a value; `formats` receives those that it names as types by their IDs."""
+    if name.lower() in _OF_TYPES and is_spelling(value) and not isinstance(value, str | Mapping):
+        return _type_to_string(name, value, formats)
     if name.lower() in ("filter", "transform", "where", "predicate") and not isinstance(value, str):
         hint = "give its text: path.read_text()" if isinstance(value, os.PathLike) else ""
         hint = hint or ("give SQL text, such as x > 3" if name.lower() == "predicate" else "")
@@ -73,7 +87,7 @@ def _option_to_string(name: str, value: Any) -> str:
             return str(os.fspath(value))
         case Mapping() | list() | tuple():
             try:
-                return json.dumps(value, default=lambda part: _option_to_string(name, part))
+                return json.dumps(value, default=lambda part: _option_to_string(name, part, formats))
             except (TypeError, ValueError) as error:
                 raise PbioError(
                     "PBIO_BAD_OPTION",
@@ -82,3 +96,14 @@ def _option_to_string(name: str, value: Any) -> str:
                 ) from None
     reason = f"option {name!r} cannot be of type {type(value).__name__}"
     raise PbioError("PBIO_BAD_OPTION", reason, hint="give a string as described in docs/reference/options.md")
+
+
+def _type_to_string(name: str, type_: RecordType, formats: list[Format]) -> str:
+    """A type as JSON; or the ID of its format, if JSON would lose its transforms or the offsets to write."""
+    is_written = name.lower() == "writeformat"
+    if isinstance(type_, Format) or (is_written and is_python_type(type_) and not is_dataclass(type_)):
+        form = type_to_format(type_)
+        formats += (form, *form.history)
+        return form.id.hex()
+    is_named = is_written and not isinstance(type_, Record)
+    return record_to_json(type_to_format(type_).record if is_named else type_to_reader_type(type_))

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from ecode.types import Default, Record
 from pbio_spark.columns import NullValue, null_replacement
 from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.machine import MACHINES, machine_named
 from pbio_spark.formats.spellings import DEFAULT_NAME
@@ -21,7 +22,6 @@ from pbio_spark.options import values
 if TYPE_CHECKING:
     from ecode import Function
     from pbio_spark.channels import Modulator
-    from pbio_spark.formats import Format
     from pbio_spark.options.raw_files import RawFiles
     from pbio_spark.pushdown.predicates import Predicate
 
@@ -308,7 +308,16 @@ class Options:
         (),
         *DECODES,
         doc="The reader schemas: MaxMatch decides which of them, if any, each incoming format reaches through "
-        "the transforms that formats carry.",
+        "the transforms that formats carry. In JSON, a name that ends in `?` also fits records of another name.",
+    )
+    format_bodies: tuple[Format, ...] = option(
+        values.format_bodies,
+        (),
+        *DECODES,
+        Scope.WRITE,
+        Scope.TO,
+        doc="Formats that `readerFormat`, `writeFormat` and `transforms` name by their IDs, if no file or store has "
+        "them. The Python functions set it for each `Format` in these options.",
     )
     diff_threshold: float = option(
         values.count,

@@ -19,7 +19,9 @@ from zoneinfo import ZoneInfo
 from ecode.json_text import parse_json
 from ecode.suggest import did_you_mean
 from ecode.types import Default, Record
+from pbio_spark.formats import Format
 from pbio_spark.formats.body.lookup3 import id_length
+from pbio_spark.formats.history import with_histories
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.formats.transform_text import TransformText, json_to_transform
 from pbio_spark.quantities import parse_duration, parse_size
@@ -336,6 +338,15 @@ def reader_formats(value: str) -> tuple[str | Record, ...]:
 def written_format(value: str) -> str | Record:
     """a file, `FILE#NAME`, an ID that the store or the folder knows, or a type as JSON `{"name": {"field": "type"}}`"""
     return json_to_record(value) if value.lstrip().startswith("{") else value
+
+
+def format_bodies(value: str) -> tuple[Format, ...]:
+    """`ID:BODY` for each format, both in hexadecimal, with commas between"""
+    pairs = (pair.split(":") for pair in value.split(","))
+    formats = [Format.from_body(bytes.fromhex(body), bytes.fromhex(format_id)) for format_id, body in pairs]
+    for form in formats:
+        form.verify_id()
+    return with_histories(formats)
 
 
 def ratio(value: str) -> float:

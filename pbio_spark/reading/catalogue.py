@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
+from typing import TypeVar
 
 from ecode.errors import valid_text
 from ecode.suggest import did_you_mean
@@ -21,12 +22,14 @@ from morph.units import Units
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms, versions
-from pbio_spark.formats.history import prior_ids
+from pbio_spark.formats.history import prior_ids, with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
+from pbio_spark.formats.spellings import ANY_NAME, DEFAULT_NAME, is_label, with_name
 from pbio_spark.formats.store import FormatStore
 
 LATEST, OLDEST = "latest", "oldest"
+T = TypeVar("T")
 
 SHOWN = 8
 """The most versions that an error lists."""
@@ -74,8 +77,15 @@ class Catalogue:
         return self._find(name, read, list(wanted), alike=False)[0]
 
     def find_types(self, types: Iterable[Record | str], read: Sequence[Format]) -> list[Record]:
-        """Record types, of which some are given by name. Raises what `find` raises."""
-        return [type_ if isinstance(type_, Record) else self.find(type_, read).record for type_ in types]
+        """Record types, of which some are given by name. Raises what `find` raises.
+
+        A type called `Load?` is called `Load` if a format is. Otherwise it gets the name of a format with the same
+        fields, or else the one name of the formats that are read.
+        """
+        return [
+            self._settle_name(type_, read) if isinstance(type_, Record) else self.find(type_, read).record
+            for type_ in types
+        ]
 
     def find_stored(self, types: Iterable[Record]) -> list[Format]:
         """The formats with transforms that the store has of some types, if the input describes none of that type.
@@ -110,10 +120,23 @@ class Catalogue:
                 hint="name the type by its ID or as JSON, or keep all formats in a formatStore",
             )
 
+    def _settle_name(self, record: Record, read: Iterable[Format], wanted: Iterable[Format] = ()) -> Record:
+        if not record.name.endswith(ANY_NAME):
+            return record
+        known, own = [*self.with_stored(), *wanted], record.name.removesuffix(ANY_NAME)
+        read_names = list({form.name for form in read})
+        names = [
+            *(form.name for name in (record.name, own) for form in known if form.name == name),
+            *(form.name for form in known if _seen(with_name(record, form.name)) == _seen(form.record)),
+            *(read_names if len(read_names) == 1 else ()),
+            own or DEFAULT_NAME,
+        ]
+        return with_name(record, names[0])
+
     def _find(self, name: str, read: Iterable[Format], wanted: list[Format], *, alike: bool) -> list[Format]:
         known = [*self.with_stored(), *wanted]
         if name.lstrip().startswith("{"):
-            record = json_to_record(name)
+            record = self._settle_name(json_to_record(name), read, wanted)
             seen = _seen(record)
             same = [form for form in known if _seen(form.record) == seen] if alike else []
             first_of_type = {record_to_meaning(form.record): form for form in reversed(same)}
@@ -134,6 +157,11 @@ class Catalogue:
             f"{len(matches)} record types are called {name!r}",
             hint=f"name one by its version or ID, or give it as JSON: {shown_versions(matches)}",
         )
+
+
+def resolve_label(type_: T, store: FormatStore) -> T | Format:
+    """The format that `name@version` or an ID means in a store; any other type as it is. Raises PBIO_UNKNOWN_FORMAT."""
+    return with_history(Catalogue(store=store).find(type_), store.get) if is_label(type_) else type_
 
 
 def _and_histories(formats: Iterable[Format]) -> list[Format]:

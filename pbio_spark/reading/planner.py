@@ -105,6 +105,7 @@ class ReadPlanner:
     def __init__(self, request: ReadRequest, catalogue: Catalogue | None = None) -> None:
         self.request = request
         self.catalogue = catalogue or Catalogue()
+        self._given = self.catalogue.formats  # by the reader, so a space may lack them
         self._units = NO_UNITS
         self._compiled: dict[Format | None, _Compiled] = {}
         """By the type of a channel; None stands for all other input."""
@@ -158,7 +159,7 @@ class ReadPlanner:
             if compiled is None or not _has_same_routes(compiled.whole, plan):
                 compiled = _Compiled(plan)
         elif compiled is None:  # the store of a space has every body, so nothing that comes later changes a route
-            bound = bind_request(request, Catalogue([channel], catalogue.store), [channel], channel)
+            bound = bind_request(request, Catalogue([channel, *self._given], catalogue.store), [channel], channel)
             compiled = _Compiled(with_units(self._start_plan(bound, units), [channel]))
             self._units = compiled.whole.selection.units
         else:

@@ -22,7 +22,7 @@ def test_not_a_format(odd: Any, tmp_path: Path) -> None:
         lambda: pbio.encode(odd, {"x": 1}),
         lambda: pbio.decode(odd, pbio.encode(FORM, {"x": 1})),
     ]
-    if odd is not None:
+    if odd not in (None, {}, RECORD):  # the last two are types, which `submit` takes
         calls.append(lambda: channel.submit({"x": 1}, format=odd))
     for call in calls:
         with pytest.raises(pbio.PbioError, match="expected a Format") as caught:

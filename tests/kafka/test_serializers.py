@@ -98,9 +98,7 @@ def test_what_a_deserialiser_refuses() -> None:
             PbioDeserializer(formats, wanted)(record[:-1], Context())
 
 
-@pytest.mark.parametrize(
-    "wanted", ["Load", {"Load": {"load": "float64"}}, 7, ""], ids=["name", "json", "number", "empty"]
-)
+@pytest.mark.parametrize("wanted", ["Load", 7, ""], ids=["name", "number", "empty"])
 def test_a_wrong_type_is_refused_when_it_is_given(wanted: Any) -> None:
     formats = MemoryStore()
     for make_one in (lambda: PbioDeserializer(formats, wanted), lambda: PbioSerializer(wanted, formats)):

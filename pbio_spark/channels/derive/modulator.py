@@ -11,7 +11,7 @@ from ecode.suggest import did_you_mean
 from pbio_spark.channels.commits.checked import check_word, is_text
 from pbio_spark.channels.commits.derivation import MOST_TRAPS, NO_BLOCK, Derivation, ParameterBlock, When
 from pbio_spark.channels.derive.source import declared
-from pbio_spark.channels.types import AnyType, type_to_format
+from pbio_spark.channels.types import AnyType, event_format
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.keywords import suggesting_class, unknown_argument
@@ -72,7 +72,7 @@ class Modulator:
         return not keeps and (self.frozen or not self.parameters)
 
     def output_format(self, parent: Format) -> Format:
-        """The format of the channel's events. Raises PBIO_BAD_OPTION, and what `type_to_format` raises."""
+        """The format of the channel's events. Raises PBIO_BAD_OPTION, and what `event_format` raises."""
         if self.transform is not None and self.type is None:
             raise PbioError(
                 "PBIO_BAD_OPTION",
@@ -85,7 +85,7 @@ class Modulator:
                 "transform= and type= need each other: without a transform events stay as they are",
                 hint="leave type= out, or make the events of that type with transform=",
             )
-        return parent if self.type is None else type_to_format(self.type)
+        return parent if self.type is None else event_format(self.type)
 
     def to_derivation(
         self,

@@ -11,6 +11,7 @@ import pyarrow as pa
 
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.named import AnyChannel
+from pbio_spark.channels.types import event_format, is_event_type
 from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
@@ -60,7 +61,8 @@ class Submission:
         channel: a channel or its name; with `columns.channel`, for events that name none.
         events: rows (mappings, or instances of Python types) or a table (of Arrow, pandas, numpy, or anything with
             `__arrow_c_stream__`); there may be more columns than the channel's type has fields.
-        format: the format to write them in. By default the channel's own, or one made from the columns if these differ
+        format: the format to write them in, or their type.
+            By default the channel's own, or one made from the columns if these differ
             from the channel's.
         producer: the name of their producer.
         sequence: the number of the first event among its producer's for this channel; the others follow. Events whose
@@ -79,6 +81,8 @@ class Submission:
 
     def __post_init__(self) -> None:
         """A stream is read here, since publishing may take several attempts."""
+        if self.format is not None and is_event_type(self.format):
+            object.__setattr__(self, "format", event_format(self.format))
         object.__setattr__(self, "events", as_rows(self.events, lambda: self.format))
 
 

@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, NamedTuple, TypeAlias
 
+from ecode.types import Record
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
@@ -19,13 +20,15 @@ from pbio_spark.channels.subscribe.delivered import Event
 from pbio_spark.channels.subscribe.options import SubscriptionOptions, check_handlers
 from pbio_spark.channels.subscribe.plan import SubscriberPlanner
 from pbio_spark.channels.subscribe.refusals import CodeRefusals
+from pbio_spark.channels.types import event_format
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.reading.catalogue import resolve_label
 
 Handler: TypeAlias = "Callable[[Event], object]"
 Handlers: TypeAlias = "Handler | Mapping[Any, Handler | None]"
-"""A handler, or one for each `Record` or `Format`, and under None one for the rest; None only asks for the type."""
+"""A handler, or one for each type in any spelling, and under None one for the rest; None only asks for the type."""
 
 Demodulator: TypeAlias = "Callable[[Event], Any]"
 """Turns an event of the modulator into what the handler gets; None for nothing."""
@@ -75,9 +78,11 @@ class Consumer:
         by_type = handlers if isinstance(handlers, Mapping) else {} if handlers is None else {None: handlers}
         check_handlers(by_type)
         types = [type_ for type_ in by_type if type_ is not None]
-        records = [type_.record if isinstance(type_, Format) else type_ for type_ in types]
+        wanted = [
+            type_ if isinstance(type_, Record) else event_format(resolve_label(type_, formats)) for type_ in types
+        ]
         self._is_typed = bool(types)
-        self.planner = SubscriberPlanner(info, formats, records, options, takes_rest=None in by_type)
+        self.planner = SubscriberPlanner(info, formats, wanted, options, takes_rest=None in by_type)
         named = zip([*self.planner.types, None], [*(types or [None]), None], strict=True)
         self.handlers = {name: handler for name, type_ in named if (handler := by_type.get(type_)) is not None}
 

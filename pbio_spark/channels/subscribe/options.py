@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Literal, TypeAlias, TypedDict
 
-from ecode.types import Record
 from pbio_spark.channels.commits.checked import check_word
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.times import to_microseconds
+from pbio_spark.channels.types import is_event_type
 from pbio_spark.errors import PbioError
-from pbio_spark.formats import Format
+from pbio_spark.formats.spellings import is_label
 from pbio_spark.quantities import Duration, Size, parse_duration
 
 Start: TypeAlias = "str | Position | datetime"
@@ -69,10 +69,10 @@ def checked_start(start: Start) -> Literal["earliest", "latest"] | Position | in
 
 
 def check_handlers(by_type: Mapping[Any, Any]) -> None:
-    """Raise PBIO_BAD_OPTION unless handlers are functions keyed by record types, formats, or None."""
+    """Raise PBIO_BAD_OPTION unless handlers are functions keyed by types in any spelling, or None."""
     hint = "give a function of an event, or functions by type: {record: handler, None: handler of the rest}"
     for type_, handler in by_type.items():
-        if not isinstance(type_, Record | Format | None):
+        if not (type_ is None or is_event_type(type_) or is_label(type_)):
             reason = f"the key of a handler, {repr(type_)[:80]}, is not a record type"
             raise PbioError("PBIO_BAD_OPTION", reason, hint=hint)
         if handler is not None and not callable(handler):

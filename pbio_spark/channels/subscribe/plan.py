@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -20,6 +20,7 @@ from pbio_spark.channels.types import channel_format, stored_format
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.column_paths import converter_to_unfilled
@@ -49,7 +50,7 @@ class SubscriberPlanner:
         self,
         channel: ChannelInfo,
         formats: FormatStore,
-        records: Iterable[Record],
+        wanted: Sequence[Record | Format],
         options: SubscriptionOptions,
         *,
         takes_rest: bool,
@@ -57,10 +58,12 @@ class SubscriberPlanner:
         """Raises PBIO_UNFILLED, PBIO_REJECTED, PBIO_BAD_OPTION and PBIO_BAD_PROGRAM for what no event can satisfy.
 
         Args:
-            takes_rest: whether events that reach none of `records` are delivered in their own type.
+            wanted: the subscriber's types; a format brings its transforms along.
+            takes_rest: whether events that reach none of `wanted` are delivered in their own type.
         """
         self.channel = channel
-        self.types = dict(records_to_targets(records))
+        self.types = dict(records_to_targets(type_.record if isinstance(type_, Format) else type_ for type_ in wanted))
+        self._own_formats = [type_ for type_ in wanted if isinstance(type_, Format) and carries_transforms(type_)]
         self._formats, self._options = formats, options
         self._takes_rest = takes_rest and bool(self.types)
         self._plans: dict[str, tuple[ReadPlan, str | None] | None] = {}
@@ -98,7 +101,7 @@ class SubscriberPlanner:
     def _find_plan(self, form: Format) -> tuple[ReadPlan, str | None] | None:
         own = channel_format(self.channel, self._formats)
         any_type = ReadRequest(reader_types=tuple(self.types.values()))
-        route = ReadPlanner(any_type, Catalogue(store=self._formats)).resolve(form, own)
+        route = ReadPlanner(any_type, Catalogue(self._own_formats, self._formats)).resolve(form, own)
         if isinstance(route, Rejection):
             if self._takes_rest:
                 return self._new_planner(form.record, is_wanted=False).plan(InputSummary([form])), None
@@ -126,11 +129,11 @@ class SubscriberPlanner:
         request = ReadRequest(Selection(columns, metadata_column=PLACE.name), errors=ErrorPolicy(self._options.mode))
         if is_wanted:
             request = replace(request, reader_types=(record,), filter=self._options.filter)
-        return ReadPlanner(request, Catalogue(store=self._formats))
+        return ReadPlanner(request, Catalogue(self._own_formats, self._formats))
 
     def _unfilled(self, type_: Record, own: Format, form: Format) -> frozenset[str] | Rejection:
         """The fields of a type that events of a format leave null; or why they do not reach the type."""
-        planner = ReadPlanner(ReadRequest.of_type(type_, on_reject="drop"), Catalogue(store=self._formats))
+        planner = ReadPlanner(ReadRequest.of_type(type_, on_reject="drop"), Catalogue(self._own_formats, self._formats))
         converter = planner.plan(InputSummary([form], channel=own)).converters[form.id]
         return converter if isinstance(converter, Rejection) else converter_to_unfilled(converter)
 

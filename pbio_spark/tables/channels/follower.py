@@ -84,7 +84,7 @@ class ChannelFollower(Follower):
     def _start_planning(self, log: ChannelLog, offset: Mapping[str, Any]) -> ChannelTasks:
         """The planner, for the reader types that an offset has fixed, or else for those of today."""
         formats = [channel_format(info, log.space.formats) for info in log.infos.values()] if self._types.names else []
-        catalogue = Catalogue(formats, log.space.formats)
+        catalogue = Catalogue((*self._options.format_bodies, *formats), log.space.formats)
         fixed = self._types.fix(_stored_types(offset), catalogue, lambda: self._types.look_up(catalogue, formats))
         self._fixed = {name: form.id.hex() for name, form in fixed.items()}
         return ChannelTasks(log, self._options, replace(self._request, reader_types=self._types.with_fixed(fixed)))

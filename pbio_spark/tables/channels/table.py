@@ -57,7 +57,8 @@ class ChannelTable:
                 hint="give the columns with .schema(...) or readerFormat; "
                 + channels_hint([info.name for info in space.channels()]),
             )
-        self._types = replace(self._types, inferred=self._types.look_up(Catalogue(formats, space.formats), formats))
+        catalogue = Catalogue((*options.format_bodies, *formats), space.formats)
+        self._types = replace(self._types, inferred=self._types.look_up(catalogue, formats))
         return with_special_columns(infer_schema(formats, options), options, EVENT_TYPE)
 
     def scan(

@@ -75,7 +75,7 @@ class ChannelTasks:
     def __init__(self, log: ChannelLog, options: Options, request: ReadRequest) -> None:
         """Raises what `ReadPlanner.plan` raises."""
         self._log, self._options = log, options
-        self._planner = ReadPlanner(request, Catalogue(store=log.space.formats))
+        self._planner = ReadPlanner(request, Catalogue(options.format_bodies, log.space.formats))
         self._footers = Footers(log.space.folder, logging.INFO)
         self._announced: set[str] = set()
         self.plans: dict[str, ReadPlan] = {}

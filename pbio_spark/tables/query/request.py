@@ -69,8 +69,8 @@ def options_to_request(
 
 
 def options_to_catalogue(options: Options, formats: Iterable[Format] = ()) -> Catalogue:
-    """A catalogue of some formats, with those of `cHeader` and `formatStore`. Raises what `open_store` raises."""
-    return Catalogue(formats, store_of(options), declared_formats(options))
+    """A catalogue of some formats, with those that the options give. Raises what `open_store` raises."""
+    return Catalogue((*options.format_bodies, *formats), store_of(options), declared_formats(options))
 
 
 def store_of(options: Options) -> FormatStore | None:

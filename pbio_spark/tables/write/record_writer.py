@@ -44,7 +44,7 @@ _FIXED = frozenset({bool, int, float, str, bytes, type(None)})
 
 
 _DECIDED_BY_A_FORMAT = ("machine", "byte_order", "pointer_size", "nulls", "format_name", "transforms", "write_format")
-_OF_ONE_FILE = (*_DECIDED_BY_A_FORMAT, "null_value", "compression", "format_store", "kafka", "storage")
+_OF_ONE_FILE = (*_DECIDED_BY_A_FORMAT, "null_value", "compression", "format_store", "format_bodies", "kafka", "storage")
 
 
 def open_writer(

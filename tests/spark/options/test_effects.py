@@ -130,6 +130,13 @@ READS = {
 """By option: its value, the path, other options, and the outcome."""
 
 
+@sees("formatBodies")
+def test_an_id_may_name_a_format_that_only_an_option_describes(tmp_path):
+    save(tmp_path / "a.ffs", (WIDE, {"n": 1, "m": 2}))
+    bodies = f"{N.id.hex()}:{N.body.hex()}"
+    assert list(pb.read(tmp_path, readerFormat=N.id.hex(), formatBodies=bodies)) == [{"n": 1}]
+
+
 @sees("basePath")
 def test_the_base_path(tmp_path):
     assert outcome(save(tmp_path / "day=3/a", 1), basePath=tmp_path) == {"n": [1], "day": [3]}

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from ecode.environment import Mode
 from ecode.errors import ParameterError
@@ -12,6 +12,18 @@ from ecode.types import Basic, Record
 
 if TYPE_CHECKING:
     from ecode.program import Program
+
+
+class InputField(NamedTuple):
+    """A field outside arrays in the input of a program, which has this number in its row."""
+
+    program: int
+    path: tuple[str, ...]
+
+
+Absences: TypeAlias = Mapping[tuple[str, ...], InputField | None]
+"""Fields outside arrays in a program's output that the next program finds absent: where a field of this program's input
+or of an earlier one's is absent, or with None always."""
 
 
 def check_shared(programs: Sequence[Program]) -> None:

@@ -124,6 +124,15 @@ class Program:
 
         return Slices(self.checked)
 
+    def writing(self, names: Iterable[str]) -> Program:
+        """A transform without the statements that no outermost field of these names needs. It pickles whole."""
+        part = object.__new__(Program)
+        part._made_from, part.source, part.params = self._made_from, self.source, self.params
+        part.limits, part.type_names = self.limits, self.type_names
+        part.checked = self.slices.sliced(names)
+        part.typed = lowered(part.checked)
+        return part
+
     @cached_property
     def _interpreter(self) -> Interpreter:
         return Interpreter(self.typed, self.limits)

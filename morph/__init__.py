@@ -15,7 +15,7 @@ From the smallest question to the largest:
     policy      thresholds, weights, limits; those of the paper and of FFS
     matcher     MaxMatch: the best pair of two sets of record types
     transforms  E-code between formats, as a graph
-    effects     what transforms do to each field; from `assignments` and `linear`
+    effects     what transforms do to each field; from `assignments`, `pointees` and `linear`
     shortform   a complete transform from what changes
     grafts      a record type with fields of another
     in_place    numbers in place of pointers to them, for programs

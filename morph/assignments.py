@@ -7,7 +7,6 @@ under no conditions but that its source is present, and after no `return`.
 from __future__ import annotations
 
 import math
-from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import TypeAlias
@@ -53,10 +52,12 @@ from ecode.typed import (
     Unset,
     Variable,
     pointed_variables,
+    root,
     walk,
 )
 from ecode.types import STRING, Array, Basic, Kind, Pointer
 from morph.linear import Operation, Operations
+from morph.pointees import Pointing, without_pointees
 from morph.units import Path
 
 _Key: TypeAlias = tuple[str | Variable, ...]
@@ -89,6 +90,7 @@ class Write:
 def program_to_writes(checked: TypedProgram) -> list[Write]:
     """All writes of a program whose nulls and jumps are not lowered."""
     program = fold_constants(checked)
+    program = replace(program, body=without_pointees(program.body))
     has_jumps = any(isinstance(node, Goto) for node in walk(program.body))
     return list(_Writes(program).of_statement(program.body, _Scope(is_certain=not has_jumps)))
 
@@ -101,7 +103,7 @@ class _Scope:
         is_certain: whether it runs whenever the conditions below hold.
         present, absent: the places of the input that conditions around it have tested.
         loops: the variables that count from zero around it, and their bounds.
-        sizes: the counts of the output that have been set, by their only assignment.
+        sizes: the counts of the output that have been set, and are never set to anything else.
     """
 
     is_certain: bool
@@ -118,26 +120,33 @@ class _Writes:
     def __init__(self, program: TypedProgram) -> None:
         self._structs = program.structs
         self._pointed = pointed_variables(program.body)
-        values = (node for node in walk(program.body) if not isinstance(node, Unset))
-        self._times = Counter(next(written_paths(node, program.structs), None) for node in values)
+        self._values: dict[Path, set[object]] = {}
+        """What is assigned to each field; assignments of the same field of the input to the same place count once."""
+        for node in walk(program.body):
+            if not isinstance(node, Unset) and (path := next(written_paths(node, program.structs), None)) is not None:
+                self._values.setdefault(path, set()).add(_copied_keys(node) or id(node))
 
-    def of_statement(self, statement: Statement, scope: _Scope, before: Statement | None = None) -> Iterator[Write]:
+    def of_statement(
+        self, statement: Statement | Pointing, scope: _Scope, before: Statement | None = None
+    ) -> Iterator[Write]:
         match statement:
             case Block():
                 for earlier, part in zip((None, *statement.statements), statement.statements, strict=False):
                     yield from self.of_statement(part, scope, earlier)
                 return
-            case If() if (test := _presence(statement.condition)) is not None:
+            case If() if (test := self._presence(statement.condition)) is not None:
                 key, is_present = test
                 for branch, holds in ((statement.then, is_present), (statement.otherwise, not is_present)):
                     known = replace(scope, present=(*scope.present, key)) if holds else replace(scope, absent=key)
                     yield from () if branch is None else self.of_statement(branch, known.inner())
             case Loop() if (counter := self._counter(before, statement, scope)) is not None:
                 yield from self.of_statement(statement.body, replace(scope, loops={**scope.loops, **counter}).inner())
-            case Evaluate(expression=Assign() | CopyRecord() | Unset() as node) if (
-                _key(node.place, Mode.OUT) is not None
+            case Evaluate(expression=Assign() | CompoundAssign() | CopyRecord() | Unset() as node) if _is_output(
+                node.place
             ):
                 yield from self._of_assignment(node, scope)
+            case Pointing(place=place) if scope.is_certain and scope.absent is None:
+                yield from (Write(field_path(place), null_with=_names(key)) for key in scope.present)
             case _:
                 yield from self._doubtful(statement)
         if any(isinstance(node, Return) for node in walk(statement)):
@@ -149,7 +158,7 @@ class _Writes:
 
     def _of_node(self, node: Typed) -> Iterator[Write]:
         """The writes of a node itself, wherever it stands."""
-        paths = list(written_paths(node, self._structs))
+        paths = [field_path(node.place)] if isinstance(node, Pointing) else list(written_paths(node, self._structs))
         if not paths:
             return
         place, operations = _assigned(_without_check(node)) or (None, ())
@@ -158,30 +167,69 @@ class _Writes:
         for path in paths[1:]:
             yield Write(path, is_resize=path[-1] in resized, marks=None if path[-1] in resized else paths[0])
 
-    def _of_assignment(self, node: Assign | CopyRecord | Unset, scope: _Scope) -> Iterator[Write]:
-        key = _key(node.place, Mode.OUT)
-        assert key is not None
-        is_null = isinstance(node, Unset) or (isinstance(node, Assign) and _is_null(node.value))
-        if is_null and scope.absent is not None and _indexes(key) == _indexes(scope.absent):
-            yield Write(field_path(node.place), null_with=_names(scope.absent))
+    def _of_assignment(self, node: Assign | CompoundAssign | CopyRecord | Unset, scope: _Scope) -> Iterator[Write]:
+        nulled = self._nulled(node)
+        key = _key(nulled or node.place, Mode.OUT)
+        if key is not None and nulled and scope.absent is not None and _indexes(key) == _indexes(scope.absent):
+            yield Write(_names(key), null_with=_names(scope.absent))
             return
         write, *others = self._doubtful(node)
         source, _ = _assigned(node) or (None, ())
         yield replace(write, is_whole=source is not None and self._is_whole(node.place, source, scope))
         yield from others
-        if isinstance(node, Assign) and node.resizes:
+        if key is not None and isinstance(node, Assign) and node.resizes:
             extent = _extent(node.value, scope)
-            is_final = sum(self._times[write.path[:depth]] for depth in range(len(write.path) + 1)) == 1
+            is_final = sum(len(self._values.get(write.path[:depth], ())) for depth in range(len(write.path) + 1)) == 1
             if extent is not None and is_final:
                 scope.sizes[key] = extent
+
+    def _nulled(self, node: Typed) -> Place | None:
+        """The place that an assignment makes null: by `unset`, by NULL, or by its mark in a hidden field."""
+        match node:
+            case Unset(place=place):
+                return place
+            case Assign(place=place, value=Constant(value=None)):
+                return place
+            case Assign(place=Element() as mark, value=Constant(value=int(number))) if number:
+                return self._marked(mark)
+            case CompoundAssign(op="|", place=Element(array=FieldOf() as bits, index=Constant(value=int(byte)))):
+                struct = self._structs[bits.struct]
+                if struct.null_bits == struct.find(bits.name) and isinstance(node.value, Constant):
+                    for masked in struct.fields:
+                        bit = masked.notes.null_bit
+                        if bit is not None and (byte, node.value.value) == (bit // 8, 1 << bit % 8):
+                            return replace(bits, name=masked.name)
+        return None
+
+    def _marked(self, mark: Element) -> Place | None:
+        """The element that a byte of a hidden array can make null."""
+        if not isinstance(mark.array, FieldOf):
+            return None
+        fields = self._structs[mark.array.struct].fields
+        name = next((array.name for array in fields if array.notes.null_items == mark.array.name), None)
+        return None if name is None else replace(mark, array=replace(mark.array, name=name))
+
+    def _presence(self, condition: Expression) -> tuple[_Key, bool] | None:
+        """The place of the input that a condition tests for null, and whether it is true if the place is present."""
+        place: Place | None = None
+        match condition:
+            case Not(value=value):
+                test = self._presence(value)
+                return test and (test[0], not test[1])
+            case Compare(op="==" | "!=", left=value, right=Constant(value=None)):
+                test = self._presence(value)
+                return test and (test[0], test[1] == (condition.op == "!="))
+            case Present(place=place) | Read(type=Pointer() | Basic(Kind.STRING), place=place):
+                is_present = True
+            case Read(place=Element() as mark):
+                place, is_present = self._marked(mark), False
+        key = None if place is None else _key(place, Mode.IN)
+        return (key, is_present) if key else None
 
     def _is_whole(self, place: Place, source: Place, scope: _Scope) -> bool:
         to, from_ = _key(place, Mode.OUT), _key(source, Mode.IN)
         if to is None or from_ is None or not scope.is_certain or scope.absent is not None:
             return False
-        followed = (node.pointer for node in walk(source) if isinstance(node, Target))
-        if not all(isinstance(read, Read) and _key(read.place, Mode.IN) in scope.present for read in followed):
-            return False  # a null pointer traps
         indexes = _indexes(to)
         if indexes != _indexes(from_) or len(indexes) != len(scope.loops) or set(indexes) != set(scope.loops):
             return False
@@ -228,6 +276,18 @@ def _key(place: Place, mode: Mode) -> _Key | None:
             return None
     above = _key(outer, mode)
     return None if above is None else above + step
+
+
+def _is_output(place: Place) -> bool:
+    return isinstance(base := root(place), Parameter) and base.param.mode is Mode.OUT
+
+
+def _copied_keys(node: Typed) -> tuple[_Key, _Key] | None:
+    """Of an assignment that only copies, the keys of its place and of its source."""
+    if not isinstance(node, Assign) or not isinstance(value := _unwidened(node.value), Read):
+        return None
+    to, source = _key(node.place, Mode.OUT), _key(value.place, Mode.IN)
+    return (to, source) if to and source else None
 
 
 def _names(key: _Key) -> Path:
@@ -278,25 +338,6 @@ def _extent(value: Expression, scope: _Scope) -> _Extent | None:
             return number
         case Read(place=place):
             return _key(place, Mode.IN) or scope.sizes.get(_key(place, Mode.OUT) or ())
-    return None
-
-
-def _is_null(value: Expression) -> bool:
-    return isinstance(value, Constant) and value.value is None
-
-
-def _presence(condition: Expression) -> tuple[_Key, bool] | None:
-    """The place of the input that a condition tests for null, and whether it is true if the place is present."""
-    match condition:
-        case Not(value=value):
-            test = _presence(value)
-            return test and (test[0], not test[1])
-        case Compare(op="==" | "!=", left=value, right=null) if _is_null(null):
-            test = _presence(value)
-            return test and (test[0], test[1] == (condition.op == "!="))
-        case Present(place=place) | Read(type=Pointer(), place=place) | Read(type=Basic(size=0), place=place):
-            key = _key(place, Mode.IN)
-            return (key, True) if key else None
     return None
 
 

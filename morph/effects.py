@@ -161,6 +161,23 @@ def unwritten_paths(effects: Effects, record: Record) -> tuple[Path, ...]:
     return tuple(path for path in visible if path in unwritten and path[:-1] not in unwritten)
 
 
+def origins(programs: Sequence[ecode.Program]) -> dict[Path, Path]:
+    """For fields that transforms in a row take from one field of the input, that field, whose nulls they have.
+
+    These are copies, linear functions, and structures whose written parts all come from one structure in these ways.
+    """
+    effects, sources = programs_to_effects(programs), dict[Path, Path]()
+    around: dict[Path, set[Path | None]] = {}
+    for path, field_ in reversed(list(_fields(parameter_type(programs[-1], ecode.Mode.OUT)))):
+        effect, of_parts = effects[path], around.get(path, set())
+        source = effect.source if isinstance(effect, Copy | Linear) else of_parts.pop() if len(of_parts) == 1 else None
+        if source:
+            sources[path] = source
+        if not field_.notes.hidden and not isinstance(effect, Unwritten):
+            around.setdefault(path[:-1], set()).add(source and source[:-1])
+    return sources
+
+
 @lru_cache(maxsize=256)
 def _effects_in_a_row(programs: tuple[ecode.Program, ...]) -> Effects:
     if len(programs) == 1:

@@ -2,8 +2,8 @@
 
 >>> from ecode.types import FLOAT64, INT16, INT32
 >>> steps = (Operation("as", INT32), Operation("as", FLOAT64), Operation("*", FLOAT64, 1.5), Operation("-", FLOAT64, 2))
->>> factor_and_offset(steps), may_lose(steps), bounds_after(steps, 0, 10)
-((1.5, -2.0), False, (-2.0, 13.0))
+>>> factor_and_offset(steps), may_lose(steps)
+((1.5, -2.0), False)
 >>> print(narrowest((Operation("as", INT32), Operation("as", INT16), Operation("as", INT32))))
 int16
 """
@@ -13,9 +13,10 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 from fractions import Fraction
+from itertools import takewhile
 from typing import Literal, TypeAlias
 
-from ecode.semantics.arithmetic import Number, compute, convert, is_floating, limits, plain
+from ecode.semantics.arithmetic import Number, is_floating, limits, plain
 from ecode.types import Basic, Kind
 
 _DIGITS = {4: 24, 8: 53}
@@ -30,13 +31,6 @@ class Operation:
     op: Literal["as", "+", "-", "from", "*", "/"]
     type: Basic
     constant: Number = 0
-
-    @property
-    def plain(self) -> Basic:
-        """The integer or floating type in which it computes."""
-        number = plain(self.type)
-        assert number is not None
-        return number
 
 
 Operations: TypeAlias = tuple[Operation, ...]
@@ -113,25 +107,13 @@ def _exactly(step: Operation, value: int) -> int:
     return results.get(step.op, value)
 
 
-def bounds_after(operations: Operations, least: Number, most: Number) -> tuple[Number, Number] | None:
-    """The bounds of the results for all numbers between two; None if an integer may wrap around.
-
-    Rounding keeps the order of numbers, so the results of the bounds, rounded as the program rounds, are exact bounds.
-    """
-    bounds = least, most
-    for step in operations:
-        if not is_floating(step.type) and isinstance(bounds[0], int):
-            low, high = _whole_numbers(step.type)
-            if not all(low <= _exactly(step, int(bound)) <= high for bound in bounds):
-                return None
-        first, second = (_computed(step, bound) for bound in bounds)
-        bounds = min(first, second), max(first, second)
-    return bounds
-
-
-def _computed(step: Operation, value: Number) -> Number:
-    if step.op == "as":
-        return convert(value, step.plain)
-    if step.op == "from":
-        return compute("-", step.constant, value, step.plain)
-    return compute(step.op, value, step.constant, step.plain)
+def may_wrap(operations: Operations, least: int, most: int) -> bool:
+    """Whether an integer may wrap around for some whole number between two. If none does, the results keep the order of
+    the numbers or reverse it, however they are rounded."""
+    bounds = [least, most]
+    for step in takewhile(lambda step: not is_floating(step.type), operations):
+        low, high = _whole_numbers(step.type)
+        bounds = [_exactly(step, bound) for bound in bounds]
+        if min(bounds) < low or max(bounds) > high:
+            return True
+    return False

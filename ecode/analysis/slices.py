@@ -1,7 +1,7 @@
 """Which statements of a program each field of its output needs, and which fields of the input these read.
 
 The unit is a statement of the outermost block, with everything in it. A program whose statements may affect each other
-in ways that the text does not show (pointers to variables, static variables, `goto`, services) is one unit.
+in ways that the text does not show (writes through pointers, static variables, `goto`, services) is one unit.
 
     >>> import ecode
     >>> from ecode.types import INT32, Field, record
@@ -52,6 +52,7 @@ from ecode.typed import (
     Unset,
     Variable,
     is_of_input,
+    pointed_variables,
     root,
     walk,
 )
@@ -70,7 +71,7 @@ class Slices:
 
     def __init__(self, program: TypedProgram) -> None:
         self._program = program
-        is_tangled = bool(program.statics) or any(map(_tangles, walk(program.body)))
+        is_tangled = bool(program.statics) or _is_tangled(program.body)
         self._statements = [program.body] if is_tangled else flat_statements(program.body)
         self._inputs: list[frozenset[_Path]] = []
         self._of_variables: dict[Variable, _Units] = {}
@@ -92,7 +93,8 @@ class Slices:
         return any(_can_trap(node) for statement in statements for node in walk(statement))
 
     def sliced(self, names: Iterable[str]) -> TypedProgram:
-        """The program without the statements that no outermost field of these names needs."""
+        """The program without the statements that no outermost field of these names needs, and whose result does
+        not matter."""
         needed = self._needed((name,) for name in names)
         kept: list[Statement] = []
         for number, statement in enumerate(self._statements):
@@ -100,6 +102,8 @@ class Slices:
                 kept.append(statement)
             elif isinstance(statement, Declare):
                 kept.append(replace(statement, values=()))
+        if isinstance(returns := self._program.returns, Basic):
+            kept.append(Return(self._program.body.at, Constant(self._program.body.at, returns, 1)))
         return replace(self._program, body=Block(self._program.body.at, tuple(kept)))
 
     def _needed(self, paths: Iterable[_Path]) -> _Units:
@@ -160,10 +164,19 @@ def _members(units: _Units) -> Iterator[int]:
         units ^= 1 << number
 
 
-def _tangles(node: Typed) -> bool:
-    if isinstance(node, AddressOf):
-        return not is_of_input(node.place)
-    return isinstance(node, Goto) or (isinstance(node, Call) and not node.function.is_pure)
+def _is_tangled(body: Statement) -> bool:
+    pointed: set[Variable] = set()
+    for statement in flat_statements(body):
+        for node in walk(statement):
+            if isinstance(node, Goto) or (isinstance(node, Call) and not node.function.is_pure):
+                return True
+            if (isinstance(node, Target) and not is_of_input(node)) or _written_variable(node) in pointed:
+                return True
+            if isinstance(node, AddressOf) and not is_of_input(node.place) and not isinstance(root(node.place), Local):
+                return True
+        # A pointer that is only passed on leads to a value that is final, unless a later statement changes it.
+        pointed |= pointed_variables(statement)
+    return False
 
 
 def _read_place(node: Typed) -> Place | None:
@@ -209,6 +222,8 @@ def _can_trap(node: Typed) -> bool:
             is_float = isinstance(type_, Basic) and type_.kind is Kind.FLOAT
             if not (is_float or (isinstance(by, Constant) and by.value)):
                 return True
+        case Target() if is_of_input(node):
+            return False  # a null pointer of an input leads to zeros
         case Call():
             return not node.function.is_pure or not all(map(_is_number, node.arguments))
     if isinstance(node, Assign | CompoundAssign) and node.resizes:

@@ -17,7 +17,7 @@ from ecode.columns.sink import ColumnSink
 from ecode.columns.state import pack
 from ecode.environment import Mode
 from ecode.errors import NotCompilable, ParameterError
-from ecode.in_a_row import check_shared, row_names, row_statics
+from ecode.in_a_row import Absences, check_shared, row_names, row_statics
 from ecode.limits import Limits
 from ecode.native import Kernel, compile_kernel
 from ecode.native.table import TableEntry
@@ -79,6 +79,7 @@ class BatchProgram:
         morphs: int = 0,
         find: Find = exact,
         names: Sequence[str] = (),
+        absences: Sequence[Absences] = (),
     ) -> BatchProgram:
         """Compiles programs in a row. Each reads the output of the program before it, or that program's input if it has
         no output. The first one reads through the caller's binding, whose table entries `run` takes as `memory`. All
@@ -95,6 +96,7 @@ class BatchProgram:
             find: finds the field of the transforms' output that a name in the next program means.
             names: the prefix of the static variables of each program in `statics`, as in `filter.n`; a name may be
                 empty. By default the numbers of the programs, if there is more than one.
+            absences: those of the first programs.
 
         Raises:
             NotCompilable: the programs cannot be compiled in a row.
@@ -109,7 +111,7 @@ class BatchProgram:
         types = {p.name: last.typed.param_types[p.name] for p in last.params if p.mode is Mode.PARAM}
         blocks = {name: ColumnBinding(name, type_, is_block=True) for name, type_ in types.items()}
         shared = Shared([(n, p.typed) for n, p in zip(names, programs, strict=True)], blocks)
-        following = _following(programs, {made: sink} if has_output else {}, shared, morphs, find)
+        following = _following(programs, {made: sink} if has_output else {}, shared, morphs, find, absences)
         (given,) = (p.name for p in first.params if p.mode is Mode.IN)
         event = typed_to_numba(
             first.typed, {given: binding, **blocks}, Destinations(following), first.limits, shared, is_morph=morphs > 0
@@ -231,12 +233,18 @@ def _made_by(program: Program) -> str:
 
 
 def _following(
-    programs: Sequence[Program], sinks: Mapping[str, Sink], shared: Shared, morphs: int, find: Find
+    programs: Sequence[Program],
+    sinks: Mapping[str, Sink],
+    shared: Shared,
+    morphs: int,
+    find: Find,
+    absences: Sequence[Absences],
 ) -> Mapping[str, Sink]:
     """Where the first program's results go: through the other programs, to the sinks of the last."""
     for number in range(len(programs) - 1, 0, -1):
         before, program, is_morph = programs[number - 1], programs[number], number < morphs
         finds = find if number == morphs else exact
         stage = StageSink(program.typed, number, sinks, program.limits, shared, finds, is_morph=is_morph)
+        stage.absences = absences[number - 1] if number <= len(absences) else {}
         sinks = {_made_by(before): stage}
     return sinks

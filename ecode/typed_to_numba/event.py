@@ -33,15 +33,17 @@ from ecode.typed import (
     StateMachine,
     Statement,
     StringPointer,
+    Structs,
     Target,
     Typed,
     TypedProgram,
+    ValueType,
     children,
     root,
     static_path,
     walk,
 )
-from ecode.typed_to_numba.bindings import Binding, HomeSink, Sink, WrittenFields
+from ecode.typed_to_numba.bindings import Binding, HomeSink, Sink, Site, WrittenFields
 from ecode.typed_to_numba.code import Code, Literals, Parts
 from ecode.typed_to_numba.emitter import DROPPED, PASSED, Emitter
 from ecode.typed_to_numba.fills import place_fills
@@ -110,6 +112,8 @@ class Shared:
     ) -> None:
         self.frame, self.literals, self.blocks = MemoryBlock("frame"), Literals(), blocks
         self.statics = StaticsText(programs)
+        self.inputs: dict[int, tuple[Binding, Site, ValueType, Structs]] = {}
+        """By the number of a program around the text that is being written: how its input is read, and its type."""
 
 
 class ProgramWriter:
@@ -128,7 +132,7 @@ class ProgramWriter:
         self.emitter, self.frame = emitter or Emitter(), shared.frame
         stored = Stored(program.structs, self.frame, limits.output_bytes)
         self.code = Code(program, self.emitter, stored, self.frame, shared.literals, self._finish)
-        self.statics = shared.statics
+        self.statics, self._inputs = shared.statics, shared.inputs
         self.nodes = list(walk(program.body))
         self.pointed = {base_of(node.place) for node in self.nodes if isinstance(node, AddressOf)}
         self.is_morph = False
@@ -208,6 +212,8 @@ class ProgramWriter:
                 continue
             binding, type_ = self.bindings[param.name], self.program.param_types[param.name]
             site = binding.root(emitter)
+            if param.mode is Mode.IN:
+                self._inputs[emitter.program] = binding, site, type_, self.program.structs
             if not isinstance(param.type, Record):
                 variable = code.stored.scattered(emitter, type_, param.name)
                 with self._charged(binding):

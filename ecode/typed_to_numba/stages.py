@@ -13,6 +13,7 @@ from typing import TypeAlias
 
 from ecode.environment import Mode
 from ecode.errors import NotCompilable, ParameterError
+from ecode.in_a_row import Absences, InputField
 from ecode.limits import Limits
 from ecode.passes.fills import takes_once
 from ecode.semantics.arithmetic import plain
@@ -23,7 +24,7 @@ from ecode.typed_to_numba.code import Literals
 from ecode.typed_to_numba.emitter import Emitter
 from ecode.typed_to_numba.event import Destinations, ProgramWriter, Shared
 from ecode.typed_to_numba.fitting import fitted
-from ecode.types import CHAR, STRING, Array, Basic, Default, Field, Kind, Pointer, Ref, Struct
+from ecode.types import CHAR, STRING, UINT8, Array, Basic, Default, Field, Kind, Pointer, Ref, Struct
 
 MOST_ENDS = 64
 """How often the text of a program may be repeated, since the programs before it may end in several places."""
@@ -52,6 +53,7 @@ class StageSink:
 
     Attributes:
         leaves: control does not return from what it writes.
+        absences: of the earlier output.
     """
 
     leaves = True
@@ -71,6 +73,7 @@ class StageSink:
         self.find, self.is_morph = find, is_morph
         (self.input,) = (param.name for param in program.params if param.mode is Mode.IN)
         self._written = 0
+        self.absences: Absences = {}
 
     def takes_once(self, type_: ValueType, structs: Structs, array: str) -> bool:
         """Whether the next program reads each element of an array in the earlier program's output, a record of this
@@ -92,11 +95,31 @@ class StageSink:
         before, emitter.program = emitter.program, self.number
         here = self.program.param_types[self.input]
         root, own = _MadeSite(site, written.type, here), self.program.structs
-        made = _Made(source, root, written.structs, own, self.find, self.shared.literals)
+        presence = {path: field and self._presence(emitter, field) for path, field in self.absences.items()}
+        made = _Made(source, root, written.structs, own, self.find, self.shared.literals, presence)
         bindings = {self.input: made, **self.shared.blocks}
         event = ProgramWriter(self.program, bindings, Destinations(self.sinks), self.limits, self.shared, emitter)
         event.write(is_morph=self.is_morph)
         emitter.program = before
+
+    def _presence(self, emitter: Emitter, field: InputField) -> str:
+        """The condition that a field of an earlier input is present, with all fields around it."""
+        reader, site, type_, structs = self.shared.inputs[field.program]
+        conditions = []
+        for name in field.path:
+            while isinstance(type_, Pointer):
+                site, type_ = reader.target(emitter, site), type_.target
+            assert isinstance(type_, Ref)
+            inner = structs[type_.name].find(name)
+            assert inner is not None
+            site, type_ = reader.field(emitter, site, inner), inner.type
+            conditions.append(f"({reader.present(emitter, site)})")
+        return f"{emitter.temp(f'1 if {_all(*conditions)} else 0')} != 0"
+
+
+def _all(*conditions: str) -> str:
+    """The conjunction of those conditions that are not empty."""
+    return " and ".join(filter(None, conditions))
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,6 +133,8 @@ class _MadeSite:
         path: the names of the fields that lead here.
         there: the condition that no null pointer led here, "" where none can.
         extent: the number of characters, if they are a string here.
+        theirs: the names of the fields that lead to the site there.
+        shown: the condition that the value is not null, whatever lies in its place; "" where it cannot be.
     """
 
     site: Site | None
@@ -119,16 +144,29 @@ class _MadeSite:
     there: str = ""
     extent: str = ""
     default: Default = None
+    theirs: tuple[str, ...] = ()
+    shown: str = ""
 
 
 class _Made:
-    """Reads the output of the earlier program, through its reader, by the names of fields."""
+    """Reads the output of the earlier program, through its reader, by the names of fields.
+
+    Args:
+        presence: the condition that a field of that output is present, by path; None if it never is.
+    """
 
     def __init__(
-        self, reader: Reader, root: _MadeSite, structs: Structs, own: Structs, find: Find, literals: Literals
+        self,
+        reader: Reader,
+        root: _MadeSite,
+        structs: Structs,
+        own: Structs,
+        find: Find,
+        literals: Literals,
+        presence: Mapping[tuple[str, ...], str | None],
     ) -> None:
         self._reader, self._root, self._structs, self._own = reader, root, structs, own
-        self._find, self._literals = find, literals
+        self._find, self._literals, self._presence = find, literals, presence
         self.size = getattr(reader, "size", None)
 
     def root(self, emitter: Emitter) -> _MadeSite:
@@ -146,10 +184,13 @@ class _Made:
             if isinstance(dim, int):
                 return _MadeSite(None, field.type, field.type, path, default=dim)
             theirs = struct.find(dim) if dim is not None else None
-        if theirs is None:
-            return _MadeSite(None, field.type, field.type, path, default=field.notes.default)
+        their_path = (*site.theirs, field.name if theirs is None else theirs.name)
+        shown = self._presence.get(their_path, "")
+        if theirs is None or shown is None:
+            return _MadeSite(None, field.type, field.type, path, default=field.notes.default, shown=shown or "")
+        shown = _all(site.shown, shown, self._unmasked(emitter, site.site, struct, theirs))
         found = self._reader.field(emitter, site.site, theirs)
-        made = self._value(emitter, _MadeSite(found, theirs.type, field.type, path))
+        made = self._value(emitter, _MadeSite(found, theirs.type, field.type, path, theirs=their_path, shown=shown))
         if isinstance(field.type, Array):
             self._check_extents(site, made, field.type)
         elif field.type == STRING and isinstance(made.type, Array):
@@ -167,7 +208,7 @@ class _Made:
         if site.site is None or not isinstance(site.type, Array):
             return _MadeSite(None, array.element, array.element, site.path)
         found = self._reader.element(emitter, site.site, site.type, index)
-        return self._value(emitter, _MadeSite(found, site.type.element, array.element, site.path))
+        return self._value(emitter, _MadeSite(found, site.type.element, array.element, site.path, theirs=site.theirs))
 
     def elements(self, emitter: Emitter, site: _MadeSite) -> str | None:
         if site.site is None or not (isinstance(site.type, Array) and isinstance(site.wanted, Array)):
@@ -188,8 +229,9 @@ class _Made:
 
     def present(self, emitter: Emitter, site: _MadeSite) -> str:
         if site.site is None:
-            return "False" if site.default is None else "True"
-        return site.there or self._reader.present(emitter, site.site)
+            return site.shown or ("False" if site.default is None else "True")
+        there = site.there or self._reader.present(emitter, site.site)
+        return f"({site.shown} and ({there}))" if site.shown else there
 
     def number(self, emitter: Emitter, site: _MadeSite, type_: Basic) -> str:
         wanted = plain(type_)
@@ -203,6 +245,8 @@ class _Made:
             number = f"(1 if {number} != 0 else 0)"
         elif found != plain(site.type):
             number = f"as_int64(as_{found}({number}))"
+        if site.shown:
+            number = f"({number} if {site.shown} else {numbers.constant(0, found)})"
         return fitted(emitter, number, found, wanted, ".".join(("$", *site.path)))
 
     def string(self, emitter: Emitter, site: _MadeSite) -> tuple[str, str]:
@@ -217,6 +261,15 @@ class _Made:
         return address, emitter.temp(f"find_zero({address}, {site.extent} if {address} != 0 else 0)")
 
     # Inside
+
+    def _unmasked(self, emitter: Emitter, site: Site, struct: Struct, field: Field) -> str:
+        """The condition that the bit of a field does not make it null; "" if it has none."""
+        bits = struct.null_bits
+        if field.notes.null_bit is None or bits is None or not isinstance(bits.type, Array):
+            return ""
+        byte, bit = divmod(field.notes.null_bit, 8)
+        place = self._reader.element(emitter, self._reader.field(emitter, site, bits), bits.type, str(byte))
+        return f"(({self._reader.number(emitter, place, UINT8)}) & {1 << bit}) == 0"
 
     def _value(self, emitter: Emitter, made: _MadeSite) -> _MadeSite:
         """Converts a value to the type here: follows pointers to plain values, and refuses types that do not fit."""

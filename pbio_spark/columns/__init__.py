@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     from pbio_spark.columns.decode.converter import Decoder as Decoder
     from pbio_spark.columns.decode.converter import Int64s as Int64s
     from pbio_spark.columns.decode.converter import SharedPlans as SharedPlans
-    from pbio_spark.columns.decode.converter import format_to_converter as format_to_converter
     from pbio_spark.columns.decode.explain import beyond_to_text as beyond_to_text
     from pbio_spark.columns.decode.explain import explain as explain
     from pbio_spark.columns.decode.plan import Absent as Absent
@@ -63,9 +62,12 @@ if TYPE_CHECKING:
     from pbio_spark.columns.programs.converter import with_parameters as with_parameters
     from pbio_spark.columns.programs.converter import with_samples as with_samples
     from pbio_spark.columns.programs.converter import with_state as with_state
+    from pbio_spark.columns.programs.direct import split_columns as split_columns
     from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED as NOTHING_EXCLUDED
     from pbio_spark.columns.programs.excluded import BlockFilter as BlockFilter
     from pbio_spark.columns.programs.excluded import stored_predicate as stored_predicate
+    from pbio_spark.columns.programs.hops import Hop as Hop
+    from pbio_spark.columns.programs.hops import hops_before as hops_before
     from pbio_spark.columns.programs.multi_filter import decode_apart as decode_apart
     from pbio_spark.columns.programs.multi_filter import one_by_one as one_by_one
     from pbio_spark.columns.programs.multi_filter import runs_apart as runs_apart

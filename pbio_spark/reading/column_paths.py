@@ -29,7 +29,8 @@ def converter_to_unfilled(converter: AnyConverter) -> frozenset[str]:
             for column, node in zip(plan.schema, plan.nodes, strict=True)
             for path in _unfilled(node, column.name, column.type)
         )
-    return frozenset(inner.output.unfilled)
+    direct = () if inner.direct is None else converter_to_unfilled(inner.direct.converter)
+    return frozenset({*inner.output.unfilled, *direct})
 
 
 def _unfilled(node: Node, path: str, type_: pa.DataType) -> Iterator[str]:

@@ -18,8 +18,7 @@ from pbio_spark.columns import (
     Converter,
     RecordRoute,
     SharedPlans,
-    format_to_converter,
-    format_to_plan,
+    split_columns,
     stored_predicate,
 )
 from pbio_spark.errors import PbioError, path_to_text
@@ -96,10 +95,13 @@ def _with_predicate(plan: ReadPlan, formats: Iterable[Format], predicate: Predic
         if isinstance(route, Rejection) or isinstance(converter, Rejection) or route.text != converter.route:
             continue  # the best route could not be compiled
         stored[form.id] = stored_predicate(predicate, form, route, tested)
-        if isinstance(converter, Converter):
-            plans = (format_to_plan(form, route.fill(_tested_columns(spec, stage))) for stage in stages)
-            compiled = (shared.compiled(own, fused=fused) for own in plans)
-            prefilters[form.id] = tuple(map(Prefilter, stages, compiled))
+        if route.filter is None and route.transform is None:
+            splits = ((stage, split_columns(form, route, _tested_columns(spec, stage))) for stage in stages)
+            prefilters[form.id] = tuple(
+                Prefilter(stage, shared.compiled(split.plan, fused=fused))
+                for stage, split in splits
+                if not split.computed.schema
+            )
     return replace(plan, prefilters=prefilters, stored=stored)
 
 
@@ -190,8 +192,10 @@ def compile_converter(
 def _route_to_converter(
     plan: ReadPlan, form: Format, route: RecordRoute, shared: SharedPlans, *, fused: bool
 ) -> AnyConverter:
-    if route.is_direct and route.filter is None:
-        return format_to_converter(form, route.fill(plan.selection.columns), shared, target=route.target, fused=fused)
+    if route.filter is None and route.transform is None:
+        columns = split_columns(form, route, plan.selection.columns)
+        if not columns.computed.schema:
+            return Converter(form, shared.compiled(columns.plan, fused=fused), route.text, route.target)
     # Imported here: loading the compiler of programs takes longer than the rest of reading.
     from pbio_spark.columns import route_to_converter
 

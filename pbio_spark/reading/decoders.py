@@ -44,11 +44,9 @@ class Decoders:
         key = (*_key(converter), *(id(stage.compiled) for stage in stages))
         decoder = self._decoders.get(key)
         if decoder is None:
-            if isinstance(converter, Converter):
-                decoder = PrefilterDecoder(stages, converter.decoder()) if stages else converter.decoder()
-            else:
-                decoder = converter.decoder(self._plan.limits.most_bytes)
-            self._decoders[key] = decoder
+            most_bytes = self._plan.limits.most_bytes
+            decoder = converter.decoder() if isinstance(converter, Converter) else converter.decoder(most_bytes)
+            decoder = self._decoders[key] = PrefilterDecoder(stages, decoder) if stages else decoder
         return decoder
 
     def rejection(self, number: int) -> Rejection | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 import numpy as np
 import pyarrow as pa
@@ -13,6 +14,9 @@ from pbio_spark.columns import CompiledPlan, Decoded, Decoder, Int64s
 from pbio_spark.pushdown.binding import find_column
 from pbio_spark.pushdown.predicates import AllOf, Path, Predicate, all_of, conditions
 from pbio_spark.pushdown.pruning import leaves, predicate_to_mask
+
+if TYPE_CHECKING:
+    from pbio_spark.columns import FilterDecoder, ProgramDecoder
 
 REST = 8
 """For how many batches a stage is left out after one of which it refused no record."""
@@ -48,7 +52,7 @@ def _cost(type_: pa.DataType) -> int:
 class PrefilterDecoder:
     """A decoder that refuses records early. Its rows are tested again, so it may let any through."""
 
-    def __init__(self, stages: Sequence[Prefilter], inner: Decoder) -> None:
+    def __init__(self, stages: Sequence[Prefilter], inner: Decoder | FilterDecoder | ProgramDecoder) -> None:
         self._stages, self._inner = [_Stage(stage) for stage in stages], inner
 
     def decode(self, starts: Int64s, ends: Int64s) -> Decoded:
@@ -57,7 +61,10 @@ class PrefilterDecoder:
             if len(starts) and (passing := stage.find_passing(starts, ends)) is not None:
                 starts, ends, kept = starts[passing], ends[passing], passing if kept is None else kept[passing]
         decoded = self._inner.decode(starts, ends)
-        return decoded if kept is None else decoded.among(kept, count)
+        if kept is None:
+            return decoded
+        done = len(decoded.status)  # programs may leave records for the next batch
+        return decoded.among(kept[:done], count if done == len(kept) else int(kept[done]))
 
 
 class _Stage:

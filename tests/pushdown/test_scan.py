@@ -149,8 +149,9 @@ OLD = {"seq": "long", "kpa": "double", "note": "int", "same": "int"}
     ("code", "text", "wanted", "skips"),
     [
         ("old.seq = new.id;", "seq < 2", [0, 1], True),
-        ("old.seq = new.id;", "kpa = 99", [99], False),
-        ("old.seq = new.id;", "same = 99", [1], False),
+        ("old.seq = new.id;", "kpa = 99", [99], True),
+        ("old.seq = new.id;", "same = 99", [1], True),
+        ("old.seq = (char) (3 * new.id);", "seq = -127", [-127], False),
         ("old.seq = new.id; if (new.id == 90) old.seq = -1;", "seq < 0", [-1], False),
         ("old.seq = new.id; { long *p = &old.seq; *p -= 99; }", "seq < -98", [-99], False),
         ("if (new.id == 90) return; old.seq = new.id;", "seq < 1 OR seq IS NULL", [0, 0], False),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
@@ -13,8 +13,9 @@ import pyarrow as pa
 import ecode
 from ecode.types import STRING, Array, Basic, Pointer, Record, Ref, Struct, Type, item_type
 from pbio_spark.channels.commits.derivation import block_to_inputs
-from pbio_spark.columns import Encoded, RecordRoute
+from pbio_spark.columns import Encoded, Hop, RecordRoute, hops_before
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.names import Names
 from pbio_spark.reading.request import PARAMETERS
 from pbio_spark.wire import ITEM_HEAD
 from pbio_spark.wire.decode import decode
@@ -39,6 +40,11 @@ class PlainProgram:
         named = {"filter": self.route.filter, "transform": self.route.transform}
         programs = {name: program for name, program in named.items() if program is not None}
         return ecode.Row(tuple(programs.values()), tuple(programs) if len(programs) > 1 else ())
+
+    @cached_property
+    def hops(self) -> list[Hop]:
+        """What they need of the transforms before them."""
+        return hops_before(self.row.programs, self.format.record, self.route, Names())
 
     def __reduce__(self) -> tuple[object, ...]:
         return PlainProgram, (self.format, self.route, self.stage)  # the row is not pickled
@@ -74,17 +80,48 @@ class PlainProgram:
         """The result of one event: the transform's values, or an empty dict without a transform; None if the event is
         left out. Raises ecode.Trap, ecode.ParameterError and PbioError, with the state unchanged."""
         values: dict[str, Any] = decode(self.format, record, text=None)
-        for _, program in self.route.transforms:
-            values = program.run({program.params[0].name: _fitted(values, program.params[0].type)}).outputs["output"]
-        inputs = {"input": _fitted(values, self.stage.input.record), **given}
+        morphed = [values]
+        for hop in self.hops:
+            new, old = hop.program.params
+            assert isinstance(old.type, Record)
+            output = hop.program.run({new.name: _fitted(morphed[-1], new.type)}).outputs[old.name]
+            morphed.append(_with_nulls(output, old.type.structs[0], old.type))
+            for path, source in hop.absences.items():
+                is_null = source is None or _value_at(morphed[source.program], source.path) is None
+                if is_null and (around := _value_at(morphed[-1], path[:-1])) is not None:
+                    _make_null(around, path[-1])
+        inputs = {"input": _fitted(morphed[-1], self.stage.input.record), **given}
         outcome = self.row.run(inputs, statics, self.stage.work)
         if not outcome.passed:
             return None
         return {} if self.stage.output is None else outcome.output
 
 
-def _is_number(type_: Type) -> bool:
-    return isinstance(type_, Basic) and type_ != STRING
+def _value_at(values: Any, path: Sequence[str]) -> Any:
+    for name in path:
+        values = None if values is None else values.get(name)
+    return values
+
+
+def _make_null(values: dict[str, Any], name: str) -> None:
+    """An array keeps its elements, since its count stays."""
+    if not (isinstance(values[name], list) and values[name]):
+        values[name] = None
+
+
+def _with_nulls(output: dict[str, Any], struct: Struct, record: Record) -> dict[str, Any]:
+    """A program's output as decoding gives it: None for each field outside arrays whose bit is set."""
+    bits = output[struct.null_bits.name] if struct.null_bits is not None else ()
+    for field in struct.fields:
+        if field.notes.null_bit is not None and bits[field.notes.null_bit // 8] >> field.notes.null_bit % 8 & 1:
+            _make_null(output, field.name)
+        elif isinstance(field.type, Ref):
+            _with_nulls(output[field.name], record.struct(field.type.name), record)
+    return output
+
+
+def _is_in_place(type_: Type) -> bool:
+    return isinstance(type_, Basic | Ref) and type_ != STRING
 
 
 def _marks(values: Mapping[str, Any], struct: Struct) -> dict[str, list[int]]:
@@ -114,7 +151,9 @@ def _fitted(value: Any, type_: Type | Record, record: Record | None = None) -> A
             fields = struct.fields
             given = {**(value or {}), **_marks(value or {}, struct)}
             # A field that is left out is absent to the program, as a null is to kernels.
-            there = [f for f in fields if given.get(f.name) is not None or (f.name in given and not _is_number(f.type))]
+            there = [
+                f for f in fields if given.get(f.name) is not None or (f.name in given and not _is_in_place(f.type))
+            ]
             return {f.name: _fitted(given[f.name], f.type, record) for f in there}
         case Array():
             inner = item_type(type_)

@@ -16,11 +16,9 @@ from pbio_spark.columns.decode.assemble import assemble
 from pbio_spark.columns.decode.fill import EXPANDS
 from pbio_spark.columns.decode.generate import KernelText, level_to_texts
 from pbio_spark.columns.decode.plan import Deref, Level, Plan, levels_of
-from pbio_spark.columns.decode.planner import format_to_plan
 from pbio_spark.columns.decode.runner import Outputs, RoomError, Runner
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.wire import EXPANSION_LIMIT, EXPANSION_ROOM, VALUE_COST
 
 Int64s: TypeAlias = npt.NDArray[np.int64]
@@ -120,16 +118,6 @@ def compile_plan(plan: Plan, *, fused: bool) -> CompiledPlan:
 def _compiled(text: KernelText) -> tuple[KernelText, Kernel]:
     kernel = compile_kernel(text.source)
     return replace(text, source=kernel.source), kernel  # the same string: it is pickled once for all plans
-
-
-def format_to_converter(
-    form: Format, spec: ColumnSpec, shared: SharedPlans, *, target: str | None, fused: bool
-) -> Converter:
-    """Compile the direct route of a format to columns; fused kernels are also used if cached.
-
-    Raises what `format_to_plan` raises.
-    """
-    return Converter(form, shared.compiled(format_to_plan(form, spec), fused=fused), target=target)
 
 
 def _has_fused(plan: Plan) -> bool:

@@ -11,6 +11,8 @@ from contextlib import ExitStack
 from functools import singledispatchmethod
 
 from ecode.native import Lines
+from ecode.types import Kind
+from morph.linear import Operations
 from pbio_spark.columns.decode.plan import Chars, Deref, Filled, Items, Load, Scalar, Text, is_contiguous
 from pbio_spark.wire import EXPANSION_LIMIT, EXPANSION_ROOM, VALUE_COST
 
@@ -28,6 +30,22 @@ STORED_SIZE |= {f"{sign}int{bits}": bits // 8 for sign in ("", "u") for bits in 
 def stored_size(node: Scalar) -> int:
     """The bytes of one stored value."""
     return node.load.size if node.store == "bytes" else STORED_SIZE[node.store]
+
+
+def _scaled(loaded: str, operations: Operations) -> str:
+    """The expression of a kernel for a number after operations; an integer is an int64 with its bits."""
+    from ecode.typed_to_numba import numbers  # the compiler of programs takes long to load
+
+    type_ = operations[0].type
+    text = loaded if type_.kind is Kind.FLOAT else f"as_int64({loaded})"
+    for operation in operations:
+        text, type_ = numbers.converted(text, type_, operation.type), operation.type
+        constant = numbers.constant(operation.constant, type_)
+        if operation.op == "from":
+            text = numbers.combined("-", constant, text, type_)
+        elif operation.op != "as":
+            text = numbers.combined(operation.op, text, constant, type_)
+    return text
 
 
 class Filling(ABC):
@@ -89,18 +107,20 @@ class Filling(ABC):
         self.absent.line(f"zero({out}, {size})")
 
     def _store(self, node: Scalar, value: str, out: str, at: str = "at") -> None:
-        store = node.store
+        store, held = node.store, node.load.type
+        if node.operations:
+            value, held = _scaled(value, node.operations), str(node.operations[-1].type)
         if store == "bytes":
             self.body.line(f"copy({out}, {at} + {self.constant(node.load.offset)}, {node.load.size})")
         elif store == "bool":
             self.body.line(f"store_uint8({out}, 1 if {value} != 0 else 0)")
         elif store == "decimal":
             self.body.line(f"number = as_int64({value})", f"store_int64({out}, number)")
-            self.body.line(f"store_int64({out} + 8, {'0' if node.load.type[0] == 'u' else 'number >> 63'})")
+            self.body.line(f"store_int64({out} + 8, {'0' if held[0] == 'u' else 'number >> 63'})")
         elif store == "binary":
             turned = "_swapped" if sys.byteorder == "little" else ""
             self.body.line(f"store_uint64{turned}({out}, {value})")
-        elif store == node.load.type:
+        elif store == held and not node.operations:
             self.body.line(f"store_{store}({out}, {value})")
         else:
             self.body.line(f"store_{store}({out}, as_{store}({value}))")
@@ -251,7 +271,7 @@ class Filling(ABC):
         size, data = stored_size(item), self.entry(node, k, "data")
         is_transposed = node.column_major and len(node.extents) > 1
         with body.block(f"if {used} + size <= {capacity}:"):
-            if item.store in (item.load.type, "bytes") and not item.load.order and not is_transposed:
+            if item.store in (item.load.type, "bytes") and not (item.load.order or item.operations or is_transposed):
                 body.line(f"copy({data} + {size} * {used}, where, size * {size})")
             else:
                 with body.block("for j in range(size):"):
@@ -263,6 +283,8 @@ class Filling(ABC):
         """The address of element j, which counts in row-major order whatever the order in memory."""
         if isinstance(node.item, Chars) and node.item.apart:
             stride = "1"  # rows of characters begin one after the other, and their characters lie apart
+        elif isinstance(node.item, Scalar) and node.item.operations and isinstance(node.stride, int):
+            stride = str(node.stride)  # a literal lets LLVM vectorise the arithmetic
         else:
             stride = self.constant(node.stride) if isinstance(node.stride, int) else "step"
         if not node.column_major or len(node.extents) == 1:

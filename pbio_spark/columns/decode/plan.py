@@ -20,6 +20,7 @@ from typing import TypeAlias
 import pyarrow as pa
 
 from ecode.types import Basic, Kind
+from morph.linear import Operations
 from pbio_spark.columns.numbers import Conversion
 from pbio_spark.formats.format import Format
 
@@ -41,7 +42,7 @@ class Load:
 class Scalar:
     """A number of the image, and its stored form.
 
-    With `symbols` the number becomes the name of its value.
+    With `symbols` the number becomes the name of its value. `operations` are what transforms do to it first.
     """
 
     number: int
@@ -49,6 +50,7 @@ class Scalar:
     load: Load
     conversion: Conversion
     symbols: tuple[tuple[str, int], ...] = ()
+    operations: Operations = ()
 
     @property
     def store(self) -> str:

@@ -7,6 +7,7 @@ wanted type also decides how far a recursive structure is unrolled.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import count
 from math import prod
@@ -44,15 +45,19 @@ MOST_PARTS = 1 << 24
 """The limit of structures and arrays in a value."""
 
 
-def format_to_plan(format: Format, spec: ColumnSpec) -> Plan:  # noqa: A002 - the project's word for the thing
+def format_to_plan(format: Format, spec: ColumnSpec, mapped: Sequence[Mapped] | None = None) -> Plan:  # noqa: A002 - the project's word for the thing
     """The plan that turns records of a format into batches of the columns wanted.
+
+    Args:
+        mapped: the fields of the columns, if their names do not find them.
 
     Raises:
         PbioError: PBIO_INCOMPATIBLE_TYPE or PBIO_AMBIGUOUS_NAME, with the path of the column.
     """
     planner = _Planner(format, spec.presentation)
     try:
-        nodes = planner.columns(format.record.structs[0], map_columns(format.record, spec), 0)
+        mapped = map_columns(format.record, spec) if mapped is None else mapped
+        nodes = planner.columns(format.record.structs[0], tuple(mapped), 0)
         return Plan(format.base_length, spec.schema, nodes, planner.parts(Ref(format.name)))
     except PbioError as error:
         raise error.at(format=f"{format.name} ({format.id.hex()})") from None
@@ -179,8 +184,8 @@ class _Planner:
         assert isinstance(mapped.type, Basic)
         conversion = self._conversion(mapped.type, mapped)
         symbols = mapped.notes.symbols if conversion.store == "symbol" else ()
-        load = number_at(self.format, mapped.type, place.offset)
-        return Scalar(next(self.numbers), mapped.arrow, load, conversion, symbols)
+        load = number_at(self.format, mapped.operations[0].type if mapped.operations else mapped.type, place.offset)
+        return Scalar(next(self.numbers), mapped.arrow, load, conversion, symbols, mapped.operations)
 
     def _conversion(self, basic: Basic, mapped: Mapped) -> Conversion:
         conversion = field_to_conversion(basic, mapped.notes, mapped.arrow, self.choice.unsigned_long_as)

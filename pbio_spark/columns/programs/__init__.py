@@ -1,6 +1,8 @@
 """E-code between records and rows: transforms, filters, and what readers want beyond the fields of records.
 
 route         the programs that turn records of one format into rows
+direct        columns that transforms only copy or scale, straight from the stored fields
+hops          the statements of transforms that are needed, and the nulls that they pass on
 binding       E-code that reads records where they lie; `wire_record` what it emits for slots and counts
 converter     the programs of a route as one kernel
 multi_filter  several filters over the same records

@@ -1,7 +1,7 @@
 """Converters for routes that lead through E-code: record bytes -> columns, transforms and filter included, in one pass.
 
-`FilterConverter` runs a filter over the record bytes and decodes what it keeps. `ProgramConverter` runs all programs of
-a route as one kernel, from record bytes to columns. Both travel compiled, as plain converters do.
+`FilterConverter` runs a filter over the record bytes and decodes what it keeps. `ProgramConverter` runs the programs of
+a route as one kernel, from record bytes to the columns that they compute. Both travel compiled, as plain converters do.
 """
 
 from __future__ import annotations
@@ -23,16 +23,20 @@ from ecode.interpreter.convert import completed
 from ecode.native.table import TableEntry
 from ecode.outcome import Statics
 from ecode.types import Record
-from pbio_spark.columns.decode.converter import Converter, Decoded, SharedPlans, format_to_converter
+from morph.effects import programs_to_effects, unwritten_paths
+from pbio_spark.columns.decode.converter import Converter, Decoded, SharedPlans
 from pbio_spark.columns.decode.runner import Int64s
 from pbio_spark.columns.programs.binding import WireBinding
+from pbio_spark.columns.programs.direct import split_columns
 from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED, BlockFilter, program_to_excluding
+from pbio_spark.columns.programs.hops import Hop, hops_before, route_to_hops, with_presence
 from pbio_spark.columns.programs.output import ProgramOutput
 from pbio_spark.columns.programs.route import RecordRoute
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.names import Names
+from pbio_spark.values.rows import columns_to_batch
 
 FILTER, TRANSFORM = "filter", "transform"
 
@@ -50,28 +54,46 @@ def route_to_converter(
     Raises what `format_to_plan` raises, PBIO_INCOMPATIBLE_TYPE, and ecode.NotCompilable if the programs of the
     route are too much for one kernel.
     """
-    spec = route.fill(spec)
-    # A filter has a kernel of its own where the plain kernels follow, or transforms that go on from the same record.
-    is_apart = route.filter is not None and (route.is_direct or (route.filters_first and bool(route.transforms)))
-    last = ((FILTER, None if is_apart else route.filter), (TRANSFORM, route.transform))
-    steps = [*route.transforms, *((name, program) for name, program in last if program is not None)]
     try:
-        inner: Converter | ProgramConverter
-        if route.is_direct:
-            inner = format_to_converter(form, spec, shared, target=route.target, fused=fused)
+        if route.transform is None:
+            inner, is_apart = _without_own_programs(form, route, spec, shared, fused=fused), True
         else:
-            output = ProgramOutput(_output(steps[-1][1]), spec)
-            programs = _programs(form, steps, len(route.transforms), spec.aliases)
-            inner = ProgramConverter(programs, output, route.text, route.target)
-            # Columns that can never be are found here, by a batch of nothing.
-            tried = with_samples(inner, dict.fromkeys(samples_of(inner), 0.0))
-            tried.decoder().decode(np.empty(0, np.int64), np.empty(0, np.int64))
+            # A filter has a kernel of its own where transforms follow that go on from the same record.
+            is_apart = route.filters_first and bool(route.transforms)
+            own = {FILTER: None if is_apart else route.filter, TRANSFORM: route.transform}
+            output = ProgramOutput(_output(route.transform), route.fill(spec))
+            inner = _tried(ProgramConverter(_own_programs(form, route, own, spec), output, route.text, route.target))
         if route.filter is None or not is_apart:
             return inner
-        kept = _programs(form, [(FILTER, route.filter)], 0, spec.aliases, has_output=False)
-        return FilterConverter(inner, kept, route.text, route.target)
+        before = replace(route, transforms=()) if route.filters_first else route
+        filtering = _own_programs(form, before, {FILTER: route.filter}, spec)
+        return FilterConverter(inner, filtering, route.text, route.target)
     except ecode.ParameterError as error:
         raise PbioError("PBIO_INCOMPATIBLE_TYPE", error.message, format=form.name, hint=error.hint or None) from error
+
+
+def _without_own_programs(
+    form: Format, route: RecordRoute, spec: ColumnSpec, shared: SharedPlans, *, fused: bool
+) -> Converter | ProgramConverter:
+    """The converter of the transforms of a route, which run only for columns that they compute."""
+    columns = split_columns(form, route, spec)
+    direct = Converter(form, shared.compiled(columns.plan, fused=fused), route.text, route.target)
+    if not columns.computed.schema:
+        return direct
+    assert route.reached is not None
+    hops, presence = with_presence(route_to_hops(form.record, route, columns.fields), columns.fields)
+    unwritten = unwritten_paths(programs_to_effects(route.programs), route.reached)
+    output = ProgramOutput(route.reached, columns.computed, unwritten, presence)
+    programs = _programs(form, hops, len(hops), {}, has_output=True)
+    beside = DirectColumns(direct, spec.schema) if columns.plan.schema else None
+    return _tried(ProgramConverter(programs, output, route.text, route.target, beside))
+
+
+def _tried(converter: ProgramConverter) -> ProgramConverter:
+    """Finds the columns that can never be, by a batch of nothing."""
+    sampled = with_samples(converter, dict.fromkeys(samples_of(converter), 0.0))
+    sampled.decoder().decode(np.empty(0, np.int64), np.empty(0, np.int64))
+    return converter
 
 
 def with_parameters(converter: AnyConverter, block: Mapping[str, Any]) -> AnyConverter:
@@ -139,28 +161,38 @@ def statics_of(converter: AnyConverter) -> Statics:
     return {} if isinstance(converter, Converter) else deepcopy(dict(converter.programs.initial))
 
 
+def _own_programs(
+    form: Format, route: RecordRoute, own: Mapping[str, ecode.Program | None], spec: ColumnSpec
+) -> Programs:
+    """Programs of the reader, after what they need of the transforms of a route."""
+    steps = [Hop(name, program, {}) for name, program in own.items() if program is not None]
+    hops = hops_before([step.program for step in steps], form.record, route, Names(spec.aliases))
+    return _programs(form, [*hops, *steps], len(hops), spec.aliases, has_output=TRANSFORM in own)
+
+
 def _programs(
     form: Format,
-    steps: Sequence[tuple[str, ecode.Program]],
+    steps: Sequence[Hop],
     morphs: int,
     aliases: Mapping[str, str],
     *,
-    has_output: bool = True,
+    has_output: bool,
 ) -> Programs:
     """The programs of a route, of which so many at the beginning are transforms of formats."""
-    names, called = Names(aliases), [name for name, _ in steps]
-    binding = WireBinding(form, _record(steps[0][1].params[0]), Names() if morphs else names)
+    names, called = Names(aliases), [step.name for step in steps]
+    binding = WireBinding(form, _record(steps[0].program.params[0]), Names() if morphs else names)
     is_pair = FILTER in called and TRANSFORM in called
     program = BatchProgram.in_row(
-        [step for _, step in steps],
+        [step.program for step in steps],
         binding,
         has_output=has_output,
         morphs=morphs,
         find=names.find,
         names=[name if is_pair else "" for name in called],
+        absences=[step.absences for step in steps],
     )
     is_first = not morphs and not program.initial
-    excluding = program_to_excluding(steps[0][1], form, names) if is_first else NOTHING_EXCLUDED
+    excluding = program_to_excluding(steps[0].program, form, names) if is_first else NOTHING_EXCLUDED
     return Programs(form, program, tuple(called), dict(binding.texts), excluding=excluding).with_block({})
 
 
@@ -325,6 +357,14 @@ class FilterDecoder:
 
 
 @dataclass(frozen=True, slots=True)
+class DirectColumns:
+    """The columns that need no program, and the schema in which they stand between the others."""
+
+    converter: Converter
+    schema: pa.Schema
+
+
+@dataclass(frozen=True, slots=True)
 class ProgramConverter:
     """All programs of a route as one kernel."""
 
@@ -332,6 +372,7 @@ class ProgramConverter:
     output: ProgramOutput
     route: str = "direct"
     target: str | None = None
+    direct: DirectColumns | None = None
 
     @property
     def format(self) -> Format:
@@ -339,8 +380,9 @@ class ProgramConverter:
 
     @property
     def source(self) -> str:
-        """The text of the kernel."""
-        return self.programs.program.kernel.source
+        """The text of all kernels."""
+        source = self.programs.program.kernel.source
+        return source if self.direct is None else f"{source}\n\n{self.direct.converter.source}"
 
     def decoder(self, most_bytes: int = MOST_BYTES) -> ProgramDecoder:
         return ProgramDecoder(self, most_bytes)
@@ -351,7 +393,7 @@ class ProgramConverter:
         batch, bad = self.output.to_batch(filled.column())
         status = np.zeros(filled.lengths[0], np.int32)
         if len(bad):
-            status[bad] = 1
+            status[bad] = -1
         kept = None if len(status) == len(result.passed) else np.flatnonzero(result.passed)
         return _with_rows(Decoded(batch, status), kept, self.programs, result)
 
@@ -363,13 +405,25 @@ class ProgramDecoder:
         self.converter, self._most_bytes = converter, most_bytes
         self._room: dict[str, int] = {}
         self._state = KeptState(converter.programs.initial, converter.programs.statics)
+        self._direct = None if converter.direct is None else converter.direct.converter.decoder()
 
     def decode(self, starts: Int64s, ends: Int64s) -> Decoded:
         statics = self._state.copy()
         result = self.converter.programs.run(starts, ends, self._room, self._most_bytes, statics)
         decoded = self.converter.decoded(result)
         self._state.keep(statics)
-        return decoded
+        if self._direct is None or self.converter.direct is None:
+            return decoded
+        kept = slice(len(decoded.status)) if decoded.rows is None else np.flatnonzero(decoded.rows >= 0)
+        direct = self._direct.decode(starts[kept], ends[kept])
+        decoded.status[kept] = np.where(direct.status != 0, direct.status, decoded.status[kept])
+        return replace(decoded, batch=_joined(direct.batch, decoded.batch, self.converter.direct.schema))
+
+
+def _joined(first: pa.RecordBatch, second: pa.RecordBatch, schema: pa.Schema) -> pa.RecordBatch:
+    """The columns of two batches, in the order of a schema."""
+    columns = {name: batch.column(name) for batch in (first, second) for name in batch.schema.names}
+    return columns_to_batch([columns[name] for name in schema.names], schema, first.num_rows)
 
 
 def _with_rows(decoded: Decoded, kept: Int64s | None, programs: Programs, result: BatchResult) -> Decoded:

@@ -2,7 +2,7 @@
 
 A filter's rules are those by which a program reads a record (see `binding`): names, aliases and defaults, nulls as
 zero. A block in which a value would not fit the program's type is read, so that the error is met. A predicate speaks
-of columns, so it proves something only of those that are stored fields, unchanged.
+of columns, so it proves something only of those that are stored fields, unchanged or scaled.
 """
 
 from __future__ import annotations
@@ -20,15 +20,16 @@ from ecode.analysis.bounds import Bound, program_to_bounds
 from ecode.semantics.arithmetic import limits
 from ecode.typed import FieldOf, Read, TypedProgram, static_path, walk
 from ecode.types import FLOAT32, Array, Basic, Kind, Record
-from morph.effects import Copy, parameter_type, programs_to_effects
-from morph.transforms import record_to_meaning
+from morph.effects import Copy, Effect, Linear, programs_to_effects
+from morph.linear import Operations
 from pbio_spark.columns.defaults import default_of
 from pbio_spark.columns.numbers import field_to_conversion
 from pbio_spark.columns.programs.route import RecordRoute
+from pbio_spark.columns.programs.scaling import can_scale, scaled_statistics
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec, FieldRule, Mapped, map_columns
 from pbio_spark.formats.arrow.names import Names, Path, struct_to_counts, walk_path
-from pbio_spark.pushdown.predicates import FALSE, TRUE, Condition, Predicate, all_of, rewritten
+from pbio_spark.pushdown.predicates import FALSE, TRUE, Condition, Predicate, all_of, conditions, rewritten
 from pbio_spark.pushdown.pruning import assuming
 from pbio_spark.pushdown.statistics import Statistics, bound_to_predicate, may_hold
 from pbio_spark.wire.hints.ranges import Ranges
@@ -70,6 +71,13 @@ class Seen:
 
 
 @dataclass(frozen=True, slots=True)
+class ScaledCondition(Condition):
+    """A condition on what transforms make of a stored number."""
+
+    operations: Operations = ()
+
+
+@dataclass(frozen=True, slots=True)
 class BlockFilter:
     """What the stored fields of a record must meet, if it is to become a row.
 
@@ -90,10 +98,20 @@ class BlockFilter:
             known = ranges.of(path)
             return known and Statistics(*known, with_nan and ranges.has_nan(path))
 
+        def tested(condition: Condition) -> Statistics | None:
+            known = statistics(condition.path)
+            if known is None or not isinstance(condition, ScaledCondition):
+                return known
+            return scaled_statistics(known, condition.operations)
+
         out = ~may_hold(self.bounds, partial(statistics, with_nan=False), ranges.blocks)
         for seen in self.reads if out.any() else ():
             out &= seen.fits(ranges)
-        return out | ~may_hold(self.predicate, statistics, ranges.blocks)
+        # One stored field may be tested as several columns.
+        numbered = {condition: (str(number),) for number, condition in enumerate(conditions(self.predicate))}
+        known: dict[Path, Statistics | None] = {path: tested(condition) for condition, path in numbered.items()}
+        predicate = rewritten(self.predicate, lambda condition: replace(condition, path=numbered[condition]))
+        return out | ~may_hold(predicate, known.get, ranges.blocks)
 
 
 NOTHING_EXCLUDED = BlockFilter()
@@ -123,16 +141,11 @@ def _required(seen: Seen, bound: Bound) -> Predicate:
 
 def stored_predicate(predicate: Predicate, form: Format, route: RecordRoute, spec: ColumnSpec) -> Predicate:
     """What the stored fields of a record meet, if its row meets a predicate on some columns."""
-    if route.transform is not None or (route.hops and route.filter is not None and not route.filters_first):
+    if route.transform is not None:
         return TRUE
     spec = route.fill(spec)
     columns = map_columns(route.reached.flattened() if route.hops and route.reached else form.record, spec)
-    programs = [program for _, program in route.transforms]
-    # The first transform's fields may be others than the format's.
-    is_own = bool(programs) and record_to_meaning(parameter_type(programs[0], ecode.Mode.IN)) == record_to_meaning(
-        form.record
-    )
-    effects = programs_to_effects(programs) if is_own else {}
+    effects = programs_to_effects(route.programs) if route.hops else {}
 
     def stored(condition: Condition) -> Predicate:
         nodes = _nodes(columns, condition.path)
@@ -148,11 +161,18 @@ def stored_predicate(predicate: Predicate, form: Format, route: RecordRoute, spe
         if "null" in condition.op:
             return FALSE if condition.op == "is null" and not (is_masked or route.hops) else TRUE
         path = tuple(node.field.name for node in nodes if node.field is not None)
-        effect = effects.get(path) if programs else Copy(path)
-        is_unchanged = isinstance(effect, Copy) and len({step.type for step in effect.operations}) <= 1
-        return replace(condition, path=effect.source) if isinstance(effect, Copy) and is_unchanged else TRUE
+        return _through(effects.get(path) if route.hops else Copy(path), condition)
 
     return rewritten(predicate, stored)
+
+
+def _through(effect: Effect | None, condition: Condition) -> Predicate:
+    """A condition on a field that transforms write, as one on the stored field."""
+    if isinstance(effect, Copy) and len({operation.type for operation in effect.operations}) <= 1:
+        return replace(condition, path=effect.source)
+    if isinstance(effect, Copy | Linear) and can_scale(effect.operations):
+        return ScaledCondition(effect.source, condition.op, condition.values, effect.operations)
+    return TRUE
 
 
 def _nodes(columns: Sequence[Mapped], path: Path) -> list[Mapped]:

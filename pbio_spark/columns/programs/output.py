@@ -6,7 +6,7 @@ rule; here each rule becomes an array. A field that the program never writes is 
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
 from decimal import Decimal
 from typing import Any, TypeAlias
@@ -22,6 +22,7 @@ from pbio_spark.columns.defaults import default_of
 from pbio_spark.columns.numbers import INT128, Conversion, field_to_conversion
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.mapping import ColumnSpec, FieldRule, Mapped, map_columns, refuse_type
+from pbio_spark.formats.arrow.names import Path
 from pbio_spark.formats.arrow.schema import BINARY, VOID
 from pbio_spark.values.lists import bitmap, nest, shape_lengths
 from pbio_spark.values.rows import columns_to_batch
@@ -50,12 +51,16 @@ class _Place:
         struct: the type of these.
         present: which of the values are there, whatever lies in their place; None if all.
         rows: see `Rows`.
+        path: the names of the fields that lead here.
+        top: the column of the whole output.
     """
 
     made: Column
     struct: Struct
     present: Mask
     rows: Rows
+    path: Path
+    top: Column
 
 
 class ProgramOutput:
@@ -64,6 +69,8 @@ class ProgramOutput:
     Args:
         record: the type of the output.
         spec: the columns wanted.
+        unwritten: the paths of fields that count as never written.
+        presence: by the path of a field outside arrays, an outermost pointer that is null where the field is.
 
     Attributes:
         unfilled: the paths of columns that the program never fills, known once there was a batch.
@@ -71,7 +78,14 @@ class ProgramOutput:
     Raises what `map_columns` raises.
     """
 
-    def __init__(self, record: Record, spec: ColumnSpec) -> None:
+    def __init__(
+        self,
+        record: Record,
+        spec: ColumnSpec,
+        unwritten: Collection[Path] = (),
+        presence: Mapping[Path, str] | None = None,
+    ) -> None:
+        self._unwritten, self._presence = frozenset(unwritten), dict(presence or {})
         self.record, self.schema, self.choice = record, spec.schema, spec.presentation
         self.unfilled: set[str] = set()
         flattened = record.flattened()
@@ -90,7 +104,9 @@ class ProgramOutput:
         """
         self._bad = []
         rows = column.length
-        place = _Place(column, self._structs[self.record.name], None, lambda: np.arange(rows, dtype=np.int64))
+        place = _Place(
+            column, self._structs[self.record.name], None, lambda: np.arange(rows, dtype=np.int64), (), column
+        )
         try:
             arrays = [self._column(one, place) for one in self._mapped]
         except PbioError as error:
@@ -101,7 +117,8 @@ class ProgramOutput:
     def _column(self, mapped: Mapped, place: _Place) -> pa.Array:
         """The array of a column whose field lies in the structure of a place."""
         made = None if mapped.field is None else place.made.children.get(mapped.field.name)
-        if mapped.field is None or made is None:
+        path = place.path if mapped.field is None else (*place.path, mapped.field.name)
+        if mapped.field is None or made is None or path in self._unwritten:
             value = default_of(replace(mapped, rule=FieldRule.ABSENT))
             if value is None:
                 self.unfilled.add(".".join(mapped.path))
@@ -109,7 +126,9 @@ class ProgramOutput:
         if mapped.rule is FieldRule.COUNT:
             return self._count(mapped, made, place)
         present = _both(place.present, self._unmasked(mapped.field, place))
-        return self._value(mapped, made, place if present is place.present else replace(place, present=present))
+        if path in self._presence and (there := place.top.children[self._presence[path]].present) is not None:
+            present = _both(present, there.view(np.bool_))
+        return self._value(mapped, made, replace(place, present=present, path=path))
 
     def _count(self, mapped: Mapped, made: Column, place: _Place) -> pa.Array:
         """The lengths of an array of a structure, where that is what a column asks for."""
@@ -142,7 +161,7 @@ class ProgramOutput:
             case ((FieldRule.NUMBER | FieldRule.SYMBOL), _):
                 return self._number(mapped, made.data, place)
             case ((FieldRule.ITEM | FieldRule.STRUCT), Ref(name)):
-                below = _Place(made, self._structs[name], place.present, place.rows)
+                below = replace(place, made=made, struct=self._structs[name])
                 children = [self._column(part, below) for part in mapped.parts]
                 if mapped.rule is FieldRule.ITEM:
                     return children[0]
@@ -229,9 +248,9 @@ class ProgramOutput:
 
         if mapped.rule is FieldRule.ROWS:
             lengths = np.repeat(extents[-1], sizes)
-            part = self._chars(mapped.parts[0], items, lengths, _Place(items, place.struct, None, below))
+            part = self._chars(mapped.parts[0], items, lengths, replace(place, made=items, present=None, rows=below))
         else:
-            part = self._items(mapped, array, items, _Place(items, place.struct, marks, below))
+            part = self._items(mapped, array, items, replace(place, made=items, present=marks, rows=below))
         return nest(part, shape_lengths(outer), mapped.arrow, place.present)
 
     def _list(self, mapped: Mapped, array: Array, made: Column, place: _Place) -> pa.Array:
@@ -242,7 +261,7 @@ class ProgramOutput:
             return np.repeat(place.rows(), np.diff(offsets))
 
         marks = self._unmarked(mapped, items, place)
-        part = self._items(mapped, array, items, _Place(items, place.struct, marks, below))
+        part = self._items(mapped, array, items, replace(place, made=items, present=marks, rows=below))
         buffers = [bitmap(place.present), pa.py_buffer(offsets)]
         return pa.Array.from_buffers(mapped.arrow, made.length, buffers, children=[part])
 

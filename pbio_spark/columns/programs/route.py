@@ -43,6 +43,11 @@ class RecordRoute:
     def is_direct(self) -> bool:
         return not (self.transforms or self.transform)
 
+    @property
+    def programs(self) -> tuple[ecode.Program, ...]:
+        """Those of `transforms`."""
+        return tuple(program for _, program in self.transforms)
+
     def fill(self, spec: ColumnSpec) -> ColumnSpec:
         """Add the target type's defaults and array counts."""
         return replace(spec, defaults={**self.defaults, **spec.defaults}, counts=self.counts)

@@ -40,6 +40,7 @@ from ecode.types import (
     Struct,
     Type,
 )
+from morph.linear import Operations
 from pbio_spark.errors import PbioError, step_to_text
 from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.arrow.names import Names, Path, ambiguous_name, dims_of
@@ -118,6 +119,7 @@ class Mapped:
         parts: see `FieldRule`.
         default: of a column that no field fills.
         axis: of a count: which dimension of the array.
+        operations: of a number that transforms convert or scale: from the stored type to `type`.
     """
 
     rule: FieldRule
@@ -131,6 +133,7 @@ class Mapped:
     nullable: bool = True
     default: Default = None
     axis: int = 0
+    operations: Operations = ()
 
     @property
     def name(self) -> str:

@@ -8,11 +8,13 @@ from typing import Any
 import pyarrow as pa
 import pytest
 
+import ecode
 from ecode.native import compile as native
 from ecode.types import FLOAT64, INT64, STRING, Field, record
-from pbio_spark.channels import ChannelSpace, Columns, Submission
+from pbio_spark.channels import ChannelSpace, Columns, Source, Submission
 from pbio_spark.channels.upkeep.check import problems
 from pbio_spark.errors import PbioError
+from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from tests.channels.spaces import again, everything, values
@@ -146,6 +148,23 @@ def test_a_filter_of_events_that_need_a_transform_sees_the_parents_type(space: C
     high = space.derive_channel("high", "points", filter="{ return input.x > 5; }")
     points.submit([{"z": z} for z in range(3, 8)], format=new)
     assert values(high) == [{"x": z + 1, "y": float(z)} for z in range(5, 8)]
+
+
+@pytest.mark.parametrize("test", ["1", "python()"], ids=["kernel", "interpreter"])
+def test_a_null_stays_null_through_transforms(space: ChannelSpace, test: str) -> None:
+    old = record_to_format(POINT)
+    middle = record_to_format(record("point", [Field("x", INT64), Field("c", FLOAT64)]))
+    middle = evolve(old, middle, "{ old.x = new.x; old.y = 2 * new.c + 1; }")
+    masked = columns_to_record(pa.schema([("x", pa.int64()), ("k", pa.float64())]), "point", "mask")
+    new = evolve(middle, record_to_format(masked), "{ old.x = new.x; old.c = new.k - 273; }")
+    source = Source("probe", services=[ecode.service("int python()", lambda: 1)])
+    space = ChannelSpace.open(space.root, source=source)
+    points = space.create_channel("points", old)
+    space.formats.put(middle)
+    code = f"{{ output.x = present(input.y); output.y = input.y; return {test}; }}"
+    seen = space.derive_channel("seen", "points", transform=code, type=POINT, services=["int python()"] * (test != "1"))
+    points.submit([{"x": 1, "k": 274.0}, {"x": 2, "k": None}], format=new)
+    assert values(seen) == [{"x": 1, "y": 3.0}, {"x": 0, "y": 0.0}]
 
 
 def test_parameters_compile_nothing(space: ChannelSpace, monkeypatch: pytest.MonkeyPatch) -> None:

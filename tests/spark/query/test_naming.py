@@ -104,10 +104,10 @@ def nullable(tmp_path: Path) -> Path:
 
 @pytest.mark.parametrize("source", ["sensor", json.loads(record_to_json(V1))])
 def test_how_nulls_are_written_makes_no_difference_to_what_a_transform_leads_from(nullable: Path, source: Any) -> None:
-    """A null reads as zero, and `present` tells."""
+    """A null stays null, and `present` tells."""
     said: dict[str, Any] = {"readerFormat": record_to_json(V2)}
     rows = load(nullable, **said, transforms=option(source, "sensor", UP))
-    assert [row["kelvin"] for row in rows] == [274.0, 273.0] * 2
+    assert [row["kelvin"] for row in rows] == [274.0, None] * 2
     kelvin = "if (present(from.temp)) to.kelvin = from.temp + 273.0; else to.kelvin = -1;"
     rows = load(nullable, **said, transforms=option(source, "sensor", f"{{ to.id = from.id; {kelvin} }}"))
     assert [row["kelvin"] for row in rows] == [274.0, -1.0] * 2

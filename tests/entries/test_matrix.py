@@ -41,9 +41,6 @@ DIFFERENCES = [
 ]
 """The differences that are meant: these entries do not read these inputs, for this reason."""
 
-IN_PYTHON = (entries.read_arrow, entries.read_batches)
-OF_FILES = (*IN_SPARK, *IN_PYTHON, *COMMANDS)
-
 LONG = [
     ([entries.spark_adapter, entries.spark_stream], where(lambda given: given.error), "the batch read has the error"),
     (

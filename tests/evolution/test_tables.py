@@ -212,3 +212,8 @@ def test_events_reach_the_type_of_their_channel_before_a_projection(tmp_path):
     sales.submit({"id": 2, "price": 250, "shop": "north"}, format=CENTS)
     columns = pa.schema([("price", pa.float64()), ("shop", pa.string())])
     assert read(tmp_path, channel="sales", schema=columns) == [{"price": 2.5, "shop": "north"}]
+
+
+def test_a_limit_does_not_hide_the_versions_of_later_batches(sensors):
+    batches = Query(sensors, schemaInference=True, maxFilesPerTrigger=1).batches()
+    assert batches == [[row] for row in read(sensors)]

@@ -30,7 +30,7 @@ from pbio_spark.tables.file_stream.progress import (
     version_of,
 )
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged, stat_file, stat_files
-from pbio_spark.tables.files.indexing import index_files, indexes_to_formats
+from pbio_spark.tables.files.indexing import index_heads, indexes_to_formats, sample_files
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.planning import Split, pack
 from pbio_spark.tables.files.raw import list_with_layouts
@@ -139,6 +139,10 @@ class FileStream(Follower):
     def _add_what_lasts(self, before: Progress, latest: Progress) -> Progress:
         """An offset with all that later batches need of the formats so far, also after a restart."""
         summary = self._follower.summary
+        if not before.files and self._follower.unread[0]:
+            # A limit holds files back from the first batch. Their formats may say how its records fill newer columns.
+            ahead = indexes_to_formats(index_heads(sample_files(self._list_files()), self._options))
+            summary = replace(summary, described=(*summary.described, *filter(_is_hashed, ahead)))
         self._catalogue.add((*before.bodies, *summary.described))
         fixed = self._fix_types(before) if summary.formats or before.reader_types else {}
         kept = dict.fromkeys(before.bodies)
@@ -162,11 +166,13 @@ class FileStream(Follower):
 
     def _look_up_types(self) -> dict[str, Format]:
         """What the names in `readerFormat` mean among all files, of which a limit may leave some for later batches."""
-        options = replace(self._options, ignore_corrupt_files=True, ignore_missing_files=True)
-        indexes = index_files(list_with_layouts(self._paths, options, lambda path: True), options, all_formats=False)
+        options, indexes = self._options, index_heads(self._list_files(), self._options)
         catalogue = options_to_catalogue(options, (*indexes_to_formats(indexes), *self._catalogue.formats))
         read = (*formats_with_records(indexes), *self._follower.summary.formats)
         return self._types.look_up(catalogue, [form for form in read if is_wanted(form, options)])
+
+    def _list_files(self) -> list[ListedFile]:
+        return list_with_layouts(self._paths, self._options, lambda path: True)
 
     def _formats_read(self, progress: Progress) -> list[Format]:
         known = {form.id: form for form in self._catalogue.formats}

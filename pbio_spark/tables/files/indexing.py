@@ -62,6 +62,9 @@ HEADS = 1 << 12
 REMEMBERED = 8 << 20
 """The least bytes of a file whose file index is cached on disk."""
 THREADS = 8
+
+SAMPLED = 64
+"""How many files of a folder are read for a first idea of its formats: all would slow down every append."""
 CHUNKS = BatchLimits(1 << 16, 8 << 20)
 """What a walk reads at once, in bytes."""
 
@@ -123,6 +126,20 @@ def index_files(
         file_indexes = list(pool.map(file_index, files))
     _refuse_truncated(files, file_indexes, options)
     return file_indexes
+
+
+def index_heads(files: Sequence[ListedFile], options: Options) -> list[FileIndex]:
+    """What the heads or the sidecar indexes of files say of their formats. Damaged and missing files say nothing."""
+    tolerant = Options(
+        format_store=options.format_store, kafka=options.kafka, ignore_corrupt_files=True, ignore_missing_files=True
+    )
+    return index_files(files, tolerant, all_formats=False)
+
+
+def sample_files(files: Iterable[ListedFile]) -> list[ListedFile]:
+    """At most `SAMPLED` files, evenly from the oldest to the newest."""
+    by_time = sorted(files, key=lambda file: file.modified)
+    return by_time if len(by_time) <= SAMPLED else [*by_time[:: -(-len(by_time) // (SAMPLED - 1))], by_time[-1]]
 
 
 def _refuse_truncated(files: Sequence[ListedFile], file_indexes: Sequence[FileIndex], options: Options) -> None:

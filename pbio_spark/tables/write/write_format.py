@@ -18,7 +18,13 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.options.options import Options, machine_of, name_of, nulls_of, option_name
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import AZURE, like, locate
-from pbio_spark.tables.files.indexing import index_files, indexes_to_formats, paths_to_formats
+from pbio_spark.tables.files.indexing import (
+    index_files,
+    index_heads,
+    indexes_to_formats,
+    paths_to_formats,
+    sample_files,
+)
 from pbio_spark.tables.files.listing import ListedFile, list_files
 from pbio_spark.tables.query.request import options_to_catalogue, store_of
 from pbio_spark.tables.query.schema import check_names, formats_with_records, infer_schema
@@ -27,9 +33,6 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
 _ID = re.compile(r"(?:[0-9a-fA-F]{2}){8,12}")
-
-LOOKED_AT = 64
-"""How many files of a folder are read for the name of its records: reading all would slow down every append."""
 
 
 def format_to_write(options: Options, schema: pa.Schema, target: str | None) -> Format:
@@ -73,13 +76,7 @@ def files_there(path: str, without: Collection[str] = ()) -> list[ListedFile]:
 
 def formats_of(files: Iterable[ListedFile], options: Options) -> list[Format]:
     """The formats of the records in files; of many files, only some are read."""
-    found = sorted(files, key=lambda file: file.modified)
-    chosen = found if len(found) <= LOOKED_AT else [*found[:: -(-len(found) // (LOOKED_AT - 1))], found[-1]]
-    # Existing damage does not prevent writing new files beside it.
-    bearing = Options(
-        format_store=options.format_store, kafka=options.kafka, ignore_corrupt_files=True, ignore_missing_files=True
-    )
-    return list(formats_with_records(index_files(chosen, bearing, all_formats=False)))
+    return list(formats_with_records(index_heads(sample_files(files), options)))
 
 
 def name_there(path: str, there: Iterable[Format]) -> str | None:

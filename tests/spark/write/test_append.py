@@ -17,8 +17,8 @@ from pbio_spark.options.options import Options
 from pbio_spark.spark.writer import OVERWRITES
 from pbio_spark.storage.files import opened
 from pbio_spark.storage.locations import locate
+from pbio_spark.tables.files.indexing import SAMPLED
 from pbio_spark.tables.files.listing import list_files
-from pbio_spark.tables.write.write_format import LOOKED_AT
 from pbio_spark.wire import Scanner
 from tests.spark.by_hand import save
 from tests.spark.local import load
@@ -103,7 +103,7 @@ def test_several_names_are_refused_until_one_is_said(tmp_path: Path) -> None:
 
 
 def test_of_many_files_some_tell(tmp_path: Path) -> None:
-    save(tmp_path, *(rows(n) for n in range(2 * LOOKED_AT + 1)), formatName="reading")
+    save(tmp_path, *(rows(n) for n in range(2 * SAMPLED + 1)), formatName="reading")
     save(tmp_path, rows(-1))
     assert names(tmp_path) == {"reading"}
 

@@ -178,7 +178,7 @@ class Resolver:
                     wrong |= failures
                     problems += failures.values()
                     break
-                if not (route := self._without_guesses(routes[candidate.reached])):
+                if not (route := self.graph.settle(routes[candidate.reached])):
                     continue
                 answer = self._by_route(written, candidate, route)
                 if answer.considered[0].verdict is not Verdict.ACCEPTED or not self._filled(answer):
@@ -191,24 +191,6 @@ class Resolver:
 
     def _is_final(self, answer: Resolution) -> bool:
         return bool(answer.route or self._exact({answer.incoming: ()}))
-
-    def _without_guesses(self, route: Route) -> Route:
-        """The route, making nothing of fields that earlier transforms leave unwritten, which would read as zero;
-        empty if a written transform computes with them."""
-        hops = route[:1]
-        for hop in route[1:]:
-            before, after, own = self.graph.effects(hops), self.graph.effects((*hops, hop)), self.graph.effects((hop,))
-            guessed = [
-                path
-                for path in own.keys() - {path[:-1] for path in own}
-                if (hop.is_derived or not isinstance(after[path], Unwritten))
-                and any(isinstance(effect_at(before, source), Unwritten) for source in own[path].sources)
-                and not ((field := field_at(self.graph.known(hop.target), path)) and field.notes.hidden)
-            ]
-            if guessed and not hop.is_derived:
-                return ()
-            hops += (replace(hop, upgrade=(*hop.upgrade, *((".".join(path), None) for path in sorted(guessed)))),)
-        return hops
 
     def _by_route(self, written: Resolution | Rejection, candidate: Candidate, route: Route) -> Resolution:
         """A route with derived transforms, judged by the fields that it writes."""

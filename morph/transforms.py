@@ -29,7 +29,7 @@ import ecode
 from ecode.suggest import did_you_mean
 from ecode.types import INT32, Record, Struct
 from morph.deprecated import networkx_graph
-from morph.effects import Effects, can_trap, programs_to_effects
+from morph.effects import Effects, Unwritten, can_trap, programs_to_effects, unwritten_paths
 from morph.errors import MorphError, Problem
 from morph.in_place import in_place
 from morph.policy import NOMINAL_SIZE, PAPER
@@ -63,6 +63,7 @@ class Transform:
         upgrade: for fields of the source, the expressions that fill them on the way back from the target.
         is_derived: whether it is the inverse of a written transform, whose other attributes it has.
             `TransformGraph.program` makes its own program.
+        lacking: for a derived transform, the fields of its source that earlier transforms of a route leave unwritten.
     """
 
     source: Key
@@ -71,13 +72,14 @@ class Transform:
     is_own: bool = False
     upgrade: Upgrade = ()
     is_derived: bool = False
+    lacking: tuple[Path, ...] = ()
 
     def __str__(self) -> str:
         return f"{self.source} -> {self.target}{' (derived)' * self.is_derived}"
 
     def invert(self) -> Transform:
         """The derived transform of a written one, and the other way round."""
-        return replace(self, source=self.target, target=self.source, is_derived=not self.is_derived)
+        return replace(self, source=self.target, target=self.source, is_derived=not self.is_derived, lacking=())
 
 
 Route: TypeAlias = tuple[Transform, ...]
@@ -393,7 +395,9 @@ class TransformGraph:
             new, old = self.known(transform.source), self.known(transform.target)
             try:
                 self._programs[transform] = (
-                    invert_transform(self.program(transform.invert()), new, old, dict(transform.upgrade))
+                    invert_transform(
+                        self.program(transform.invert()), new, old, dict(transform.upgrade), transform.lacking
+                    )
                     if transform.is_derived
                     else compile_transform(transform.ecode, new, old, is_own=transform.is_own)
                 )
@@ -403,6 +407,24 @@ class TransformGraph:
         if isinstance(found, MorphError):
             raise found
         return found
+
+    def settle(self, route: Route) -> Route:
+        """A route with derived transforms as it may run: they make nothing of fields that earlier ones leave unwritten,
+        which would read as zero. Empty if a written transform computes with such fields after a derived one.
+
+        Raises what `effects` raises.
+        """
+        hops = route[:1]
+        for hop in route[1:]:
+            lacking = unwritten_paths(self.effects(hops), self.known(hop.source))
+            if lacking and not hop.is_derived and any(earlier.is_derived for earlier in hops):
+                after, own = self.effects((*hops, hop)), self.effects((hop,))
+                leaves = own.keys() - {path[:-1] for path in own}
+                computed = (own[path].sources for path in leaves if not isinstance(after[path], Unwritten))
+                if any(source[: len(path)] == path for sources in computed for source in sources for path in lacking):
+                    return ()
+            hops += (replace(hop, lacking=lacking) if hop.is_derived else hop,)
+        return hops
 
     def effects(self, route: Route) -> Effects:
         """What a route does to each field of its last format, in terms of the fields of its first; nothing for an empty

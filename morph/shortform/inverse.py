@@ -27,18 +27,22 @@ from morph.effects import Computed, Copy, Effect, Effects, Linear, Unwritten, pr
 from morph.errors import MorphError
 from morph.field_map import fills_by_name
 from morph.linear import narrowest
+from morph.shortform.expressions import struct_of
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.fills import Changes, parse_fills
-from morph.shortform.writer import NO_SOURCE, Fill, ProgramDraft, Take, hidden_structs
+from morph.shortform.writer import NO_SOURCE, Fill, ProgramDraft, Take, fill_to_mentions, hidden_structs
 from morph.units import Path, field_at
 
 _NAMES = ("from", "to")
 """The two records; `new` and `old` would mislead."""
 
 
-def invert_transform(program: ecode.Program, old: Record, new: Record, upgrade: Changes) -> ecode.Program:
+def invert_transform(
+    program: ecode.Program, old: Record, new: Record, upgrade: Changes, lacking: Collection[Path] = ()
+) -> ecode.Program:
     """The program from `old` to `new` for one from `new` to `old`: `upgrade`, and the inverses of copies and of linear
-    functions into floating-point fields. Other fields stay unwritten.
+    functions into floating-point fields. Other fields stay unwritten, and so does what depends on the old fields
+    `lacking`.
 
     Raises MORPH_BAD_CHANGES, MORPH_TOO_COMPLEX; MORPH_BAD_TRANSFORM if it does not compile, or cannot copy a field that
     a reader would get by its name.
@@ -48,7 +52,7 @@ def invert_transform(program: ecode.Program, old: Record, new: Record, upgrade: 
     fills: dict[Path, Fill] = {
         path: take for path, take in takes.items() if not any(path[:n] in given for n in range(len(path)))
     }
-    fills = _add_structures(fills | given, old, new)
+    fills = _add_structures(_leave_out(lacking, fills | given, old, new), old, new)
     draft, source = draft_upgrade(old, new, fills)
     for path, gap in draft.gaps.items():
         if gap is not NO_SOURCE and fills_by_name(old, new, path):
@@ -145,6 +149,22 @@ def _to_fraction(number: float) -> Fraction:
     """The number that a constant stands for: 1.8 is 9/5, and 0.5555555555555556 is 5/9."""
     simple = Fraction(number).limit_denominator(10**6)
     return simple if math.isclose(simple, number, rel_tol=4e-16) else Fraction(repr(number))
+
+
+def _leave_out(lacking: Collection[Path], fills: Mapping[Path, Fill], old: Record, new: Record) -> dict[Path, Fill]:
+    """The fills that read none of some old fields. A structure with such a part is copied part by part."""
+    kept: dict[Path, Fill] = {}
+    waiting = list(fills.items())
+    for path, fill in waiting:  # grows while it is walked
+        sources = [mention.path for mention in fill_to_mentions(fill)]
+        if any(source[: len(absent)] == absent for source in sources for absent in lacking):
+            continue
+        if not isinstance(fill, Take) or not any(absent[: len(fill.path)] == fill.path for absent in lacking):
+            kept[path] = fill
+        elif (struct := struct_of(new, _field(new, path))) is not None:
+            parts = (((*path, field.name), (*fill.path, field.name)) for field in struct.fields)
+            waiting += [(part, Take(source)) for part, source in parts if field_at(old, source) and part not in fills]
+    return kept
 
 
 def _add_structures(fills: dict[Path, Fill], old: Record, new: Record) -> dict[Path, Fill]:

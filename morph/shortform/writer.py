@@ -13,13 +13,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import count
 from typing import TypeAlias
 
 from ecode import Program
-from ecode.types import CHAR, STRING, Array, Basic, Field, Pointer, Record, Ref, references
+from ecode.types import CHAR, STRING, Array, Basic, Field, Pointer, Record, Ref, Struct, references
 from morph.comparison.convertible import shape
 from morph.effects import Computed, effect_at, programs_to_effects
 from morph.errors import check_pairs
@@ -143,7 +143,7 @@ class ProgramDraft:
 
     def _counts_handwritten(self, target: Spot, control: Field) -> bool:
         """Whether a count is copied like any field, because only other code writes its arrays."""
-        arrays = (member for member in target.struct.fields if control.name in getattr(member.type, "dims", ()))
+        arrays = (member for member in target.struct.fields if control.name in Struct("", (member,)).controls)
         return all((*target.path, array.name) in self._handwritten for array in arrays)
 
     def _fill(self, target: Spot, fill: Fill, scope: _Scope, counts: dict[str, str]) -> list[str]:
@@ -225,7 +225,7 @@ class ProgramDraft:
         """The array whose elements fill those of a target: the first one that its expression or its fields name."""
         below = (given for path, given in self._fills.items() if path[: len(target.path)] == target.path)
         for given in (fill, *below):
-            for path in _named_paths(given):
+            for path in (mention.path for mention in fill_to_mentions(given) if not mention.is_indexed):
                 spot, conditions = self._reach(path, scope, stops_at_array=True)
                 if isinstance(spot.core, Array):
                     return spot, conditions
@@ -353,11 +353,11 @@ def _namesake(partner: Spot | None, name: str) -> Take | None:
     return Take((*partner.path, name))
 
 
-def _named_paths(fill: Fill) -> Iterator[Path]:
+def fill_to_mentions(fill: Fill) -> tuple[Mention, ...]:
+    """The fields that a fill reads."""
     if isinstance(fill, Take):
-        yield fill.path
-    elif fill is not None:
-        yield from (mention.path for mention in fill.mentions if not mention.is_indexed)
+        return (Mention(fill.path),)
+    return () if fill is None else fill.mentions
 
 
 def _means_same(source: Spot, target: Spot) -> bool:

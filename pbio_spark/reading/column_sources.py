@@ -127,7 +127,7 @@ class SourceFinder:
             return None  # its parts decide
         if (effects := self._find_effects(version)) is None:
             return None
-        effect = effect_at(effects, path)
+        effect, route = effect_at(effects, path), self._routes[version]
         is_of_channel = self._columns.channel is not None and version == self._graph.type_of(self._columns.channel)
         is_asked = _fold(path) in self._named and (own is None or is_of_channel or _ends_alike(route, chosen))
         if isinstance(effect, Computed):
@@ -172,7 +172,9 @@ class SourceFinder:
         if version not in self._effects:
             route = self._routes[version]
             try:
-                self._effects[version] = self._graph.effects(route)
+                settled = self._graph.settle(route)
+                self._routes[version] = settled or route
+                self._effects[version] = self._graph.effects(settled) if settled else None
             except MorphError as error:
                 self._effects[version] = None
                 self.problems.append(Problem(error.code, error.reason, str(route[-1])))

@@ -117,7 +117,7 @@ def test_arrays_structures_and_text(tmp_path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("old_nulls", "new_nulls"), [("mask", "mask"), ("pointer", "pointer")])
+@pytest.mark.parametrize(("old_nulls", "new_nulls"), [("mask", "mask"), ("pointer", "pointer"), ("mask", "none")])
 def test_nulls_stay_null(tmp_path, old_nulls, new_nulls) -> None:
     point = pa.struct([("x", pa.float64())])
     same = [("q", point), ("points", pa.list_(point))] * (old_nulls == new_nulls)
@@ -137,6 +137,21 @@ def test_nothing_is_computed_from_a_field_that_old_records_lack(tmp_path) -> Non
     v2 = pbio.evolve(typed(a="int"), typed(b="int", n="int"), changes={"a": "b"})
     v3 = pbio.evolve(v2, typed(b="int", n="int", sum="int"), changes={}, upgrade={"sum": "b + n"})
     assert read_as_new(tmp_path, v3, {"a": 1}) == [{"b": 1, "n": None, "sum": None}]
+    columns = pa.schema([("a", pa.int32()), ("sum", pa.int32())])
+    assert pbio.read_arrow(tmp_path, schema=columns, onUnfilled="ignore").to_pylist() == [{"a": 1, "sum": None}]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("nulls", ["mask", "pointer"])
+def test_arrays_pass_a_chain_and_added_parts_stay_null(tmp_path, nulls) -> None:
+    def version(array, *parts):
+        element = pa.field("element", pa.struct([(part, pa.int32()) for part in parts]), nullable=False)
+        return type_to_format(pa.schema([(array, pa.list_(pa.int32())), ("s", pa.list_(element))]), nulls=nulls)
+
+    v2 = pbio.evolve(version("a", "x"), version("b", "x", "y"), changes={"a": "b"})
+    v3 = pbio.evolve(v2, version("c", "x", "y"), changes={"b": "c"})
+    rows = read_as_new(tmp_path, v3, {"a": [None, 5], "s": [{"x": 1}]}, readerFormat=v3.id.hex())
+    assert rows == [{"c": [None, 5], "s": [{"x": 1, "y": None}]}]
 
 
 def test_a_written_transform_wins() -> None:

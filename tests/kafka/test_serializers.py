@@ -121,7 +121,7 @@ def test_the_store_that_lacks_a_format_is_named(broker: str, topic: str, tmp_pat
         with pytest.raises(PbioError, match=r"\[PBIO_UNKNOWN_FORMAT\]") as error:
             PbioDeserializer(store, wait=0.01)(record)
         assert f"not in {said}" in (error.value.hint or "")
-    KafkaStore(address).put(NEW)
+    KafkaStore(address).put(NEW_TYPE)
     with pytest.raises(PbioError, match=rf"not in {address}$"):
         PbioDeserializer(address)(record)
 

@@ -2,7 +2,8 @@
 
 Each run includes `load()` and has new constants, and all sources must give the same answer. `PBIO_BENCH_ROWS` says how
 many rows there are, and `PBIO_BENCH_TABLES` which of the tables `folder,versions,channel,files` to measure. The
-table `folder` includes zstd; `zstd` is the short form, which compares only that with Avro.
+table `folder` includes zstd; `zstd` is the short form, which compares only that with Avro. The table
+`versions` is also compared with the same rows in one version; `evolution` is the short form, which does only that.
 """
 
 from __future__ import annotations
@@ -57,21 +58,31 @@ QUERIES: dict[str, tuple[float, Callable[[int], str]]] = {
 }
 """The goal beside Parquet, and the text with a constant."""
 
+ONE_VERSION = "one version"
+CHANGES = [
+    ({"seq": "seq", "d1": "d1"}, ""),
+    ({"seq": "seq", "load": "d1"}, "old.seq = new.seq; old.d1 = new.load;"),
+    ({"tick": "seq + 1000", "halves": "2 * d1"}, "old.seq = new.tick - 1000; old.load = new.halves / 2;"),
+]
+"""For each version, its fields in place of `seq` and `d1`, and what its transform does with them."""
+
 Load = Callable[[], "DataFrame"]
 
 
 def rows() -> Iterator[Row]:
     folder = Path(tempfile.mkdtemp())
-    jar = avro(folder)
+    jar = avro(folder) if {"folder", "zstd"} & set(TABLES) else None
     if jar is not None:
         os.environ["PYSPARK_SUBMIT_ARGS"] = f"--jars {jar} pyspark-shell"
     spark = session()
     pbio.register(spark)
     try:
         frame = spark.range(0, ROWS, 1, 2).selectExpr(*COLUMNS)
-        peers = {} if TABLES == ["zstd"] else {"Parquet": written(frame, "parquet", folder / "parquet")}
+        peers = (
+            {} if set(TABLES) <= {"zstd", "evolution"} else {"Parquet": written(frame, "parquet", folder / "parquet")}
+        )
         alone, zstd = dict(peers), {}
-        if jar is not None and {"folder", "zstd"} & set(TABLES):
+        if jar is not None:
             peers["Avro"] = written(frame, "avro", folder / "avro")
             zstd = {"zstd": written(frame, "pbio", folder / "zstd", compression="zstd")}
             yield Row("size, zstd", "Avro", size_of(folder / "zstd"), size_of(folder / "avro"), unit="bytes", goal=1)
@@ -80,8 +91,11 @@ def rows() -> Iterator[Row]:
             yield from measured(spark, "", {"adapter": ours, "no adapter": ours} | zstd, peers)
         elif zstd:
             yield from measured(spark, "", zstd, {"Avro": peers["Avro"]}, 1)
-        if "versions" in TABLES:
-            yield from measured(spark, ", three versions", {"adapter": versions(frame, folder)}, alone)
+        if {"versions", "evolution"} & set(TABLES):
+            same = alone | {ONE_VERSION: versions(frame, folder / "one", CHANGES[:1] * 3)}
+            yield from measured(
+                spark, ", three versions", {"adapter": versions(frame, folder / "three", CHANGES)}, same
+            )
         if "channel" in TABLES:
             yield from measured(spark, ", a channel", {"adapter": channel(frame, folder)}, alone)
         if "files" in TABLES:
@@ -104,22 +118,18 @@ def size_of(folder: Path) -> int:
     return sum(file.stat().st_size for file in folder.rglob("*") if file.is_file() and file.suffix != ".crc")
 
 
-def versions(frame: DataFrame, folder: Path) -> Load:
-    """A third of the rows in each version: the second renames a field, the third also doubles another."""
+def versions(frame: DataFrame, folder: Path, changes: list[tuple[dict[str, str], str]]) -> Load:
+    """A third of the rows in each version."""
     path, store = str(folder / "versions"), pbio.FolderStore(str(folder / "store"))
-    changes = [
-        ("d1", "d1", ""),
-        ("d1", "load", "old.d1 = new.load;"),
-        ("2 * d1", "halves", "old.load = new.halves / 2;"),
-    ]
-    same = "".join(f"old.{name} = new.{name}; " for name in frame.columns if name not in ("d1", "marks", "day"))
+    unchanged = [name for name in frame.columns if name not in ("seq", "d1")]
+    same = "".join(f"old.{name} = new.{name}; " for name in unchanged if name not in ("marks", "day"))
     same += "old.marks_count = new.marks_count; for (i = 0; i < new.marks_count; i++) old.marks[i] = new.marks[i];"
     formats: list[pbio.Format] = []
-    for number, (value, name, change) in enumerate(changes):
-        some = frame.where(f"seq * 3 div {ROWS} = {number}").selectExpr("*", f"{value} changed").drop("d1")
-        some = some.withColumnRenamed("changed", name)
+    for number, (fields, change) in enumerate(changes):
+        changed = (f"{value} {name}" for name, value in fields.items())
+        some = frame.where(f"seq * 3 div {ROWS} = {number}").selectExpr(*changed, *unchanged)
         writer = some.write.format("pbio").mode("append").partitionBy("day").option("formatStore", store.root)
-        if formats:
+        if change:
             code = f"{{ int i; {same} {change} }}"
             writer = writer.option("transforms", json.dumps([{"to": formats[-1].id.hex(), "ecode": code}]))
         writer.save(path)
@@ -153,7 +163,10 @@ def measured(
             yield Row(f"{query}, zstd", "Avro", times["zstd"], times["Avro"], goal=1)
         if "adapter" not in ours:
             continue
-        yield Row(query + table, "Parquet", times["adapter"], times["Parquet"], goal=None if table else goal)
+        if "Parquet" in peers:
+            yield Row(query + table, "Parquet", times["adapter"], times["Parquet"], goal=None if table else goal)
+        if ONE_VERSION in peers:
+            yield Row(query + table, ONE_VERSION, times["adapter"], times[ONE_VERSION], goal=0.85)
         if "Avro" in peers:
             yield Row(query, "Avro", times["adapter"], times["Avro"], goal=None if "partition" in query else 2)
         if "no adapter" in ours:

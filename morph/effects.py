@@ -161,7 +161,8 @@ def unwritten_paths(effects: Effects, record: Record) -> tuple[Path, ...]:
     return tuple(path for path in visible if path in unwritten and path[:-1] not in unwritten)
 
 
-def origins(programs: Sequence[ecode.Program]) -> dict[Path, Path]:
+@lru_cache(maxsize=256)
+def origins(programs: tuple[ecode.Program, ...]) -> Mapping[Path, Path]:
     """For fields that transforms in a row take from one field of the input, that field, whose nulls they have.
 
     These are copies, linear functions, and structures whose written parts all come from one structure in these ways.

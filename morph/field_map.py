@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import lru_cache
 
 from ecode.types import Basic, Default, Field, Record
 from morph.comparison.convertible import CONVERTIBLE, Conversions, extents_fit, field_fits, shape
@@ -59,6 +60,7 @@ class StructMap:
     dropped: tuple[str, ...]
 
 
+@lru_cache(maxsize=256)
 def map_fields(source: Record, wanted: Record, conversions: Conversions = CONVERTIBLE) -> tuple[StructMap, ...]:
     """The maps of all pairs of structures that meet, the top ones first.
 

@@ -38,7 +38,7 @@ from pbio_spark.formats.merge import merge
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.column_sources import SourceFinder, TableColumns, merge_versions
 from pbio_spark.reading.conform import conform
-from pbio_spark.reading.reader_programs import compile_reader_programs, filters_first
+from pbio_spark.reading.reader_programs import compile_reader_programs
 from pbio_spark.reading.request import BoundRequest
 
 log = logging.getLogger("pbio_spark.columns")
@@ -94,7 +94,6 @@ def find_route(
         route,
         filter=own.filter,
         transform=own.transform,
-        filters_first=filters_first(request) and not route.transforms,
         seen=own.seen,
         defaults=own.defaults,
         counts=record_to_counts(wanted) if has_counts and wanted is not None else {},

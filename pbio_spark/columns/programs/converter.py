@@ -55,18 +55,14 @@ def route_to_converter(
     route are too much for one kernel.
     """
     try:
-        if route.transform is None:
-            inner, is_apart = _without_own_programs(form, route, spec, shared, fused=fused), True
-        else:
-            # A filter has a kernel of its own where transforms follow that go on from the same record.
-            is_apart = route.filters_first and bool(route.transforms)
-            own = {FILTER: None if is_apart else route.filter, TRANSFORM: route.transform}
+        if route.transform is not None:
+            programs = _own_programs(form, route, {FILTER: route.filter, TRANSFORM: route.transform}, spec)
             output = ProgramOutput(_output(route.transform), route.fill(spec))
-            inner = _tried(ProgramConverter(_own_programs(form, route, own, spec), output, route.text, route.target))
-        if route.filter is None or not is_apart:
+            return _tried(ProgramConverter(programs, output, route.text, route.target))
+        inner = _without_own_programs(form, route, spec, shared, fused=fused)
+        if route.filter is None:
             return inner
-        before = replace(route, transforms=()) if route.filters_first else route
-        filtering = _own_programs(form, before, {FILTER: route.filter}, spec)
+        filtering = _own_programs(form, route, {FILTER: route.filter}, spec)
         return FilterConverter(inner, filtering, route.text, route.target)
     except ecode.ParameterError as error:
         raise PbioError("PBIO_INCOMPATIBLE_TYPE", error.message, format=form.name, hint=error.hint or None) from error

@@ -144,8 +144,8 @@ def stored_predicate(predicate: Predicate, form: Format, route: RecordRoute, spe
     if route.transform is not None:
         return TRUE
     spec = route.fill(spec)
-    columns = map_columns(route.reached.flattened() if route.hops and route.reached else form.record, spec)
-    effects = programs_to_effects(route.programs) if route.hops else {}
+    columns = map_columns(route.reached.flattened() if route.transforms and route.reached else form.record, spec)
+    effects = programs_to_effects(route.programs) if route.transforms else {}
 
     def stored(condition: Condition) -> Predicate:
         nodes = _nodes(columns, condition.path)
@@ -153,15 +153,15 @@ def stored_predicate(predicate: Predicate, form: Format, route: RecordRoute, spe
         is_masked = any(node.notes.null_bit is not None for node in nodes)
         if last is not None and last.rule is FieldRule.ABSENT:
             value = default_of(last)
-            if value is not None and (is_masked or (route.hops and len(nodes) > 1)):
+            if value is not None and (is_masked or (route.transforms and len(nodes) > 1)):
                 return TRUE  # the structure around it may be null
             return assuming(condition, {condition.path: pa.scalar(value, last.arrow if value is not None else None)})
         if last is None or not _is_as_stored(last, spec):
             return TRUE
         if "null" in condition.op:
-            return FALSE if condition.op == "is null" and not (is_masked or route.hops) else TRUE
+            return FALSE if condition.op == "is null" and not (is_masked or route.transforms) else TRUE
         path = tuple(node.field.name for node in nodes if node.field is not None)
-        return _through(effects.get(path) if route.hops else Copy(path), condition)
+        return _through(effects.get(path) if route.transforms else Copy(path), condition)
 
     return rewritten(predicate, stored)
 

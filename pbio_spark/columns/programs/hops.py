@@ -50,7 +50,7 @@ def route_to_hops(record: Record, route: RecordRoute, fields: Collection[str]) -
     return hops
 
 
-def _absences(programs: Sequence[ecode.Program], nullable: Sequence[set[Path]], names: Collection[str]) -> Absences:
+def _absences(programs: tuple[ecode.Program, ...], nullable: Sequence[set[Path]], names: Collection[str]) -> Absences:
     """Of some outermost fields of the last program's output. `nullable` is what may be null in each program's input."""
     output = parameter_type(programs[-1], ecode.Mode.OUT)
     sources = {path: InputField(len(programs) - 1, source) for path, source in origins(programs[-1:]).items()}

@@ -20,7 +20,6 @@ class RecordRoute:
         target: the name of the wanted type that is reached; None without targets.
         transforms: programs in a row, each with a name for error messages; `hops` are the same as morph knows them.
         filter, transform: the caller's programs, which run after them, in this order.
-        filters_first: whether `filter` comes before the transforms instead.
         seen: the record type that `filter` and `transform` see.
         defaults: of the fields that may be missing at the end, by path.
         counts: fields of the wanted type that say how long an array is (see `record_to_counts`).
@@ -32,7 +31,6 @@ class RecordRoute:
     transforms: tuple[tuple[str, ecode.Program], ...] = ()
     filter: ecode.Program | None = None
     transform: ecode.Program | None = None
-    filters_first: bool = False
     seen: Record | None = None
     defaults: Mapping[str, Default] = field(default_factory=dict)
     hops: Route = ()

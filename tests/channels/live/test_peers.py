@@ -167,7 +167,7 @@ def test_a_full_queue_does_not_keep_its_process_from_ending(live, peer):
     sink("mine = live.subscribe(capacity=1); mine.max_wait = 1e6")
     for n in range(3):
         live.submit(sample(n))
-    sink("while not mine._is_full: pass")
+    sink("while not mine._feed._is_full: pass")
     assert sink.end() == 0
 
 

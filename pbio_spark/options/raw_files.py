@@ -111,7 +111,9 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
         **parsed,
         "c_header": RawFiles(tuple(versions)),
         "reader_format": tuple(map(named, parsed.get("reader_format", ()))),
-        "transforms": tuple((named(new), named(old), code) for new, old, code in parsed.get("transforms", ())),
+        "transforms": tuple(
+            replace(text, source=named(text.source), target=named(text.target)) for text in parsed.get("transforms", ())
+        ),
     }
 
 

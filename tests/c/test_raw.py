@@ -196,7 +196,7 @@ def test_a_stream_follows_growing_and_rotated_logs(logs) -> None:
         """The next batch of a query that starts anew."""
         nonlocal offset
         made = source(logs, **options)
-        follower = made._follower(made.schema())
+        follower = made.table.stream(made.table.schema(), is_projection=False)
         start = offset or follower.initial_offset()
         offset = json.loads(json.dumps(follower.latest_offset(start, TriggerLimits())))
         tasks = pickle.loads(pickle.dumps(follower.tasks(start, offset)))
@@ -280,7 +280,7 @@ def test_a_file_may_grow_but_not_shrink_after_planning(tmp_path) -> None:
 def test_a_new_stream_refuses_a_layout_that_finished_files_do_not_fit(tmp_path) -> None:
     def rows(**options) -> int:
         made = source(tmp_path, **SPARC, **options)
-        follower = made._follower(made.schema())
+        follower = made.table.stream(made.table.schema(), is_projection=False)
         start = follower.initial_offset()
         tasks = follower.tasks(start, follower.latest_offset(start, TriggerLimits()))
         return sum(part.num_rows for task in tasks for part in task())

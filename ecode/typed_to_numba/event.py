@@ -343,8 +343,10 @@ def _kept_pointers(body: Typed) -> set[str]:
     waiting: list[tuple[Typed, bool]] = [(body, False)]
     while waiting:
         node, is_asked = waiting.pop()
-        if isinstance(node, Read) and isinstance(node.type, Pointer) and not is_asked:
+        if isinstance(node, Read | AddressOf) and isinstance(node.type, Pointer) and not is_asked:
             base = root(node.place)
+            while isinstance(base, Target) and isinstance(base.pointer, Read):
+                base = root(base.pointer.place)
             if isinstance(base, Parameter):
                 kept.add(base.param.name)
         for child in children(node):

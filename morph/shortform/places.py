@@ -70,6 +70,10 @@ class Spot:
         assert isinstance(self.core, Ref)
         return self.record.struct(self.core.name)
 
+    @property
+    def is_behind_pointer(self) -> bool:
+        return self.holder is not None and (isinstance(self.holder.type, Pointer) or self.holder.is_behind_pointer)
+
     def enter(self, field: Field) -> Spot:
         """A field of this structure."""
         text, type_ = member(self.text if is_identifier(field.name) else self.value, field.name), flat(field.type)

@@ -91,14 +91,17 @@ class ProgramDraft:
             self._source = Spot(source, names[0], Ref(source.name), by_bits=by_bits)
             self._variables: dict[str, str] = {}
             self._includes: set[str] = set()
-            self._visited, self._shares = 0, False
+            self._visited = 0
+            self._shared: list[Spot] = []
             self.gaps: dict[Path, NotExpressibleError] = {}
             self.copies: dict[Path, Path] = {}
             self._without_null: set[Path] = set()
             whole = Spot(target, names[1], Ref(target.name))
             self._lines = self._fill_struct(whole, self._source if by_name else None, _Scope())
-            if not (self._shares and any("present(" in line for line in self._lines)):
+            if not (self._shared and any("present(" in line for line in self._lines)):
                 break
+        if self._shared and all(spot.is_behind_pointer for spot in self._shared):
+            self._lines.insert(0, f"&{names[0]};  // tells release 0.10.0 that pointers lead into the record")
 
     def render(self, block: str = "", includes: Collection[str] = ()) -> str:
         """The text of the program; a block of other code runs last."""
@@ -203,7 +206,7 @@ class ProgramDraft:
                 variable = self._declare_target(type_, scope)
                 lines = [f"{variable} = {source.value};", f"{target.text} = &{variable};"]
                 return _guard(conditions, lines, target.nulling)
-            self._shares = True
+            self._shared.append(source)
             conditions = [condition for condition in conditions if condition != source.text]
         return _guard(conditions, [f"{target.text} = {source.text};"], target.nulling)
 
@@ -316,7 +319,7 @@ class ProgramDraft:
             and (value, source.type) == (source.text, target.core)
             and (self._may_share or scope.loops)
         ):
-            self._shares = True
+            self._shared.append(source)
             return [f"{target.text} = &{value};"]
         variable = self._declare_target(type_to_c(target.core), scope)
         return [f"{variable} = {value};{remark}", f"{target.text} = &{variable};"]

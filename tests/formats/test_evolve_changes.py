@@ -163,6 +163,18 @@ def test_nulls_stay_null(tmp_path, old_nulls, new_nulls, has_points) -> None:
     ]
 
 
+@pytest.mark.slow
+def test_pointers_behind_a_pointer(tmp_path) -> None:
+    old = typed({"p": {"x": "*int", "y": "*int"}}, a="*p")
+    new = typed({"p": {"x": "*int", "y": "int", "z": "int"}}, b="*p")
+    rows = [{"b": {"x": 1, "y": 2, "z": 3}}, {"b": {"x": None, "y": 2, "z": 3}}, {"b": None}]
+    assert read_as_old(tmp_path, pbio.evolve(old, new, changes={"a": "b"}), rows) == [
+        {"a": {"x": 1, "y": 2}},
+        {"a": {"x": None, "y": 2}},
+        {"a": None},
+    ]
+
+
 def test_ecode_stands_beside_changes() -> None:
     loop = "#include <math.h>\n{ int i; for (i = 0; i < new.n; i++) old.total += fabs(new.v[i]); } // the sum"
     old, new = typed(id="int", a="int", total="double", gone="int"), typed(id="int", b="int", n="int", v="double[n]")

@@ -24,6 +24,7 @@ from pbio_spark.columns import format_to_encoder
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
+from pbio_spark.formats.history import are_one_history
 from pbio_spark.options.from_python import options_to_strings
 from pbio_spark.options.options import Options, Scope, declared_formats
 from pbio_spark.options.parse import parse_options
@@ -185,6 +186,6 @@ def _selected(known: Iterable[Format], options: Options) -> list[Format]:
     """The formats that the options select. Raises PBIO_SEVERAL_FORMATS if none of several names is chosen."""
     selected = [form for form in known if is_wanted(form, options)]
     names = dict.fromkeys(form.name for form in selected)
-    if len(names) > 1 and not (options.format_name or options.format_id or options.reader_format):
+    if not (options.format_name or options.format_id or options.reader_format or are_one_history(names, selected)):
         raise several_formats(names)
     return selected

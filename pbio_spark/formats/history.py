@@ -57,6 +57,17 @@ def without_history(formats: Iterable[Format], with_records: Container[bytes] = 
     return [form for form in formats if form.id not in priors or form.id in with_records] or formats
 
 
+def are_one_history(names: Iterable[str], formats: Iterable[Format]) -> bool:
+    """Whether transforms among some formats link all of some names, so that their records are one table."""
+    unlinked = list(dict.fromkeys(names))
+    by_id = {form.id: form for form in formats} if len(unlinked) > 1 else {}
+    links = [{form.name, by_id[prior].name} for form in by_id.values() for prior in prior_ids(form) if prior in by_id]
+    family = set(unlinked[:1])
+    while joining := [link for link in links if link & family and link - family]:
+        family = family.union(*joining)
+    return family.issuperset(unlinked)
+
+
 def prior_ids(form: Format) -> list[bytes]:
     """The IDs that a format's transforms lead to; none if these are unreadable, which the format's readers report."""
     try:

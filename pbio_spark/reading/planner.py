@@ -193,9 +193,10 @@ class ReadPlanner:
         selection, formats = plan.selection, summary.formats
         is_plain = self.request.is_plain and summary.channel is None
         is_named = bool(selection.names or selection.ids) or (selection.request is not None and not is_plain)
+        names = {form.name for form in formats}  # several only if transforms link them
         return replace(
             plan,
-            selection=replace(selection, only_name=None if is_named or not formats else formats[0].name),
+            selection=replace(selection, only_name=None if is_named or len(names) != 1 else min(names)),
             converters={form.id: plan.converters[form.id] for form in formats},
             prefilters={form.id: plan.prefilters[form.id] for form in formats if form.id in plan.prefilters},
         )

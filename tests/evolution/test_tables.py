@@ -6,6 +6,7 @@ from pyspark.sql.types import DoubleType, LongType, StructField, StructType
 
 import pbio_spark as pbio
 from tests.spark.channels.query import Query
+from tests.spark.local import batches, source
 
 V1 = {"sensor": {"id": "int64", "rh": "float64", "temp": {"type": "float64", "units": "degF"}}}
 V2 = {"sensor": {"id": "int64", "humidity": "float64", "temp": {"type": "float64", "units": "degC"}, "site": "string"}}
@@ -203,8 +204,8 @@ def test_a_stream_fixes_latest_at_its_first_start(growing, v2):
 
 def test_latest_is_of_all_files_whatever_the_first_batch_has(sensors):
     temps = StructType([StructField("temp", DoubleType())])
-    batches = Query(sensors, schema=temps, readerFormat="latest", maxFilesPerTrigger=1).batches()
-    assert batches == [[{"temp": pytest.approx(100)}], [{"temp": 0.0}]]
+    rows = Query(sensors, schema=temps, readerFormat="latest", maxFilesPerTrigger=1).batches()
+    assert rows == [[{"temp": pytest.approx(100)}], [{"temp": 0.0}]]
 
 
 def test_events_reach_the_type_of_their_channel_before_a_projection(tmp_path):
@@ -215,5 +216,26 @@ def test_events_reach_the_type_of_their_channel_before_a_projection(tmp_path):
 
 
 def test_a_limit_does_not_hide_the_versions_of_later_batches(sensors):
-    batches = Query(sensors, schemaInference=True, maxFilesPerTrigger=1).batches()
-    assert batches == [[row] for row in read(sensors)]
+    rows = Query(sensors, schemaInference=True, maxFilesPerTrigger=1).batches()
+    assert rows == [[row] for row in read(sensors)]
+
+
+def test_versions_of_different_names_are_one_table_if_a_transform_links_them(tmp_path):
+    write(tmp_path / "1.ffs", V1, OLD_ROW)
+    query = Query(tmp_path, schemaInference=True)
+    assert query.batch() == [OLD_ROW]
+    write(tmp_path / "2.ffs", pbio.evolve(V1, {"probe": V2["sensor"]}, changes={"rh": "humidity"}), NEW_ROW)
+    assert query.batch() == AS_OLDEST[1:]
+    assert read(tmp_path, columns=["id", "rh", "temp"]) == AS_OLDEST
+    write(tmp_path / "3.ffs", {"other": V1["sensor"]}, OLD_ROW)
+    with pytest.raises(pbio.PbioError, match="PBIO_SEVERAL_FORMATS"):
+        read(tmp_path)
+
+
+def test_a_dataframe_of_a_channel_keeps_the_version_that_was_the_latest(tmp_path, v2):
+    channel = pbio.ChannelSpace.create(tmp_path).create_channel("sensors", V1)
+    channel.submit(OLD_ROW)
+    loaded = source(tmp_path, channel="sensors", readerFormat="latest")
+    columns = loaded.schema()
+    channel.submit(NEW_ROW, format=v2)
+    assert [row for batch in batches(loaded.reader(columns)) for row in batch.to_pylist()] == AS_OLDEST

@@ -73,6 +73,7 @@ class ChannelTable:
         """Raises what `ChannelLog` and `ChannelTasks` raise."""
         root, options = self._root, self._options
         request = self._request(schema, is_projection, pushdown)
+        request = replace(request, reader_types=self._types.with_fixed(self._types.inferred))  # `latest` may have moved
         log = ChannelLog(root, options, OF_BATCHES)
         is_new_code = log.eager is not None and log.eager.is_new
         try:

@@ -13,6 +13,7 @@ from dataclasses import replace
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.history import are_one_history
 from pbio_spark.options.options import Options
 from pbio_spark.reading.planner import InputSummary
 from pbio_spark.tables.file_stream.advance import Advance, advance, formats_before
@@ -346,10 +347,10 @@ class FileFollower:
         for form in new:
             announce(form, self._options)
         formats = tuple(dict.fromkeys((*met, *(form.id for form in used))))
-        if self._options.format_name or self._options.format_id:
+        if self._options.format_name or self._options.format_id or self._options.reader_format:
             return (), formats, new
         names = tuple(dict.fromkeys((*start.names, *(f.name for f in used))))
-        if len(names) > 1:
+        if not are_one_history(names, (*start.bodies, *described)):
             raise several_formats(names)
         return names, formats, new
 

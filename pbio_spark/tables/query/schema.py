@@ -13,7 +13,7 @@ from ecode.types import Record, Struct
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.history import without_history
+from pbio_spark.formats.history import are_one_history, without_history
 from pbio_spark.options.options import Options, declared_formats
 from pbio_spark.reading.names import renamed
 from pbio_spark.reading.plan import CORRUPT_TYPE
@@ -51,7 +51,8 @@ def wanted_formats(file_indexes: Sequence[FileIndex], options: Options) -> list[
     wanted = [f for f in counts if is_wanted(f, options)]
     if not wanted and counts and (names or ids) and all(file_index.is_whole for file_index in file_indexes):
         raise no_such_format(options, counts)
-    if not (names or ids or options.reader_format) and len({f.name for f in wanted}) > 1:
+    described = (form for file_index in file_indexes for form in file_index.formats)
+    if not (names or ids or options.reader_format or are_one_history((form.name for form in wanted), described)):
         at_least = "" if all(file_index.is_whole for file_index in file_indexes) else "at least "
         totals: dict[str, int] = {}
         for format in wanted:  # noqa: A001

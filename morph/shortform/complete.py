@@ -24,13 +24,14 @@ from ecode.syntax.lexer import Lexer
 from ecode.types import Basic, Kind, Record
 from morph.comparison.convertible import shape
 from morph.effects import programs_to_effects
+from morph.errors import MorphError
 from morph.field_map import fills_by_name
 from morph.shortform.expressions import NotExpressibleError, text_to_path
 from morph.shortform.fills import Changes, check_gaps, parse_fills
 from morph.shortform.inverse import compile_upgrade, draft_upgrade, invert_effects
 from morph.shortform.numbers import notes_to_scale
 from morph.shortform.writer import NO_SOURCE, ProgramDraft
-from morph.transforms import Upgrade, compile_transform
+from morph.transforms import Upgrade, compile_transform, record_to_meaning
 from morph.units import Path, field_at
 
 
@@ -54,6 +55,8 @@ def complete_transform(
     implied: dict[str, str | None] = {}
     if changes is not None:
         program, draft = _write_program(old, new, changes, ecode)
+        if ecode or upgrade or any(name != text for name, text in changes.items()):
+            _check_distinct(old, new)
         ecode = program.source
         implied |= _list_hidden_copies(program, draft, old, new)
         for name in (name for name, text in changes.items() if text is None):
@@ -69,6 +72,14 @@ def complete_transform(
         paths = {name: text_to_path(name, new) or () for name in implied}
         implied = {name: implied[name] for name in implied if all(paths[name][: len(path)] != path for path in fills)}
     return CompleteTransform(ecode, tuple((implied | dict(upgrade or {})).items()))
+
+
+def _check_distinct(old: Record, new: Record) -> None:
+    """Raise MORPH_BAD_CHANGES if readers cannot tell the versions apart."""
+    if record_to_meaning(old) == record_to_meaning(new):
+        reason = "both versions have the same record type, so no record would go through the changes"
+        hint = 'let the types differ: declare the units, as in {"type": "float64", "units": "cm"}, or rename the field'
+        raise MorphError("MORPH_BAD_CHANGES", reason, new.name, hint)
 
 
 def _write_program(old: Record, new: Record, changes: Changes, ecode: str | None) -> tuple[Program, ProgramDraft]:

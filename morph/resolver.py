@@ -31,7 +31,8 @@ from morph.evolution.renames import known_renames
 from morph.explain import FIELDS_SHOWN, describe
 from morph.field_map import StructMap, fills_by_name, map_fields
 from morph.matcher import Matcher
-from morph.policy import PAPER, Policy, Rule
+from morph.namesakes import is_redefined
+from morph.policy import PAPER, Criterion, Policy, Rule
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
 from morph.shortform.suggest import changes_to_json, suggest_changes
 from morph.transforms import Key, Route, Transform, TransformGraph, nominal_cost, record_to_meaning
@@ -93,6 +94,8 @@ class Resolver:
             answer = self._by_ffs(incoming, record)
         else:
             answer = self._with_inverses(self._by_paper(incoming, record, unusable), unusable)
+            if isinstance(answer, Resolution) and (route := self._find_overruling(answer, unusable)):
+                answer = self._overrule(answer, route)
         if not self.graph.shows_versions:
             return answer
         keys = [incoming, *(key for pair in answer.considered for key in (pair.reached, pair.wanted))]
@@ -189,6 +192,51 @@ class Resolver:
                 break
         return replace(written, problems=tuple(dict.fromkeys((*written.problems, *problems))))
 
+    def _find_overruling(self, answer: Resolution, unusable: Mapping[Transform, Problem]) -> Route:
+        """The route to the wanted type itself, if the answer takes a field by name that means something else there.
+
+        A policy that disregards the diff asks for some fields of any version, not for one version.
+        """
+        if not self.graph.has_transforms or Criterion.DIFF not in self.policy.prefer:
+            return ()
+        wanted = self.graph.find_type(self._matcher.wanted[answer.wanted])
+        if wanted is None or wanted == self.graph.type_of(answer.reached):
+            return ()
+        rest = self._find_straight(answer.reached, wanted, unusable)
+        if not rest or not any(is_redefined(self.graph, rest, path) for path in self._filled(answer)):
+            return ()
+        return self._find_straight(answer.incoming, wanted, unusable)
+
+    def _find_straight(self, source: Key, type_: Key, unusable: Mapping[Transform, Problem]) -> Route:
+        """The route to a record type by written transforms alone or by inverses alone; empty if none can run."""
+        for find_routes in (self.graph.routes, self.graph.derived_routes):
+            for key, route in find_routes(source, self.policy.max_hops, unusable).items():
+                if self.graph.type_of(key) == type_:
+                    is_straight = len({hop.is_derived for hop in route}) == 1
+                    return self.graph.settle(route) if is_straight and not self._unusable(route) else ()
+        return ()
+
+    def _overrule(self, by_name: Resolution, route: Route) -> Resolution | Rejection:
+        """A route in place of a match by name. The record has passed the thresholds, so fields that the route leaves
+        empty reject it only if they are all, or if the reader accepts none."""
+        answer = self._by_route(by_name, replace(by_name.considered[0], reached=route[-1].target), route)
+        own, is_derived = answer.considered[0], route[0].is_derived
+        others = [other for other in answer.considered if other.reached != own.reached]
+        may_omit = not is_derived and not self._counts_unwritten(route)
+        if own.verdict is Verdict.MISMATCH_RATIO and (
+            may_omit or (self.policy.mismatch_threshold > 0 and self._filled(answer))
+        ):
+            own = replace(own, verdict=Verdict.ACCEPTED)
+        if own.verdict is Verdict.ACCEPTED:
+            return replace(answer, considered=(own, *others))
+        reason = "fields of the same name have another meaning in the wanted version, and no transform writes "
+        reason += ", ".join(answer.unwritten[:FIELDS_SHOWN])
+        hint = f"fill them with `{'upgrade' if is_derived else 'changes'}`"
+        return Rejection(answer.incoming, answer.name, (own,), len(others), answer.problems, reason, hint)
+
+    def _counts_unwritten(self, route: Route) -> bool:
+        return self.policy.unwritten_is_missing and not any(hop.is_own for hop in route)
+
     def _is_final(self, answer: Resolution) -> bool:
         return bool(answer.route or self._exact({answer.incoming: ()}))
 
@@ -246,8 +294,7 @@ class Resolver:
         total = 0
         heads: list[tuple[Candidate, list[Candidate]]] = []
         for key, route in routes.items():
-            counts = self.policy.unwritten_is_missing and not any(hop.is_own for hop in route)
-            scores, count = self._scores_of(key, unwritten.get(route, ()) if counts else ())
+            scores, count = self._scores_of(key, unwritten.get(route, ()) if self._counts_unwritten(route) else ())
             total += count
             if scores:
                 heads.append((replace(scores[0], hops=len(route)), scores[1:]))

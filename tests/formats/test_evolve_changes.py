@@ -219,3 +219,45 @@ def test_units_that_do_not_convert_ask_for_an_expression(units) -> None:
 def test_an_upgrade_is_in_the_body() -> None:
     form = pbio.evolve(V1, V2, changes={"rh": "humidity"}, upgrade={"site": '"roof"'})
     assert pbio.Format.from_body(form.body).transforms[0].upgrade == (("site", '"roof"'),)
+
+
+@pytest.mark.parametrize("changes", [{"x": "x * 100"}, {"x": None}, {"x": "y", "y": "x"}], ids=str)
+def test_changes_between_equal_types_are_refused(changes) -> None:
+    old, reordered = typed(x="double", y="double"), typed(y="double", x="double")
+    with pytest.raises(MorphError, match=r"(?s)MORPH_BAD_CHANGES.*same record type.*declare the units"):
+        pbio.evolve(old, reordered, changes=changes)
+    assert pbio.evolve(old, reordered, changes={}).transforms
+    assert pbio.evolve(old, old, "old.x = new.x * 100;").transforms
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "changes", "value", "wanted"),
+    [
+        ("int32", "int64", {"x": "x / 1000"}, 7000, 7),
+        ("float", "double", {"x": "x * 1.8 + 32"}, 100.0, 212.0),
+        ("int32", "int64", {"x": None}, 7, None),
+        ("decimal(10,2)", "decimal(14,4)", {}, Decimal("-2.3456"), Decimal("-2.35")),
+    ],
+    ids=str,
+)
+def test_a_perfect_match_by_name_does_not_bypass_the_changes(tmp_path, old, new, changes, value, wanted) -> None:
+    form = pbio.evolve(typed(id="int", x=old), typed(id="int", x=new), changes=changes)
+    assert read_as_old(tmp_path, form, {"id": 1, "x": value}) == [{"id": 1, "x": wanted}]
+
+
+def test_old_readers_get_no_namesakes_of_many_removed_fields(tmp_path) -> None:
+    old = typed(id="int", x="int", y="int")
+    form = pbio.evolve(old, typed(**old["r"], z="int"), changes={"x": None, "y": None})
+    assert read_as_old(tmp_path, form, {"id": 1, "x": 2, "y": 3, "z": 4}) == [{"id": 1, "x": None, "y": None}]
+
+
+def test_filters_see_the_old_numbers_of_an_enumeration(tmp_path) -> None:
+    old = typed(id="int", state=symbols(ok=0, bad=1))
+    form = pbio.evolve(old, typed(id="int", state=symbols(bad=0, ok=1)), changes={})
+    rows, is_ok = [{"id": 1, "state": "ok"}, {"id": 2, "state": "bad"}], "{ return input.state == 0; }"
+    (tmp_path / "files").mkdir()
+    assert read_as_old(tmp_path / "files", form, rows, filter=is_ok) == rows[:1]
+    channel = pbio.ChannelSpace.create(tmp_path / "space").create_channel("all", old)
+    derived = channel.space.derive_channel("ok", "all", filter=is_ok)
+    channel.submit(rows, format=form)
+    assert [event.values for event in derived.subscribe(start="earliest").events()] == rows[:1]

@@ -29,7 +29,7 @@ class BatchReader(DataSourceReader):
         self.scan = scan
 
     def __getstate__(self) -> dict[str, object]:
-        return {"scan": replace(self.scan, tasks=(), snapshot=None)}
+        return {**self.__dict__, "scan": replace(self.scan, tasks=(), snapshot=None)}
 
     def partitions(self) -> list[InputPartition]:
         return [InputPartition(task) for task in self.scan.tasks]

@@ -20,7 +20,7 @@ import pytest
 
 from pbio_spark.channels import Channel, ChannelSpace, Columns, Concentrator, ConcentratorLimits, Prepared, Submission
 from pbio_spark.channels.commits.groups import ROW
-from pbio_spark.channels.concentrator import connection as visitor
+from pbio_spark.channels.concentrator import connection as client_connection
 from pbio_spark.channels.concentrator import server
 from pbio_spark.channels.concentrator.address import is_own_peer
 from pbio_spark.channels.concentrator.connection import Allowance
@@ -155,7 +155,7 @@ def test_a_writer_that_ends_in_the_middle_has_published_nothing(counts: Channel,
 def test_a_writer_that_falls_silent_in_the_middle_is_given_up(
     counts: Channel, concentrator: Concentrator, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(visitor, "_PATIENCE", 0.05)
+    monkeypatch.setattr(client_connection, "_PATIENCE", 0.05)
     said, body = message(counts)
     whole = b"".join(frame(said, [body]))
     with connected(concentrator, counts.space.id) as connection:
@@ -311,7 +311,7 @@ def test_one_that_does_not_answer_is_not_waited_for(
     from pbio_spark.channels.concentrator import client
 
     monkeypatch.setattr(client, "_GREETING", 0.05)
-    monkeypatch.setattr(visitor.Visitor, "greet", lambda *_: time.sleep(1) or False)
+    monkeypatch.setattr(client_connection.ClientConnection, "greet", lambda *_: time.sleep(1) or False)
     assert counts.submit([{"n": 1}]).events == 1
     assert "does not answer" in caplog.text
 

@@ -13,7 +13,7 @@ import pytest
 from ecode.types import INT64, STRING, Field, record
 from pbio_spark.channels import Channel, ChannelSpace, Source, Submission, problems, times
 from pbio_spark.channels.commits import commit_json
-from pbio_spark.channels.derive import period
+from pbio_spark.channels.derive import ordered
 from pbio_spark.channels.log import folds, history
 from pbio_spark.channels.publish import draft
 from pbio_spark.channels.upkeep import folding
@@ -107,7 +107,7 @@ def test_a_period_that_never_ends_makes_nothing_and_leaves_its_state(base: Chann
     assert (numbers(endless), states(endless)) == ([0, 1], {"": {"n": 2}})
     (report,) = base.space.history.catch_up().derived.reports[endless.info.id].values()
     assert report.trapped == 1
-    assert period.MOST_EMITTED == 1000
+    assert ordered.MOST_EMITTED == 1000
     check(base.space)
 
 

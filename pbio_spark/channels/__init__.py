@@ -70,6 +70,7 @@ if TYPE_CHECKING:
     from pbio_spark.channels.presence.expiry import expired as expired
     from pbio_spark.channels.presence.subscribers import ANONYMOUS as ANONYMOUS
     from pbio_spark.channels.presence.subscribers import Subscriber as Subscriber
+    from pbio_spark.channels.publish.deduplicate import application_for_channel as application_for_channel
     from pbio_spark.channels.publish.delivery import NotDeliveredError as NotDeliveredError
     from pbio_spark.channels.publish.delivery import seconds_to_wait as seconds_to_wait
     from pbio_spark.channels.publish.delivery import wait_for_subscribers as wait_for_subscribers

@@ -32,6 +32,7 @@ from pbio_spark.channels import (
     State,
     Submission,
     TaskWriter,
+    application_for_channel,
     remove_files,
     seconds_to_wait,
     stored_format,
@@ -101,7 +102,8 @@ class _Writer:
             state = space.history.snapshot()
             named = None if options.channel is None else state.named(options.channel).check_durable()
             fixed = named if options.channel_column is None else None
-            self._state = state.copy_channels(None if fixed is None else fixed.id)
+            self._channel = None if fixed is None else fixed.id
+            self._state = state.copy_channels(self._channel)
             infos = _channels(self._state) if fixed is None else [fixed]
             self._tasks = _task_writer(space, options, schema, infos)
             self._tasks.warm(self._state, infos)
@@ -133,7 +135,7 @@ class _Writer:
             )
         _check_shared(space, packed)
         published = replace(space.publisher, deriver=self._tasks.deriver).publish(
-            packed, transaction, fail_on_loss=self._fail_on_loss, is_gapless=isinstance(self, ChannelStreamWriter)
+            packed, transaction, fail_on_loss=self._fail_on_loss, is_gapless=True
         )
         self._warn_of_refusals(space, published.version)
         if published.known and not published.events:
@@ -175,7 +177,13 @@ class ChannelWriter(_Writer, DataSourceArrowWriter):
         self._has_number = self._transaction is not None
 
     def commit(self, messages: Sequence[WriterCommitMessage | None]) -> None:
-        self._publish(messages, self._transaction)
+        transaction = self._transaction
+        if transaction is not None and self._channel is not None:
+            transaction = (
+                application_for_channel(_opened(self.root).history, *transaction, self._channel),
+                transaction[1],
+            )
+        self._publish(messages, transaction)
 
     def abort(self, messages: Sequence[WriterCommitMessage | None]) -> None:
         self._discard(messages)

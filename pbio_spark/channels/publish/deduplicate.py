@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import logging
 from collections.abc import Mapping, Sequence
 
@@ -79,7 +80,9 @@ def next_transaction(
     if number > last:
         return Transaction(application, number, version, contents)
     # Old checkpoints of the log do not record where the last batch is.
-    published = _find_transaction(history, application, number, version) if version else Transaction(application, last)
+    published, _ = (
+        _find_transaction(history, application, number, version) if version else (Transaction(application, last), None)
+    )
     is_known = not is_gapless if published is None else published.contents in (None, contents)
     if is_known:
         return None
@@ -89,19 +92,37 @@ def next_transaction(
     raise _other_batch(application, number, contents, published, last)
 
 
-def _find_transaction(history: History, application: str, number: int, version: int) -> Transaction | None:
-    """The published batch of a number, searched from an application's last commit; None if there is none."""
+def application_for_channel(history: History, application: str, number: int, channel: int) -> str:
+    """The name under which a batch goes to one channel, of several that an application publishes it to.
+
+    The first channel to get a batch has the application's own name, and each further one a name of its own.
+    """
+    digest = hashlib.sha256(application.encode("utf-8", "surrogatepass")).hexdigest()[:8]
+    further = f"{application[:150]} {digest} to channel {channel}"
+    with history.lock:
+        transactions = history.catch_up().transactions
+        _, version = transactions.get(application, (-1, 0))
+        _, data = _find_transaction(history, application, number, version)
+        if data is None:
+            return further if further in transactions else application
+        return application if any(history.groups(data, {channel})) else further
+
+
+def _find_transaction(
+    history: History, application: str, number: int, version: int
+) -> tuple[Transaction | None, Data | None]:
+    """The published batch of a number and its commit, searched from an application's last commit, as far as known."""
     while version:
         entry = history.entry(version)
-        found = entry.change.transaction if entry is not None and isinstance(entry.change, Data) else None
-        if found is None or found.application != application:
+        data = entry.change if entry is not None and isinstance(entry.change, Data) else None
+        if data is None or data.transaction is None or data.transaction.application != application:
             bad(f"commit {version} does not publish a batch of {application[:80]!r}")
-        if found.number <= number:
-            return found if found.number == number else None
-        if found.contents is None:
-            return Transaction(application, number)  # what was published before is unknown
-        version = found.before
-    return None
+        if data.transaction.number <= number:
+            return (data.transaction, data) if data.transaction.number == number else (None, None)
+        if data.transaction.contents is None:
+            return Transaction(application, number), None  # what was published before is unknown
+        version = data.transaction.before
+    return None, None
 
 
 def _other_batch(

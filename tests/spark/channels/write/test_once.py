@@ -44,12 +44,28 @@ def test_a_producer_spread_over_tasks_is_refused(space: ChannelSpace, stocks: Ch
 
 
 def test_a_numbered_write_is_published_once(space: ChannelSpace, stocks: Channel) -> None:
-    for version in (3, 3, 2):
+    for version in (3, 3):
         write(space, rows(version), channel="stocks", txnAppId="nightly", txnVersion=version)
     write(space, rows(3), channel="stocks", txnAppId="other", txnVersion=3)
     write(space, rows(4), channel="stocks", txnAppId="nightly", txnVersion=4)
     assert prices(stocks) == [3.0, 3.0, 4.0]
     assert len(files(space)) == 3
+
+
+def test_a_lower_number_that_was_never_published_is_refused(space: ChannelSpace, stocks: Channel) -> None:
+    write(space, rows(3), channel="stocks", txnAppId="nightly", txnVersion=3)
+    with refusal("PBIO_OTHER_BATCH"):
+        write(space, rows(2), channel="stocks", txnAppId="nightly", txnVersion=2)
+    write(space, rows(2), channel="stocks", txnAppId="nightly", txnVersion=2, failOnDataLoss="false")
+    assert prices(stocks) == [3.0]
+
+
+def test_a_numbered_write_goes_to_each_channel_once(space: ChannelSpace, stocks: Channel) -> None:
+    copy = space.create_channel("copy", stocks.format)
+    for version in (0, 0, 1, 0, 1):
+        for name in ("stocks", "copy") if version else ("copy", "stocks"):
+            write(space, rows(version), channel=name, txnAppId="fan-out", txnVersion=version)
+    assert prices(stocks) == prices(copy) == [0.0, 1.0]
 
 
 def test_a_batch_of_a_stream_is_published_once(space: ChannelSpace, stocks: Channel) -> None:

@@ -42,6 +42,8 @@ test: $(READY)  ## Lint and run all tests, JOBS=2 files at a time; LONG=1 runs t
 		scripts/install.sh "gcc -m32, for the tests' 32-bit programs," apt-get:gcc-multilib dnf:glibc-devel.i686 || true
 	@command -v zstd >/dev/null || scripts/install.sh "zstd, for the tests of compressed files," \
 		apt-get:zstd dnf:zstd apk:zstd brew:zstd || true
+	@command -v logrotate >/dev/null || scripts/install.sh "logrotate, for the test of rotated logs," \
+		apt-get:logrotate dnf:logrotate apk:logrotate brew:logrotate || true
 	@command -v chromium >/dev/null || scripts/install.sh "Chromium, for the test of the HTML report," \
 		apt-get:chromium dnf:chromium apk:chromium || true
 	@status=0; $(MAKE) lint || status=1; $(SPARK) $(PYTEST) || status=1; exit $$status

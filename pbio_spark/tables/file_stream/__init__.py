@@ -5,6 +5,8 @@ digest          a digest of what was read of a file
 packed_offsets  many files -> few bytes
 progress        the offsets of a stream
 matching        files that were read <-> existing files
+archives        a log that is being compressed beside its original
+queue           whose turn it is, under a limit
 advance         how far one file can be read now
 folders         the files of a stream's paths at one moment
 follower        from one offset to the next

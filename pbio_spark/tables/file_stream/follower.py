@@ -17,10 +17,12 @@ from pbio_spark.formats.history import are_one_history
 from pbio_spark.options.options import Options
 from pbio_spark.reading.planner import InputSummary
 from pbio_spark.tables.file_stream.advance import Advance, advance, formats_before
+from pbio_spark.tables.file_stream.archives import is_being_archived, is_unfinished
 from pbio_spark.tables.file_stream.digest import Digest, Mark, read_marks
 from pbio_spark.tables.file_stream.folders import Folders
 from pbio_spark.tables.file_stream.matching import SAME_TIME, Comparer, Matched, match
 from pbio_spark.tables.file_stream.progress import NOWHERE, SHOWN, FileProgress, Progress
+from pbio_spark.tables.file_stream.queue import FileQueue
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged, stat_files
 from pbio_spark.tables.files.indexing import HEAD
 from pbio_spark.tables.files.raw import check_finished
@@ -62,6 +64,7 @@ class FileFollower:
         self._stats: dict[str, FileStat] = {}
         """By path, the files of that batch, as seen then."""
         self._pause = 0.0
+        self._queue = FileQueue()
         self.unread = 0, 0
         """The files and bytes that the limits of the most recently planned batch left for later ones."""
 
@@ -76,34 +79,31 @@ class FileFollower:
         """
         time.sleep(self._pause)
         began = time.monotonic()
-        stats = self.folders.look(start)
-        matched = self.match(start.files, stats)
-        if any(file.has_more for file in matched.gone):  # or it was renamed during the listing
-            stats = self.folders.look(start)
-            matched = self.match(start.files, stats)
+        stats, matched = self._look(start)
         if not start.files:
             check_finished([stat.file for stat in stats if time.time() - stat.file.modified > ABANDONED], self._options)
         lost = [file for file in matched.gone if file.has_more]
         for file in lost:
             refuse_loss(replace(file, start=None), options=self._options)
-        oldest = start.watermark - self._options.max_file_age
+        oldest = min(start.watermark, time.time()) - self._options.max_file_age
         taken: dict[str, Advance] = {}
         room = max_bytes
-        left_over: list[int] = []
-        for stat in stats:
+        left_over: list[tuple[FileStat, int]] = []
+        for stat in self._queue.order(stats):
             origin = matched.origins.get(stat.path)
-            if origin is None and stat.file.modified < oldest:
+            if origin is None and (stat.file.modified < oldest or is_being_archived(stat, stats)):
                 continue
             if len(taken) == max_files or (room is not None and room <= 0):
                 offset = 0 if origin is None else origin.to.offset
                 if stat.file.size > offset and (stat.stamp, offset) not in self._seen:
-                    left_over.append(stat.file.size - offset)
+                    left_over.append((stat, offset))
             elif (step := self._advance(stat, origin, room)) is not None:
                 taken[stat.path] = step
                 room = None if room is None else room - (step.to.offset - step.start.offset)
                 if not step.is_all:
-                    left_over.append(stat.file.size - step.to.offset)
-        self.unread = len(left_over), sum(left_over)
+                    left_over.append((stat, step.to.offset))
+        self._queue.keep(left_over)
+        self.unread = len(left_over), sum(stat.file.size - offset for stat, offset in left_over)
         gone = {(file.key, file.to.digest) for file in matched.gone}
         # Of files in a folder that is gone nothing is known; a file that has returned is missed no longer.
         self._missed = self._missed & gone if self.folders.absent else gone
@@ -115,6 +115,16 @@ class FileFollower:
         if not (taken or lost or left or any(self._is_news(*pair) for pair in pairs)):
             return start
         return self._next(start, stats, matched, taken)
+
+    def _look(self, start: Progress) -> tuple[list[FileStat], Matched]:
+        """The existing files and what was read of them; twice, if a file may have moved during the listing."""
+        stats = self.folders.look(start)
+        matched = self.match(start.files, stats)
+        has_archive = any(is_unfinished(stat) and stat.path not in matched.origins for stat in stats)
+        if any(file.has_more or (has_archive and not file.is_gone) for file in matched.gone):
+            stats = self.folders.look(start)
+            matched = self.match(start.files, stats)
+        return stats, matched
 
     def match(self, files: Sequence[FileProgress], stats: Sequence[FileStat]) -> Matched:
         """Match read files to existing files."""
@@ -266,6 +276,7 @@ class FileFollower:
             elif origin is not None:
                 files.append(self._unread(stat, origin))
         watermark = max([start.watermark, *(stat.file.modified for stat in stats if stat.path in taken)])
+        watermark = min(watermark, time.time())  # a logger's wrong clock must not make today's files too old
         oldest = watermark - self._options.max_file_age
         objects = {stat.id for stat in stats if stat.is_unique}
         gone = [

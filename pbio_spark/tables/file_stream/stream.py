@@ -61,6 +61,8 @@ class FollowedSplit(Split):
 class FileStream(Follower):
     """Plans the batches of a stream of files."""
 
+    has_moving_start = False
+
     def __init__(
         self, paths: Sequence[str], options: Options, schema: pa.Schema, types: ReaderTypes | None = None
     ) -> None:

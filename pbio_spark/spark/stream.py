@@ -5,7 +5,7 @@ from __future__ import annotations
 import signal
 import sys
 import threading
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, NoReturn
 
 from pyspark.sql.datasource import DataSourceStreamReader, InputPartition
@@ -31,6 +31,10 @@ if TYPE_CHECKING:
 
 _GRACE = 30
 """How many seconds a process outlives the signal, or the socket."""
+
+BEGAN = "began"
+"""The key, in the offset after the first batch, of the offset before it. Spark does not store that one: to run a failed
+first batch again it asks anew, and the latest event is another by then."""
 
 _ended = threading.Event()
 """Whether Spark has ended this process; if not, but `stop` is called, the driver has died."""
@@ -78,7 +82,9 @@ class StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
 
     def latestOffset(self, start: Offset, limit: ReadLimit) -> Offset:  # noqa: N802
         limits = TriggerLimits() if isinstance(limit, ReadAllAvailable) else self._follower.limits
-        self._end = self._follower.latest_offset(start, limits)
+        end = self._follower.latest_offset(begin := _without_beginning(start), limits)
+        is_first = self._follower.has_moving_start and begin == self._first
+        self._end = start if end == begin else {**end, BEGAN: begin} if is_first else end
         return self._end
 
     def reportLatestOffset(self) -> Offset | None:  # noqa: N802
@@ -86,16 +92,24 @@ class StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         items, size, _ = self._follower.limits
         if self._end is None or (items, size) == (None, None):
             return self._end
-        return self._follower.available(self._end)
+        available = self._follower.available(end := _without_beginning(self._end))
+        return self._end if available == end else available
 
     def partitions(self, start: Offset, end: Offset) -> list[InputPartition]:
-        return [InputPartition(task) for task in self._follower.tasks(start, end)]
+        start = end.get(BEGAN, start) if start != end and isinstance(end, Mapping) else start
+        tasks = self._follower.tasks(_without_beginning(start), _without_beginning(end))
+        return [InputPartition(task) for task in tasks]
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
         yield from partition.value()
 
     def stop(self) -> None:
         self._follower.close(lambda: not in_worker() or _is_ended())
+
+
+def _without_beginning(offset: Offset) -> Offset:
+    is_marked = isinstance(offset, Mapping) and BEGAN in offset  # the checkpoint may be that of another source
+    return {key: value for key, value in offset.items() if key != BEGAN} if is_marked else offset
 
 
 @says_reason_first

@@ -101,10 +101,12 @@ class Follower(Protocol):
 
     Attributes:
         limits: those of its options.
+        has_moving_start: whether `initial_offset` may give another offset in the next run.
         on_attach: called once others run code for the stream, from when on `close` matters; its user sets it.
     """
 
     limits: TriggerLimits
+    has_moving_start: bool = True
     on_attach: Callable[[], object] = staticmethod(lambda: None)
 
     def initial_offset(self) -> Offset:

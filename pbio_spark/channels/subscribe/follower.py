@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import logging
 import re
+import time
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
@@ -28,6 +29,9 @@ log = logging.getLogger("pbio_spark.channels")
 
 PASSED = 1000
 """How many commits without wanted events are passed before `latest` returns a later offset."""
+
+CLOCK_SKEW = 5.0
+"""How many seconds a reader waits for a time to start from, which another machine's clock may have given."""
 
 READERS = 16
 READ_AHEAD = 128
@@ -96,6 +100,17 @@ class LogFollower:
             return LogOffset(self.checked(where), channels=frozenset(self.ids))
         first = self._history.first_since(where, 1) if isinstance(where, int) else 0
         return LogOffset.of({info.id: Position(max(first, info.first)) for info in self.infos.values()}, self.end)
+
+    def start_following(self, where: Literal["earliest", "latest"] | Position | int) -> LogOffset:
+        """`start` for a reader that goes on to later events. Raises PBIO_BAD_OPTION for a time that is still ahead."""
+        if isinstance(where, int) and (ahead := where / 1e6 - time.time()) > 0:
+            if ahead > CLOCK_SKEW:
+                reason = f"the time to start from is {ahead:,.0f} seconds ahead, so earlier events would be read too"
+                hint = "start when that time has come, or start from latest and filter the events by their times"
+                raise PbioError("PBIO_BAD_OPTION", reason, file=self._folder.root, hint=hint)
+            time.sleep(ahead)
+            self.end = self.now()
+        return self.start(where)
 
     def resumed(self, offset: LogOffset) -> LogOffset:
         """A stored offset, for the channels that are read now.

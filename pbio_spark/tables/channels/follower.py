@@ -107,7 +107,7 @@ class ChannelFollower(Follower):
 
     def initial_offset(self) -> Offset:
         log, _, subscriber = self._open()
-        first = log.first("latest")
+        first = log.first("latest", is_stream=True)
         is_new = log.eager is not None and log.eager.is_new
         return self._to_json(first if is_new or subscriber is None else subscriber.start(first))
 

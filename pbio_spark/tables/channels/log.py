@@ -59,10 +59,10 @@ class ChannelLog(LogFollower):
             known=state.version if self.eager is None else self.eager.info.id,
         )
 
-    def first(self, default: Literal["earliest", "latest"]) -> LogOffset:
+    def first(self, default: Literal["earliest", "latest"], *, is_stream: bool = False) -> LogOffset:
         """Where reading begins, by the options."""
         if self._options.starting_timestamp is not None:
-            return self.start(self._options.starting_timestamp)
+            return (self.start_following if is_stream else self.start)(self._options.starting_timestamp)
         starting = self._options.starting_offsets
         if isinstance(starting, tuple):
             return self.start(Position(*starting))

@@ -35,6 +35,7 @@ def test_a_stream_starts_with_new_events_and_resumes_from_its_checkpoint(space: 
     publish(space, 4)
     assert Query(space, query.offset, channel="counts").numbers() == [[4]]
     kept = {"version": 1, "space": space.id, "position": "5.0.0", "channels": [1]}
+    assert query.offset.pop("began") == {**kept, "position": "3.0.0"}
     assert query.offset == {**kept, "formats": [space.channel("counts").info.format]}
     assert query.numbers() == [[4]]
 

@@ -223,3 +223,10 @@ def test_a_record_of_which_nothing_keeps_its_meaning_is_rejected(tmp_path) -> No
     form = pbio.evolve(typed(x="int"), typed(x="long"), changes={"x": "x / 1000"})
     with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_REJECTED.*another meaning"):
         read_as_new(tmp_path, form, {"x": 5}, readerFormat="latest")
+
+
+def test_a_channel_says_which_fields_an_older_writer_leaves_empty(tmp_path) -> None:
+    channel = pbio.ChannelSpace.create(tmp_path).create_channel("c", pbio.evolve(V1, V2, changes={"rh": "humidity"}))
+    with pytest.raises(pbio.PbioError, match="only events that fill all its fields; nothing fills site\n") as caught:
+        channel.submit({"id": 1, "rh": 0.5, "temp": 212.0}, format=type_to_format(V1))
+    assert "evolve" not in str(caught.value)

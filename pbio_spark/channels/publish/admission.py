@@ -12,7 +12,8 @@ import pyarrow as pa
 from cachetools import LRUCache
 
 from ecode.types import Field, Record, references
-from morph import Rejection, field_fits
+from morph import MorphError, Rejection, field_fits
+from morph.effects import unwritten_paths
 from morph.evolution.edits import Insert, Move, Update, edit_script
 from morph.explain import FIELDS_SHOWN
 from pbio_spark.channels.log.state import ChannelInfo
@@ -22,6 +23,7 @@ from pbio_spark.columns import Encoded
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.formats.formats_to_graph import formats_to_graph
 from pbio_spark.formats.history import oldest_first
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.catalogue import Catalogue
@@ -121,13 +123,26 @@ class Admission:
 
 def _rejected(route: Rejection, form: Format, own: Format, channel: str) -> PbioError:
     """PBIO_REJECTED, for events of a format that do not reach the channel's type."""
-    reason, remedy = _lacking(form, own, channel)
-    return PbioError(
-        "PBIO_REJECTED",
-        f"{reason}\n{replace(route, hint='').explain()}",
-        format=f"{form.name} ({form.id.hex()})",
-        hint=f"{remedy}, or add a transform to the channel's format (pbio_spark.formats.evolve)",
-    )
+    if unfilled := _unfilled_by_upgrade(form, own):
+        reason = f"the events have an older version of the type of the channel {channel!r}, which takes only events "
+        reason += f"that fill all its fields; nothing fills {_some(unfilled)}"
+        hint = "write the channel's version; or create the channel with the older one, which takes newer events too, "
+        hint += "or with a format whose `upgrade` fills these fields"
+    else:
+        reason, remedy = _lacking(form, own, channel)
+        reason += f"\n{replace(route, hint='').explain()}"
+        hint = f"{remedy}, or add a transform to the channel's format (pbio_spark.formats.evolve)"
+    return PbioError("PBIO_REJECTED", reason, format=f"{form.name} ({form.id.hex()})", hint=hint)
+
+
+def _unfilled_by_upgrade(form: Format, own: Format) -> list[str]:
+    """The fields of a channel's type that events of one of its older versions leave empty; none for other events."""
+    graph = formats_to_graph([form, own, *own.history])
+    for key, route in graph.derived_routes(form.id.hex()).items():
+        if graph.type_of(key) == graph.type_of(own.id.hex()) and all(hop.is_derived for hop in route):
+            with suppress(MorphError):  # the explanation of the rejection shows it
+                return [".".join(path) for path in unwritten_paths(graph.effects(graph.settle(route)), own.record)]
+    return []
 
 
 def _lacking(form: Format, own: Format, channel: str) -> tuple[str, str]:

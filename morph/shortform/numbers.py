@@ -14,18 +14,23 @@ import re
 from fractions import Fraction
 
 from ecode.semantics.arithmetic import limits, plain
-from ecode.types import Basic, Kind, Notes
-from morph.comparison.convertible import DECIMAL
+from ecode.types import CHAR, Basic, Kind, Notes
+from morph.comparison.convertible import DECIMAL, shape
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import SAME, Scale, units_to_scale
 from morph.shortform.places import Spot, quote
-
-TRAP = "1 / 0"
-"""What ends a record, in every release."""
+from morph.shortform.refusals import TRAP
 
 _AMOUNTS = {Kind.INTEGER, Kind.UNSIGNED, Kind.FLOAT, Kind.BOOLEAN}
 _WORDS = {1: "char", 2: "short", 4: "int", 8: "long"}
 _DIGITS = re.compile(r"decimal\(\d{1,2}, ?(\d{1,2})\)")
+
+
+def refuse_wide_decimals(*spots: Spot) -> None:
+    """Raise NotExpressibleError if a value that needs converting is a decimal in 16 characters."""
+    if any((spot.notes.logical or "").startswith(DECIMAL) and shape(spot.type).core == CHAR for spot in spots):
+        reason = "E-code can copy a decimal of more than 18 digits, but cannot convert or rescale it"
+        raise NotExpressibleError(reason, "keep to 18 digits in both versions, or keep the old field beside a new one")
 
 
 def type_to_c(type_: Basic) -> str:
@@ -61,6 +66,7 @@ def convert_value(source: Spot, target: Spot, scale: Scale | None) -> str:
         scale = notes_to_scale(source.notes, target.notes)
     if have == want and scale == SAME and (plain(have) or have.kind is Kind.STRING):
         return source.value
+    refuse_wide_decimals(source, target)
     if not (plain(have) and plain(want) and (have.kind is want.kind or {have.kind, want.kind} <= _AMOUNTS)):
         raise NotExpressibleError(f"E-code does not convert {have} to {want}")
     if scale != SAME and have.kind not in _AMOUNTS:

@@ -25,8 +25,9 @@ from morph.effects import Computed, effect_at, programs_to_effects
 from morph.errors import check_pairs
 from morph.shortform.expressions import Formula, Mention, NotExpressibleError
 from morph.shortform.factors import SAME, Scale
-from morph.shortform.numbers import TRAP, convert_value, notes_to_scale, type_to_c
+from morph.shortform.numbers import convert_value, notes_to_scale, refuse_wide_decimals, type_to_c
 from morph.shortform.places import Spot, is_identifier
+from morph.shortform.refusals import TRAP, remark
 from morph.units import Path
 
 _INDENT = "    "
@@ -164,6 +165,8 @@ class ProgramDraft:
         elif isinstance(target.core, Array):
             source, conditions = self._find_driver(target, fill, scope)
         inner = replace(scope, known=scope.known | {*conditions})
+        if isinstance(fill, Take) and source and isinstance(source.core, Array) != isinstance(target.core, Array):
+            refuse_wide_decimals(source, target)
         if isinstance(target.core, Array):
             assert source is not None
             lines = self._fill_array(target, source, fill, inner, counts)
@@ -185,7 +188,7 @@ class ProgramDraft:
         if not conditions or target.nulling is not None or target.type == STRING:
             return _guard(conditions, lines, target.nulling)
         self._without_null.add(target.path)
-        refusal = f"{target.text} = {TRAP};  // it cannot be null"
+        refusal = f"{target.text} = {TRAP};{remark(target.path, 'cannot be null')}"
         return _guard(conditions, lines, refusal if scope.loops or target.path in self._strict else None)
 
     def _is_assignable(self, source: Spot, target: Spot, *, is_raw: bool) -> bool:
@@ -311,9 +314,9 @@ class ProgramDraft:
 
     def _assign(self, target: Spot, value: str, source: Spot | None, scope: _Scope) -> list[str]:
         assert isinstance(target.core, Basic)
-        remark = f"  // ends the record unless {target.core} has the value" if source and TRAP in value else ""
+        comment = _remark_misfit(target, value) if source else ""
         if not isinstance(target.type, Pointer):
-            return [f"{target.text} = {value};{remark}"]
+            return [f"{target.text} = {value};{comment}"]
         if (
             source is not None
             and (value, source.type) == (source.text, target.core)
@@ -322,7 +325,7 @@ class ProgramDraft:
             self._shared.append(source)
             return [f"{target.text} = &{value};"]
         variable = self._declare_target(type_to_c(target.core), scope)
-        return [f"{variable} = {value};{remark}", f"{target.text} = &{variable};"]
+        return [f"{variable} = {value};{comment}", f"{target.text} = &{variable};"]
 
     def _declare_target(self, type_: str, scope: _Scope) -> str:
         """A variable for a pointer to lead to."""
@@ -384,8 +387,9 @@ def _size(target: Spot, source: Spot, axis: int, counts: dict[str, str]) -> tupl
         if want not in counts:
             counts[want] = length
             value = convert_value(source.beside(have), control, SAME) if isinstance(have, str) else length
-            return length, [f"{control.text} = {value};"]
-        refusal = f"if ({length} != {counts[want]}) {control.text} = {TRAP};  // the arrays share their count"
+            return length, [f"{control.text} = {value};{_remark_misfit(control, value)}"]
+        comment = remark(target.path, "must be as long as the arrays that share its count")
+        refusal = f"if ({length} != {counts[want]}) {control.text} = {TRAP};{comment}"
         return length, [refusal] * (counts[want] != length)
     is_text = target.core.element == CHAR and not target.notes.logical and axis == len(target.core.dims) - 1
     if want == have or (is_text and (isinstance(have, str) or have < want)):
@@ -393,7 +397,12 @@ def _size(target: Spot, source: Spot, axis: int, counts: dict[str, str]) -> tupl
     if len(target.core.dims) > 1 or not (is_text or isinstance(have, str)):
         raise _unlike(source, target)
     is_beyond = f"{source.value}[{want}]" if is_text else f"{length} != {want}"
-    return str(want), [f"if ({is_beyond}) {target.text}[{TRAP}] = {target.text}[0];  // it has {want} elements"]
+    comment = remark(target.path, f"has {want} elements, and the value has another number")
+    return str(want), [f"if ({is_beyond}) {target.text}[{TRAP}] = {target.text}[0];{comment}"]
+
+
+def _remark_misfit(target: Spot, value: str) -> str:
+    return remark(target.path, f"({target.core}) cannot hold the value") if TRAP in value else ""
 
 
 def _test_presence(conditions: list[str]) -> str:

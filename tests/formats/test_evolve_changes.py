@@ -261,3 +261,35 @@ def test_filters_see_the_old_numbers_of_an_enumeration(tmp_path) -> None:
     derived = channel.space.derive_channel("ok", "all", filter=is_ok)
     channel.submit(rows, format=form)
     assert [event.values for event in derived.subscribe(start="earliest").events()] == rows[:1]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "value", "reason"),
+    [
+        ("int16", "int64", 100_000, r"x \(int16\) cannot hold the value"),
+        ("*int16", "*int64", 100_000, r"x \(int16\) cannot hold the value"),
+        ("int32[2]", "int32[]", [1, 2, 3], "x has 2 elements"),
+    ],
+    ids=str,
+)
+def test_a_value_that_does_not_fit_is_reported_with_its_field(tmp_path, old, new, value, reason) -> None:
+    form = pbio.evolve(typed(x=old), typed(y=new), changes={"x": "y"})
+    with pytest.raises(pbio.PbioError, match=f"PBIO_VALUE_BEYOND_TYPE.*{reason}"):
+        read_as_old(tmp_path, form, {"y": value})
+
+
+def test_a_division_by_zero_in_an_expression_stays_a_trap(tmp_path) -> None:
+    form = pbio.evolve(typed(x="int"), typed(y="int"), changes={"x": "1 / y"})
+    with pytest.raises(pbio.PbioError, match=r"PBIO_TRAP.*division by zero"):
+        read_as_old(tmp_path, form, {"y": 0})
+
+
+@pytest.mark.parametrize(("old", "new"), [("10,2", "20,4"), ("20,4", "10,2"), ("20,2", "22,4")])
+def test_wide_decimals_are_not_converted(old, new) -> None:
+    with pytest.raises(MorphError, match=r"'x' cannot be filled.*more than 18 digits"):
+        pbio.evolve(typed(x=f"decimal({old})"), typed(x=f"decimal({new})"), changes={})
+
+
+def test_wide_decimals_are_copied(tmp_path) -> None:
+    form = pbio.evolve(typed(x="decimal(20,4)"), typed(y="decimal(22,4)"), changes={"x": "y"})
+    assert read_as_old(tmp_path, form, {"y": Decimal("-2.3456")}) == [{"x": Decimal("-2.3456")}]

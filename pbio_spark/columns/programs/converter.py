@@ -24,6 +24,7 @@ from ecode.native.table import TableEntry
 from ecode.outcome import Statics
 from ecode.types import Record
 from morph.effects import programs_to_effects, unwritten_paths
+from morph.shortform.refusals import find_refusal
 from pbio_spark.columns.decode.converter import Converter, Decoded, SharedPlans
 from pbio_spark.columns.decode.runner import Int64s
 from pbio_spark.columns.programs.binding import WireBinding
@@ -256,10 +257,13 @@ class Programs:
 
     def _error(self, trap: ecode.Trap) -> PbioError | None:
         name, form = self.names[trap.program], f"{self.form.name} ({self.form.id.hex()})"
-        if trap.reason:
+        reason = trap.reason
+        if trap.kind is TrapKind.DIVISION_BY_ZERO:
+            reason = find_refusal(self.program.program_texts[trap.program], trap.line)
+        if reason:
             return PbioError(
                 "PBIO_VALUE_BEYOND_TYPE",
-                f"the {name} cannot read the record: {trap.reason}",
+                f"the {name} cannot read the record: {reason}",
                 format=form,
                 hint="name a type that has the value with readerFormat, or a wider column",
             )

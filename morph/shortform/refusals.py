@@ -1,0 +1,31 @@
+"""How a generated program ends a record, and how a reader learns why.
+
+E-code has no statement for it that every release knows. The program divides by zero, and a comment gives the reason.
+
+>>> line = f"old.n = new.n < 128 ? new.n : {TRAP};{remark(('n',), '(int8) cannot hold the value')}"
+>>> print(line)
+old.n = new.n < 128 ? new.n : 1 / 0;  // bad record: n (int8) cannot hold the value
+>>> find_refusal(line, 1)
+'n (int8) cannot hold the value'
+"""
+
+from __future__ import annotations
+
+from morph.shortform.places import is_identifier, quote
+from morph.units import Path
+
+TRAP = "1 / 0"
+
+_MARK = ";  // bad record: "
+
+
+def remark(path: Path, reason: str) -> str:
+    """The comment after a statement with `TRAP`; the reason goes on from the name of the field."""
+    name = ".".join(name if is_identifier(name) else quote(name) for name in path)
+    return f"{_MARK.removeprefix(';')}{name} {reason}"
+
+
+def find_refusal(source: str, line: int) -> str:
+    """Why a line of a program, counted from 1, divides by zero; empty if it does not do so on purpose."""
+    statement, _, reason = source.split("\n")[line - 1].rpartition(_MARK)
+    return reason if TRAP in statement else ""

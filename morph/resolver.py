@@ -202,25 +202,24 @@ class Resolver:
         wanted = self.graph.find_type(self._matcher.wanted[answer.wanted])
         if wanted is None or wanted == self.graph.type_of(answer.reached):
             return ()
-        rest = self._find_straight(answer.reached, wanted, unusable)
+        rest = self._find_route(answer.reached, wanted, unusable)
         if not rest or not any(is_redefined(self.graph, rest, path) for path in self._filled(answer)):
             return ()
-        return self._find_straight(answer.incoming, wanted, unusable)
+        return self._find_route(answer.incoming, wanted, unusable)
 
-    def _find_straight(self, source: Key, type_: Key, unusable: Mapping[Transform, Problem]) -> Route:
-        """The route to a record type by written transforms alone or by inverses alone; empty if none can run."""
+    def _find_route(self, source: Key, type_: Key, unusable: Mapping[Transform, Problem]) -> Route:
+        """The route to a record type as it may run; empty if there is none."""
         for find_routes in (self.graph.routes, self.graph.derived_routes):
             for key, route in find_routes(source, self.policy.max_hops, unusable).items():
                 if self.graph.type_of(key) == type_:
-                    is_straight = len({hop.is_derived for hop in route}) == 1
-                    return self.graph.settle(route) if is_straight and not self._unusable(route) else ()
+                    return () if self._unusable(route) else self.graph.settle(route)
         return ()
 
     def _overrule(self, by_name: Resolution, route: Route) -> Resolution | Rejection:
         """A route in place of a match by name. The record has passed the thresholds, so fields that the route leaves
         empty reject it only if they are all, or if the reader accepts none."""
         answer = self._by_route(by_name, replace(by_name.considered[0], reached=route[-1].target), route)
-        own, is_derived = answer.considered[0], route[0].is_derived
+        own, is_derived = answer.considered[0], any(hop.is_derived for hop in route)
         others = [other for other in answer.considered if other.reached != own.reached]
         may_omit = not is_derived and not self._counts_unwritten(route)
         if own.verdict is Verdict.MISMATCH_RATIO and (

@@ -230,3 +230,16 @@ def test_a_channel_says_which_fields_an_older_writer_leaves_empty(tmp_path) -> N
     with pytest.raises(pbio.PbioError, match="only events that fill all its fields; nothing fills site\n") as caught:
         channel.submit({"id": 1, "rh": 0.5, "temp": 212.0}, format=type_to_format(V1))
     assert "evolve" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("changes", "wanted"), [({"x": "x / 1000"}, {"x": 7, "both": None}), ({}, {"x": 7000, "both": 2})], ids=str
+)
+def test_a_namesake_passes_between_branches_only_with_its_meaning(tmp_path, changes, wanted) -> None:
+    root = typed(id="int", x="int")
+    left = pbio.evolve(root, typed(id="int", x="long", both="int"), changes=changes)
+    right = pbio.evolve(root, typed(id="int", x="int", both="int", own="int"), changes={})
+    with pbio.open_writer(tmp_path / "left.ffs", left) as writer:
+        writer.write({"id": 1, "x": 7000, "both": 2})
+    rows = pbio.read_arrow(tmp_path, readerFormat=right, onUnfilled="ignore").to_pylist()
+    assert rows == [{"id": 1, "own": None, **wanted}]

@@ -15,6 +15,7 @@ from ecode.typed import FieldOf, Parameter, walk
 from ecode.types import UINT8, Field, Notes, Pointer, Record, Ref, Struct, Type
 from morph.effects import origins, parameter_type, programs_to_effects, unwritten_paths
 from morph.units import Path
+from pbio_spark.columns.programs.renumbering import renumber
 from pbio_spark.columns.programs.route import RecordRoute
 from pbio_spark.formats.arrow.names import Names, struct_to_counts
 
@@ -86,10 +87,13 @@ def _nullable(record: Record) -> Iterator[Path]:
 
 
 def hops_before(programs: Iterable[ecode.Program], record: Record, route: RecordRoute, names: Names) -> list[Hop]:
-    """The transforms of a route, as far as programs of the reader need them. Raises PBIO_AMBIGUOUS_NAME."""
-    if route.reached is None or not route.transforms:
-        return []
-    return route_to_hops(record, route, _fields_read_by(programs, route.reached, names))
+    """The transforms of a route, as far as programs of the reader need them.
+
+    Raises PBIO_AMBIGUOUS_NAME, and what `renumber` raises.
+    """
+    fields = _fields_read_by(programs, route.reached or record, names)
+    route = renumber(route, record, fields)
+    return route_to_hops(record, route, fields) if route.transforms else []
 
 
 def _fields_read_by(programs: Iterable[ecode.Program], reached: Record, names: Names) -> set[str]:

@@ -11,13 +11,12 @@ import typer
 
 from ecode.errors import valid_text
 from ecode.suggest import did_you_mean
-from ecode.types import Notes, Record, Struct
+from ecode.types import Notes, Struct
 from pbio_spark.cli.console import Files, each_file, expand, items, printable, printable_lines, table
 from pbio_spark.cli.query import TableFlags, scan_files, with_query
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import without_history
-from pbio_spark.formats.merge import merge
 from pbio_spark.wire import ItemKind, Scanner
 from pbio_spark.wire.jsonl import Json, to_text
 
@@ -45,16 +44,16 @@ class FoundFormats:
                 self.records[item.format_id] += 1
                 self.sizes[item.format_id] += item.length
 
-    def versions(self, name: str | None) -> dict[str, list[Record]]:
+    def versions(self, name: str | None) -> dict[str, list[Format]]:
         """The versions of each format name, or of one name; those with records, if any has some.
 
         Raises PBIO_UNKNOWN_FORMAT for an unknown name.
         """
-        versions: dict[str, list[Record]] = {}
+        versions: dict[str, list[Format]] = {}
         for format_ in [f for f in self.formats.values() if self.records[f.id]] or without_history(
             self.formats.values()
         ):
-            versions.setdefault(format_.name, []).append(format_.record)
+            versions.setdefault(format_.name, []).append(format_)
         name = next((known for known in versions if name in (known, valid_text(known))), name)
         if name is not None and name not in versions:
             hint = did_you_mean(name, versions) or f"known: {', '.join(versions)}"
@@ -151,7 +150,12 @@ def schema(
         found = FoundFormats()
         each_file(files, found.add)
         if not (spark or arrow or json):
-            for record in map(merge, found.versions(name).values()):
+            from pbio_spark.reading.catalogue import Catalogue
+            from pbio_spark.reading.planner import ReadPlanner
+            from pbio_spark.reading.request import ReadRequest
+
+            planner = ReadPlanner(ReadRequest(), Catalogue(found.formats.values()))
+            for record in map(planner.find_table_type, found.versions(name).values()):
                 print(printable_lines("\n".join(struct_to_text(struct) for struct in record.structs)))
             return
         names = [*found.versions(name)]

@@ -1,5 +1,7 @@
 """What a folder or a channel of several versions is without a reader type, and as its latest or oldest version."""
 
+from decimal import Decimal
+
 import pyarrow as pa
 import pytest
 from pyspark.sql.types import DoubleType, LongType, StructField, StructType
@@ -239,3 +241,39 @@ def test_a_dataframe_of_a_channel_keeps_the_version_that_was_the_latest(tmp_path
     columns = loaded.schema()
     channel.submit(NEW_ROW, format=v2)
     assert [row for batch in batches(loaded.reader(columns)) for row in batch.to_pylist()] == AS_OLDEST
+
+
+def test_a_restart_does_not_infer_another_unit_for_a_column(sensors, v2):
+    query = Query(sensors, schemaInference=True)
+    assert [row["temp"] for row in query.batch()] == [212.0, 32.0]
+    (sensors / "1.ffs").unlink()
+    write(sensors / "3.ffs", v2, NEW_ROW)
+    with pytest.raises(Exception, match=r"PBIO_CANNOT_MERGE.* in degF in this stream.* in degC"):
+        Query(sensors, query.offset, schemaInference=True).batch()
+    temps = StructType([StructField("temp", DoubleType())])
+    assert Query(sensors, query.offset, temps).batch() == [{"temp": 32.0}]
+
+
+def state(**symbols):
+    return {"type": "enumeration32", "symbols": symbols}
+
+
+@pytest.mark.parametrize("has_transform", [False, True])
+@pytest.mark.parametrize(
+    ("types", "values", "number"),
+    [
+        ((state(ok=0, bad=1), state(bad=0, ok=1, off=2)), ("ok", "bad"), 0),
+        (("decimal(10,2)", "decimal(14,4)"), (Decimal("1.25"), Decimal("125")), 12500),
+    ],
+)
+def test_a_filter_sees_the_same_numbers_in_every_version(tmp_path, types, values, number, has_transform):
+    old, new = ({"s": {"id": "int32", "x": type_}} for type_ in types)
+    new = pbio.evolve(old, new, changes={}) if has_transform else new
+    for first, version in ((1, old), (3, new)):
+        write(tmp_path / f"{first}.ffs", version, *({"id": first + n, "x": x} for n, x in enumerate(values)))
+    rows = read(tmp_path, filter=f"{{ return input.x == {number}; }}")
+    assert rows == [{"id": 1, "x": values[0]}, {"id": 3, "x": values[0]}]
+
+
+def test_the_command_schema_shows_the_table_of_versions_that_transforms_reconcile(sensors, pbio):
+    assert "unit degF" in pbio("schema", sensors).out

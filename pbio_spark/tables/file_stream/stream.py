@@ -10,7 +10,9 @@ from typing import BinaryIO
 
 import pyarrow as pa
 
+from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.metadata import schema_to_units
 from pbio_spark.formats.body.lookup3 import format_id
 from pbio_spark.options.options import Options
 from pbio_spark.reading.catalogue import Catalogue, order_versions
@@ -64,8 +66,15 @@ class FileStream(Follower):
     has_moving_start = False
 
     def __init__(
-        self, paths: Sequence[str], options: Options, schema: pa.Schema, types: ReaderTypes | None = None
+        self,
+        paths: Sequence[str],
+        options: Options,
+        schema: pa.Schema,
+        types: ReaderTypes | None = None,
+        *,
+        is_inferred: bool = False,
     ) -> None:
+        self._inferred_units = dict(schema_to_units(schema).wanted) if is_inferred and not options.reader_format else {}
         self._options, self._types = options, types or ReaderTypes(options.reader_format)
         self._paths = paths
         self._follower = FileFollower(paths, options)
@@ -90,6 +99,7 @@ class FileStream(Follower):
 
     def latest_offset(self, start: Offset, limits: TriggerLimits) -> Offset:
         before = self._progress(start, start)
+        self._check_units(before)
         latest = self._follower.latest(before, limits.items, limits.size)
         if latest is before:
             return start
@@ -105,6 +115,7 @@ class FileStream(Follower):
         if start == end:
             return []
         progress = self._progress(end, start)
+        self._check_units(progress)
         is_latest = end == self._latest
         if is_latest:
             self._follower.refuse_new_formats()
@@ -112,6 +123,17 @@ class FileStream(Follower):
         opener = _Finder(self._paths, self._options).open
         read = partial(read_splits, options=self._options, opener=opener, is_stream=True)
         return [partial(read, self._plan_for(group, progress), group) for group in pack(splits, self._options)]
+
+    def _check_units(self, progress: Progress) -> None:
+        """Raise PBIO_CANNOT_MERGE if the files of today have given a column another unit than it had in this stream."""
+        for path, unit in progress.units.wanted:
+            if (inferred := self._inferred_units.get(path, unit)) != unit:
+                raise PbioError(
+                    "PBIO_CANNOT_MERGE",
+                    f"the column has been in {unit} in this stream, and schemaInference now finds it in {inferred}",
+                    field=".".join(path),
+                    hint="give the columns with .schema(...): they keep their units unless the schema states others",
+                )
 
     def _progress(self, offset: Offset, before: Offset) -> Progress:
         if version_of(offset) > 1:

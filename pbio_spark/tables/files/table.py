@@ -74,7 +74,7 @@ class FileTable:
         if self.snapshot is not None:
             catalogue = options_to_catalogue(options, self.snapshot.described)
             types = replace(types, inferred=types.look_up(catalogue, self.snapshot.formats))
-        return FileStream(self._paths, options, schema, types)
+        return FileStream(self._paths, options, schema, types, is_inferred=not is_projection)
 
 
 def _plan_read(scan: FileScan, schema: pa.Schema, *, is_projection: bool, pushdown: Pushdown) -> ReadPlan:

@@ -90,7 +90,7 @@ class SourceFinder:
     def is_delivered(self, sources: Mapping[Path, ColumnSource], route: Route) -> bool:
         """Whether a route by itself fills the columns: from their sources, and the others by name.
 
-        A field that the route leaves unwritten has been given up by the sender, and stays null.
+        A field that written transforms leave unwritten has been given up by the sender, and stays null.
         """
         if not route:
             return not sources
@@ -99,8 +99,10 @@ class SourceFinder:
             if not (_ends_alike(source.route, route) or (path in effects and _are_same(source.effect, effects[path]))):
                 return False
         own = {*paths} - {path[:-1] for path in paths}
+        is_written = not any(hop.is_derived for hop in route)
         return all(
-            path in effects and (isinstance(effects[path], Unwritten) or _are_same(effects[path], Copy(path)))
+            path in effects
+            and ((is_written and isinstance(effects[path], Unwritten)) or _are_same(effects[path], Copy(path)))
             for path in own
             if self.is_wanted(path) and not any(path[: depth + 1] in sources for depth in range(len(path)))
         )

@@ -277,3 +277,11 @@ def test_a_filter_sees_the_same_numbers_in_every_version(tmp_path, types, values
 
 def test_the_command_schema_shows_the_table_of_versions_that_transforms_reconcile(sensors, pbio):
     assert "unit degF" in pbio("schema", sensors).out
+
+
+def test_an_inverse_does_not_empty_a_column_that_has_the_oldest_meaning(tmp_path):
+    old, new = {"s": {"id": "int32", "x": "int32"}}, {"s": {"id": "int32", "x": "int32", "z": "int32"}}
+    write(tmp_path / "1.ffs", old, {"id": 1, "x": 5})
+    write(tmp_path / "2.ffs", pbio.evolve(old, new, changes={"x": "x / 1000"}), {"id": 2, "x": 7000, "z": 1})
+    rows = read(tmp_path, schema=pa.schema([(name, pa.int32()) for name in new["s"]]))
+    assert rows == read(tmp_path) == [{"id": 1, "x": 5, "z": None}, {"id": 2, "x": 7, "z": 1}]

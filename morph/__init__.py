@@ -19,6 +19,7 @@ From the smallest question to the largest:
     shortform   a complete transform from what changes
     grafts      a record type with fields of another
     in_place    numbers in place of pointers to them, for programs
+    twins       record types that differ only in how they store nulls
     field_map   which field fills which, defaults, dropped fields
     resolver    Algorithm 2: the route from a format to a wanted type
     resolution  the answer, as a value

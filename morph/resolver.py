@@ -35,7 +35,7 @@ from morph.namesakes import is_redefined
 from morph.policy import PAPER, Criterion, Policy, Rule
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
 from morph.shortform.suggest import changes_to_json, suggest_changes
-from morph.transforms import Key, Route, Transform, TransformGraph, nominal_cost, record_to_meaning
+from morph.transforms import Key, Route, Transform, TransformGraph, nominal_cost
 from morph.units import NO_UNITS, Path, Units, field_at, has_units, record_to_paths
 from morph.written import without_fields
 
@@ -283,8 +283,8 @@ class Resolver:
 
     def _exact(self, routes: Mapping[Key, Route]) -> dict[Key, Route]:
         """The routes to the wanted types themselves. A field with a unit fits one without, yet may need converting."""
-        wanted = set(map(record_to_meaning, self._matcher.wanted.values()))
-        return {key: route for key, route in routes.items() if record_to_meaning(self.graph.known(key)) in wanted}
+        wanted = set(map(self.graph.find_version, self._matcher.wanted.values()))
+        return {key: route for key, route in routes.items() if self.graph.version_of(key) in wanted}
 
     def _candidates(
         self, routes: Mapping[Key, Route], unwritten: Mapping[Route, tuple[Path, ...]]
@@ -336,8 +336,8 @@ class Resolver:
             for transform in self.graph.transforms_from(key)
             if transform not in wrong and self.graph.record(transform.target) is not None
         }
-        met = {self.graph.type_of(key) for key in routes}
-        beyond = {key for key in beyond if self.graph.type_of(key) not in met}
+        met = {self.graph.version_of(key) for key in routes}
+        beyond = {key for key in beyond if self.graph.version_of(key) not in met}
         reason = f"the format is more than {self.policy.max_hops} transforms away"
         return tuple(Problem("MORPH_MAX_HOPS", reason, key) for key in sorted(beyond))
 

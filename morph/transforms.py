@@ -2,7 +2,7 @@
 
 A format is a record type and a layout. An opaque string, the key, names a format; whether keys are format IDs does not
 matter here. A transform names two formats and serves all formats of their record types (DESIGN decision 32), whatever
-machines they are laid out for.
+machines they are laid out for. It also serves their twins (`morph.twins`).
 
     >>> from ecode.types import INT32, Field, record
     >>> graph = TransformGraph()
@@ -27,13 +27,14 @@ from typing import TypeAlias
 
 import ecode
 from ecode.suggest import did_you_mean
-from ecode.types import INT32, Record, Struct
+from ecode.types import INT32, Field, Record, Struct, references, referring_to
 from morph.deprecated import networkx_graph
 from morph.effects import Effects, Unwritten, can_trap, programs_to_effects, unwritten_paths
 from morph.errors import MorphError, Problem
 from morph.in_place import in_place
 from morph.policy import NOMINAL_SIZE, PAPER
 from morph.shortform.inverse import invert_transform
+from morph.twins import count_nullable, guard_nulls, without_nulls
 from morph.units import Path
 
 Key: TypeAlias = str
@@ -64,6 +65,8 @@ class Transform:
         is_derived: whether it is the inverse of a written transform, whose other attributes it has.
             `TransformGraph.program` makes its own program.
         lacking: for a derived transform, the fields of its source that earlier transforms of a route leave unwritten.
+        meets_nulls: whether the records of a route have nulls that its source may have no place for, since they are of
+            a twin of a type on the way.
     """
 
     source: Key
@@ -73,13 +76,14 @@ class Transform:
     upgrade: Upgrade = ()
     is_derived: bool = False
     lacking: tuple[Path, ...] = ()
+    meets_nulls: bool = False
 
     def __str__(self) -> str:
         return f"{self.source} -> {self.target}{' (derived)' * self.is_derived}"
 
     def invert(self) -> Transform:
         """The derived transform of a written one, and the other way round."""
-        return replace(self, source=self.target, target=self.source, is_derived=not self.is_derived, lacking=())
+        return Transform(self.target, self.source, self.ecode, self.is_own, self.upgrade, not self.is_derived)
 
 
 Route: TypeAlias = tuple[Transform, ...]
@@ -107,6 +111,26 @@ def record_to_meaning(record: Record) -> Record:
 
     top, *inner = map(meant, record.structs)
     return Record((top, *sorted(inner, key=lambda struct: struct.name)))
+
+
+def record_to_version(record: Record) -> Record:
+    """The part of a record type that it shares with its twins, which differ in how they store nulls.
+
+    Inner structures get numbers for names, since `evolve` may have renamed them in one twin.
+    """
+    meaning = record_to_meaning(without_nulls(record))
+    names, structs = {meaning.name: meaning.name}, [meaning.structs[0]]
+    for struct in structs:  # grows while it is walked
+        for name in (name for field in struct.fields for name in references(field.type)):
+            if name not in names:
+                names[name] = f"{meaning.name} {len(names)}"
+                structs.append(meaning.struct(name))
+
+    def rename(field: Field) -> Field:
+        inner = next(references(field.type), None)
+        return field if inner is None else replace(field, type=referring_to(field.type, names[inner]))
+
+    return Record(tuple(Struct(names[struct.name], tuple(map(rename, struct.fields))) for struct in structs))
 
 
 def compile_transform(text: str, new: Record, old: Record, *, is_own: bool = False) -> ecode.Program:
@@ -188,6 +212,8 @@ class TransformGraph:
         """Derived transforms by their source format."""
         self._formats: dict[Key, list[Key]] = {}
         """All formats of a record type, by its first format."""
+        self._twins: dict[Record, list[Key]] = {}
+        """The first formats of record types, by what twins share."""
         self._reported: list[Problem] = []
         self._programs: dict[Transform, ecode.Program | MorphError] = {}
         for key, record in (records or {}).items():
@@ -212,6 +238,8 @@ class TransformGraph:
             self.revision += 1
             first = self._firsts[key] = self._types.setdefault(record_to_meaning(record), key)
             self._formats.setdefault(first, []).append(key)
+            if first == key:
+                self._twins.setdefault(record_to_version(record), []).append(key)
 
     def add_transform(self, transform: Transform) -> None:
         """Add a transform; its formats may be described later or never.
@@ -254,6 +282,36 @@ class TransformGraph:
         """The format that represents a record type; None if no format has it."""
         return self._types.get(record_to_meaning(record))
 
+    def twins_of(self, key: Key) -> tuple[Key, ...]:
+        """The record types that are one version with that of a format, itself included, in the order of adding.
+
+        If transforms lead from one twin to another, their authors have made them versions of their own.
+        """
+        record = self.record(key)
+        twins = [] if record is None else self._twins[record_to_version(record)]
+        if len(twins) < 2 or any(other != twin and other in twins for twin in twins for other in self._older(twin)):
+            return (self.type_of(key),)
+        return tuple(twins)
+
+    def _older(self, key: Key) -> list[Key]:
+        """A record type and those that written transforms lead to from it, directly or in turn."""
+        types = [key]
+        for type_ in types:  # grows while it is walked
+            targets = dict.fromkeys(self.type_of(transform.target) for transform in self.transforms_from(type_))
+            types += [target for target in targets if target not in types]
+        return types
+
+    def version_of(self, key: Key) -> Key:
+        """The format that represents a format's record type and its twins."""
+        return self.twins_of(key)[0]
+
+    def find_version(self, record: Record) -> Key | None:
+        """The format that represents a record type and its twins; None if no format has one of them."""
+        if (key := self.find_type(record)) is not None:
+            return self.version_of(key)
+        versions = set(map(self.version_of, self._twins.get(record_to_version(record), ())))
+        return versions.pop() if len(versions) == 1 else None
+
     def formats_of(self, key: Key) -> tuple[Key, ...]:
         """All formats of a format's record type, in the order of adding."""
         return tuple(self._formats.get(self.type_of(key), (key,)))
@@ -295,7 +353,7 @@ class TransformGraph:
         wrong = (
             Problem(failure.code, failure.reason, str(transform))
             for transform, failure in self._programs.items()
-            if isinstance(failure, MorphError) and not transform.is_derived
+            if isinstance(failure, MorphError) and not (transform.is_derived or transform.meets_nulls)
         )
         return (*self._reported, *self._missing_bodies(self._records), *self._odd(self.transforms), *wrong)
 
@@ -371,20 +429,33 @@ class TransformGraph:
         without: Collection[Transform],
     ) -> dict[Key, Route]:
         """The routes, and those to the other record types that lie beyond some of their ends."""
-        met = set(map(self.type_of, routes))
+        met = set(map(self.version_of, routes))
         # The keys are in the order of their routes, so the first route found is the first in order.
         for key in starts:  # grows while it is walked
             best: dict[Key, Transform] = {}
-            leaving = (transform for edge in edges if len(routes[key]) < max_hops for transform in edge(key))
-            for transform in sorted(leaving, key=lambda transform: _preference(transform, key)):
+            for transform in self._leaving(key, routes[key], edges) if len(routes[key]) < max_hops else ():
                 if self.record(transform.target) is not None and transform not in without:
-                    best.setdefault(self.type_of(transform.target), transform)
+                    best.setdefault(self.version_of(transform.target), transform)
             for type_, transform in sorted(best.items(), key=lambda pair: pair[1].target):
                 if type_ not in met:
                     met.add(type_)
                     routes[transform.target] = (*routes[key], transform)
                     starts.append(transform.target)
         return routes
+
+    def _leaving(
+        self, key: Key, route: Route, edges: Sequence[Callable[[Key], tuple[Transform, ...]]]
+    ) -> list[Transform]:
+        """The transforms that may continue a route, the best first; those of its own type come before its twins'."""
+        has_nulls = any(hop.meets_nulls for hop in route)
+        ranked = []
+        for twin in self.twins_of(key):
+            is_borrowed = twin != self.type_of(key)
+            meets_nulls = has_nulls or (is_borrowed and count_nullable(self.known(key)) > 0)
+            for hop in (transform for edge in edges for transform in edge(twin)):
+                rank = hop.is_derived, not hop.is_own, is_borrowed, hop.source != key, hop.target, hop.source
+                ranked.append((rank, replace(hop, meets_nulls=True) if meets_nulls else hop))
+        return [hop for _, hop in sorted(ranked, key=lambda pair: pair[0])]
 
     def program(self, transform: Transform) -> ecode.Program:
         """The checked program of a transform, compiled once.
@@ -394,19 +465,21 @@ class TransformGraph:
         if transform not in self._programs:
             new, old = self.known(transform.source), self.known(transform.target)
             try:
-                self._programs[transform] = (
-                    invert_transform(
-                        self.program(transform.invert()), new, old, dict(transform.upgrade), transform.lacking
-                    )
-                    if transform.is_derived
-                    else compile_transform(transform.ecode, new, old, is_own=transform.is_own)
-                )
+                self._programs[transform] = self._compile(transform, new, old)
             except MorphError as error:
                 self._programs[transform] = error
-        found = self._programs[transform]
-        if isinstance(found, MorphError):
-            raise found
-        return found
+        program = self._programs[transform]
+        if isinstance(program, MorphError):
+            raise program
+        return program
+
+    def _compile(self, transform: Transform, new: Record, old: Record) -> ecode.Program:
+        if transform.meets_nulls:
+            return guard_nulls(self.program(replace(transform, meets_nulls=False)))
+        if transform.is_derived:
+            written = self.program(transform.invert())
+            return invert_transform(written, new, old, dict(transform.upgrade), transform.lacking)
+        return compile_transform(transform.ecode, new, old, is_own=transform.is_own)
 
     def settle(self, route: Route) -> Route:
         """A route with derived transforms as it may run: they make nothing of fields that earlier ones leave unwritten,
@@ -438,8 +511,3 @@ class TransformGraph:
         """Whether a route may end in a trap while it fills some fields of its last format. Raises what `effects`
         raises."""
         return can_trap([self.program(hop) for hop in route], paths)
-
-
-def _preference(transform: Transform, key: Key) -> tuple[bool, bool, bool, Key, Key]:
-    """The sort key of transforms from a format's record type to another one, the best first."""
-    return (transform.is_derived, not transform.is_own, transform.source != key, transform.target, transform.source)

@@ -56,6 +56,15 @@ def merge(records: Iterable[Record]) -> Record:
     return reduce(lambda old, new: _Merger(old, new).merged(), map(_by_pointers, others), _by_pointers(first))
 
 
+def marks_to_pointers(record: Record) -> Record:
+    """The type with pointers for the elements that marks make null, which JSON can say; it has no masks."""
+    structs = (
+        Struct(struct.name, tuple(replace(field, notes=replace(field.notes, null_bit=None)) for field in struct.fields))
+        for struct in record.structs
+    )
+    return _by_pointers(Record(tuple(structs)))
+
+
 def _by_pointers(record: Record) -> Record:
     """The type with pointers in place of bits and marks for nulls, which belong to one format only."""
     return Record(

@@ -13,6 +13,7 @@ from ecode.suggest import did_you_mean
 from ecode.types import Record
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.merge import marks_to_pointers
 from pbio_spark.formats.python_types import is_python_type
 from pbio_spark.formats.record_json import record_to_json
 from pbio_spark.formats.spellings import RecordType, is_spelling, type_to_format, type_to_reader_type
@@ -106,4 +107,5 @@ def _type_to_string(name: str, type_: RecordType, formats: list[Format]) -> str:
         formats += (form, *form.history)
         return form.id.hex()
     is_named = is_written and not isinstance(type_, Record)
-    return record_to_json(type_to_format(type_).record if is_named else type_to_reader_type(type_))
+    record = type_to_format(type_).record if is_named else type_to_reader_type(type_)
+    return record_to_json(marks_to_pointers(record) if name.lower() == "readerformat" else record)

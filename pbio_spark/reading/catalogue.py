@@ -7,21 +7,21 @@ as `latest` or `oldest`, or as JSON. Formats of one record type are equivalent h
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import TypeVar
 
 from ecode.errors import valid_text
 from ecode.suggest import did_you_mean
 from ecode.types import NO_NOTES, Record, Struct
-from morph import Transform
+from morph import Key, Transform, TransformGraph
 from morph.evolution.lineages import Relative
-from morph.in_place import in_place
 from morph.transforms import record_to_meaning
+from morph.twins import count_nullable, has_null_elements, with_null_elements, without_nulls
 from morph.units import Units
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.formats_to_graph import carries_transforms, versions
+from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_graph, versions
 from pbio_spark.formats.history import prior_ids, with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
@@ -83,9 +83,16 @@ class Catalogue:
         fields, or else the one name of the formats that are read.
         """
         return [
-            self._settle_name(type_, read) if isinstance(type_, Record) else self.find(type_, read).record
+            self._settle_name(type_, read) if isinstance(type_, Record) else self._find_record(type_, read)
             for type_ in types
         ]
+
+    def _find_record(self, name: str, read: Sequence[Format]) -> Record:
+        """`latest` and `oldest` have room for the null elements that only the twin of another version may have."""
+        record = self.find(name, read).record
+        is_end = name.lower() in (LATEST, OLDEST) and name != record.name
+        fields = (field for form in read for struct in form.record.structs for field in struct.fields)
+        return with_null_elements(record) if is_end and any(map(has_null_elements, fields)) else record
 
     def find_stored(self, types: Iterable[Record]) -> list[Format]:
         """The formats with transforms that the store has of some types, if the input describes none of that type.
@@ -194,52 +201,72 @@ def order_versions(
         known: further formats, through which transforms may lead.
         own: the reader's transforms.
     """
-    priors = {form.id.hex(): [prior.hex() for prior in prior_ids(form)] for form in (*known, *formats)}
+    if not (own := tuple(own)) and not any(map(prior_ids, (*known, *formats))):
+        return tuple(dict.fromkeys((*earlier, *formats)))
+    graph = formats_to_graph({form.id: form for form in (*known, *formats)}.values())
     for transform in own:
-        priors.setdefault(transform.source, []).append(transform.target)
+        graph.add_transform(transform)
+    of_versions, of_formats = _find_priors(graph, graph.version_of), _find_priors(graph, str)
 
-    def count_ancestors(form: Format) -> int:
-        keys = [form.id.hex()]
-        for key in keys:  # grows while it is walked
-            keys += [prior for prior in priors.get(key, ()) if prior not in keys]
-        return len(keys)
+    def age(form: Format) -> tuple[int, int]:
+        """If a history returns to an earlier type, its versions have the same ancestors, but its formats do not."""
+        key = form.id.hex()
+        return _count_ancestors(graph.version_of(key), of_versions), _count_ancestors(key, of_formats)
 
-    # A transform that one layout of a type carries serves all of them.
-    ages: dict[Record, int] = {}
-    for form in (*known, *formats) if any(priors.values()) else ():
-        meaning = record_to_meaning(form.record)
-        ages[meaning] = max(ages.get(meaning, 0), count_ancestors(form))
-    ordered = sorted(formats, key=lambda form: ages[record_to_meaning(form.record)]) if ages else formats
-    return tuple(dict.fromkeys((*earlier, *ordered)))
+    return tuple(dict.fromkeys((*earlier, *sorted(formats, key=age))))
+
+
+def _find_priors(graph: TransformGraph, to_node: Callable[[Key], Key]) -> dict[Key, set[Key]]:
+    """For the formats or versions that have transforms to others, these others."""
+    priors: dict[Key, set[Key]] = {}
+    for transform in graph.transforms:
+        if (source := to_node(transform.source)) != (target := to_node(transform.target)):
+            priors.setdefault(source, set()).add(target)
+    return priors
+
+
+def _count_ancestors(key: Key, priors: Mapping[Key, Collection[Key]]) -> int:
+    keys = [key]
+    for newer in keys:  # grows while it is walked
+        keys += [prior for prior in priors.get(newer, ()) if prior not in keys]
+    return len(keys)
 
 
 def _find_end(word: str, known: Sequence[Format], read: Iterable[Format]) -> list[Relative]:
-    """The latest or the oldest version in the history of some formats. Raises PBIO_SEVERAL_FORMATS if it branches."""
-    types, ids = versions(tuple(known)), {form.id.hex() for form in read}
-    family = {version.key for version in types if not ids or not ids.isdisjoint((version.key, *version.others))}
-    links = [{version.key, older} for version in types for older in version.older]
+    """The latest or the oldest version in the history of some formats; of its twins, the one with room for most nulls.
+
+    Raises PBIO_SEVERAL_FORMATS if the history branches.
+    """
+    graph = formats_to_graph(known)
+    ids, priors = {form.id.hex() for form in read}, _find_priors(graph, graph.version_of)
+    family = {graph.version_of(key) for key in graph.records if not ids or key in ids}
+    links = [{newer, older} for newer in priors for older in priors[newer]]
     while joining := [link for link in links if link & family and link - family]:
         family = family.union(*joining)
-    members = [version for version in types if version.key in family]
-    described = {version.key for version in members}
-    if word == LATEST:
-        ends = [
-            version
-            for version in members
-            if not any(version.key in other.older for other in members if other is not version)
-        ]
-    else:
-        ends = [version for version in members if not described.intersection(version.older) - {version.key}]
+    members = {key for key in family if graph.record(key) is not None}
     if not members:
         reason = f"no file and no store describes a format, so there is no {word} version"
         raise PbioError("PBIO_NO_SCHEMA", reason, hint="check the path, or give the record type as JSON")
+    ends = _ends_among(word, members, priors)
+    if not ends:  # the history returns to an earlier type; its formats have no cycle
+        priors = _find_priors(graph, str)
+        linked = {key for key in set(priors).union(*priors.values()) if graph.version_of(key) in members}
+        ends = set(map(graph.version_of, _ends_among(word, linked, priors)))
+    twins = {max(graph.twins_of(key), key=lambda twin: count_nullable(graph.known(twin))) for key in ends or members}
+    candidates = [version for version in versions(tuple(known)) if version.key in twins]
     if len(ends) != 1:
         raise PbioError(
             "PBIO_SEVERAL_FORMATS",
-            f"transforms do not say which version is the {word}; it may be {shown_versions(ends or members)}",
+            f"transforms do not say which version is the {word}; it may be {shown_versions(candidates)}",
             hint="name one of them with readerFormat, or link them with pbio.evolve(old, new, changes={...})",
         )
-    return ends
+    return candidates
+
+
+def _ends_among(word: str, keys: set[Key], priors: Mapping[Key, set[Key]]) -> set[Key]:
+    if word == LATEST:
+        return keys.difference(*(priors.get(key, ()) for key in keys))
+    return {key for key in keys if keys.isdisjoint(priors.get(key, ()))}
 
 
 def record_to_known(record: Record, known: Sequence[Format]) -> Format:
@@ -264,14 +291,12 @@ def _seen(record: Record) -> Record:
     """A record type as programs see it, with units and logical types, without pointers to numbers and null masks."""
 
     def seen(struct: Struct) -> Struct:
-        unseen = record.struct(struct.name).null_marks
-        kept = (f for f in struct.fields if f.name not in unseen)
-        return Struct(
-            struct.name,
-            tuple(replace(f, notes=replace(NO_NOTES, logical=f.notes.logical, units=f.notes.units)) for f in kept),
+        fields = (
+            replace(f, notes=replace(NO_NOTES, logical=f.notes.logical, units=f.notes.units)) for f in struct.fields
         )
+        return Struct(struct.name, tuple(fields))
 
-    return record_to_meaning(Record(tuple(map(seen, in_place(record).structs))))
+    return Record(tuple(map(seen, record_to_meaning(without_nulls(record)).structs)))
 
 
 def _bare(record: Record) -> Record:

@@ -16,6 +16,7 @@ from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Effect, Effects, Linear, Unwritten, effect_at
 from morph.grafts import graft
 from morph.transforms import nominal_cost
+from morph.twins import has_null_elements, is_nullable, with_null_bit, with_null_elements
 from morph.units import Path, field_at, record_to_paths
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.merge import merge
@@ -65,10 +66,10 @@ class SourceFinder:
     def __init__(self, graph: TransformGraph, key: Key, columns: TableColumns, unusable: Collection[Transform]) -> None:
         self._graph, self._columns, self._record = graph, columns, graph.known(key)
         routes = graph.routes(key, without=unusable) | graph.derived_routes(key, without=unusable)
-        self._routes = {graph.type_of(end): route for end, route in routes.items()}
+        self._routes = {graph.version_of(end): route for end, route in routes.items()}
         self._named = {} if columns.named is None else _by_folded_path(columns.named)
         self._effects: dict[Key, Effects | None] = {}
-        read = dict.fromkeys(map(graph.type_of, (*columns.versions, key)))
+        read = dict.fromkeys(map(graph.version_of, (*columns.versions, key)))
         self.problems: list[Problem] = [*graph.problems_from(routes)] if read.keys() - self._routes.keys() else []
         self._read = [version for version in read if version in self._routes]
         self._versions = self._read if columns.named is None else self._order_for_named()
@@ -119,7 +120,8 @@ class SourceFinder:
 
     def _find_source(self, path: Path, chosen: Route) -> ColumnSource | None:
         version = self._find_reference(path)
-        reference, route, own = self._graph.known(version), self._routes[version], field_at(self._record, path)
+        route, own = self._routes[version], field_at(self._record, path)
+        reference = self._graph.known(route[-1].target) if route else self._record
         given = field_at(reference, path)
         assert given is not None
         if not route or not self._has_place(path, reference):
@@ -130,7 +132,7 @@ class SourceFinder:
         if (effects := self._find_effects(version)) is None:
             return None
         effect, route = effect_at(effects, path), self._routes[version]
-        is_of_channel = self._columns.channel is not None and version == self._graph.type_of(self._columns.channel)
+        is_of_channel = self._columns.channel is not None and version == self._graph.version_of(self._columns.channel)
         is_asked = _fold(path) in self._named and (own is None or is_of_channel or _ends_alike(route, chosen))
         if isinstance(effect, Computed):
             is_used = (disagrees or is_asked) and self._can_run(route)
@@ -140,6 +142,8 @@ class SourceFinder:
             # A whole number that may have wrapped around would be a wrong value.
             is_safe = own is not None or is_asked or not effect.may_lose or _kind(given)[0] == "float"
             is_used = isinstance(effect, Copy | Linear) and is_safe
+        if _takes_null_elements(self._record, effect):
+            reference = with_null_elements(reference)
         return ColumnSource(reference, route, effect) if is_used else None
 
     def _find_reference(self, path: Path) -> Key:
@@ -189,9 +193,15 @@ class SourceFinder:
 
 def graft_sources(record: Record, sources: Mapping[Path, ColumnSource]) -> Record:
     """A record type with the fields of some columns as their references have them."""
+    table = record
     for reference in dict.fromkeys(source.reference for source in sources.values()):
-        record = graft(record, reference, {path: path for path in sources if sources[path].reference == reference})
-    return record
+        table = graft(table, reference, {path: path for path in sources if sources[path].reference == reference})
+    for path, source in sources.items():  # inside arrays, a program passes on only the nulls that it can write
+        origin = field_at(record, source.effect.source) if isinstance(source.effect, Copy | Linear) else None
+        column = field_at(table, path)
+        if len(path) > 1 and origin and is_nullable(origin) and column and not is_nullable(column):
+            table = with_null_bit(table, path)
+    return table
 
 
 def merge_versions(graph: TransformGraph, keys: Sequence[Key], versions: Sequence[Key]) -> Record:
@@ -202,13 +212,22 @@ def merge_versions(graph: TransformGraph, keys: Sequence[Key], versions: Sequenc
 
     Raises PBIO_CANNOT_MERGE for a conflict that no transform settles.
     """
-    records = {}
+    records, nullable = {}, []
     for key in keys:
         record = graph.known(key)
         if record not in records:
             sources = SourceFinder(graph, key, TableColumns(versions), ()).find()
             records[record] = graft_sources(record, {path: sources[path] for path in sources if field_at(record, path)})
-    return merge(records[graph.known(key)] for key in keys)
+            with_nulls = {
+                path: source for path, source in sources.items() if _takes_null_elements(record, source.effect)
+            }
+            nullable += [graft_sources(Record((Struct(record.name, ()),)), with_nulls)] if with_nulls else []
+    return merge((*(records[graph.known(key)] for key in keys), *nullable))
+
+
+def _takes_null_elements(record: Record, effect: Effect) -> bool:
+    source = field_at(record, effect.source) if isinstance(effect, Copy | Linear) else None
+    return source is not None and has_null_elements(source)
 
 
 def _visible_paths(record: Record) -> Iterator[Path]:

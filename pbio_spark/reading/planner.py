@@ -109,7 +109,7 @@ class ReadPlanner:
         self._units = NO_UNITS
         self._compiled: dict[Format | None, _Compiled] = {}
         """By the type of a channel; None stands for all other input."""
-        self._unfilled = Unfilled(request, _find_hops)
+        self._unfilled = Unfilled(request, self.catalogue, _find_hops)
 
     def resolve(self, form: Format, channel: Format | None = None) -> RecordRoute | Rejection:
         """MaxMatch's answer for one format; nothing is compiled to machine code. Raises what `find_route` raises."""

@@ -25,6 +25,7 @@ from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import versions
 from pbio_spark.formats.merge import merge
+from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.column_paths import (
     NAMES_SHOWN,
     converter_to_unfilled,
@@ -48,12 +49,14 @@ class Unfilled:
     """Reports what a query cannot fill, each once.
 
     Attributes:
+        catalogue: numbers the versions, as it does for `readerFormat`.
         hops_of: finds the transforms on the route of a format.
         is_open: unknown formats may appear, and fill what known ones do not.
         told: warnings already given.
     """
 
     request: ReadRequest
+    catalogue: Catalogue
     hops_of: Callable[[ReadPlan, Format], Route]
     is_open: bool = False
     told: set[str] = field(default_factory=set)
@@ -163,7 +166,7 @@ class Unfilled:
         if not groups:
             return
         all_ = [form for _, form in readers]
-        labels = labels_of(versions(tuple(all_)))
+        labels = labels_of(versions(tuple(dict.fromkeys((*self.catalogue.with_stored(), *all_)))))
         parts = []
         for (forms, is_lost), paths in groups.items():
             verb, them = ("is", "it") if len(paths) == 1 else ("are", "them")

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ecode.types import Record
-from morph.transforms import record_to_meaning
+from morph.transforms import record_to_version
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.reading.catalogue import Catalogue
@@ -43,7 +43,7 @@ class ReaderTypes:
         """
         fixed = {name: catalogue.find(stored[name]) for name in self.names if name in stored}
         for name, form in fixed.items():
-            if record_to_meaning(self.inferred.get(name, form).record) != record_to_meaning(form.record):
+            if record_to_version(self.inferred.get(name, form).record) != record_to_version(form.record):
                 raise PbioError(
                     "PBIO_BAD_OPTION",
                     f"readerFormat={name} meant another version when this stream first started, and a restart must not "

@@ -1,0 +1,182 @@
+"""Twins: record types that differ only in how they store nulls, by masks, by pointers or not at all.
+
+A writer that meets a null continues with a twin of its type, so twins are one version and share their transforms.
+
+>>> from ecode.types import FLOAT64, record
+>>> plain, pointers = (record("r", [Field("x", type_)]) for type_ in (FLOAT64, Pointer(FLOAT64)))
+>>> without_nulls(pointers) == plain
+True
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import lru_cache, reduce
+
+import ecode
+from ecode.limits import Limits
+from ecode.syntax.lexer import Lexer
+from ecode.types import (
+    CHAR,
+    INT32,
+    NULL_BITS,
+    STRING,
+    UINT8,
+    Array,
+    Basic,
+    Field,
+    Notes,
+    Pointer,
+    Record,
+    Ref,
+    Struct,
+    Type,
+    references,
+)
+from morph.effects import Computed, parameter_type, programs_to_effects
+from morph.errors import MorphError
+from morph.shortform.places import member
+from morph.shortform.refusals import TRAP, remark
+from morph.units import Path, field_at
+
+
+@lru_cache(maxsize=1 << 12)
+def without_nulls(record: Record) -> Record:
+    """What a record type shares with its twins: no masks, and no pointers to numbers or arrays."""
+
+    def strip(struct: Struct) -> Struct:
+        marks = struct.null_marks
+        fields = (
+            Field(field.name, _without_pointers(field.type), replace(field.notes, null_bit=None, null_items=None))
+            for field in struct.fields
+            if field.name not in marks
+        )
+        return Struct(struct.name, tuple(fields))
+
+    return Record(tuple(map(strip, record.structs)))
+
+
+def _without_pointers(type_: Type) -> Type:
+    match type_:
+        case Array(element, dims):
+            inner = _without_pointers(element)
+            return Array(inner.element, (*dims, *inner.dims)) if isinstance(inner, Array) else Array(inner, dims)
+        case Pointer(target):
+            inner = _without_pointers(target)
+            return inner if isinstance(inner, Basic | Array) else Pointer(inner)
+    return type_
+
+
+def count_nullable(record: Record) -> int:
+    """How many fields and kinds of elements can be null in a record type, but not in all of its twins."""
+    fields = (field for struct in record.structs for field in struct.fields)
+    return sum(has_null_elements(field) + is_nullable(field) for field in fields)
+
+
+def is_nullable(field: Field) -> bool:
+    """Whether a number or an array may be null as a whole."""
+    return field.notes.null_bit is not None or _is_pointer_to_value(field.type)
+
+
+def _is_pointer_to_value(type_: Type) -> bool:
+    return isinstance(type_, Pointer) and not isinstance(type_.target, Ref)
+
+
+def has_null_elements(field: Field) -> bool:
+    """Whether a field is an array of numbers that may be null."""
+    array = field.type.target if isinstance(field.type, Pointer) else field.type
+    return field.notes.null_items is not None or (isinstance(array, Array) and _is_pointer_to_value(array.element))
+
+
+def with_null_elements(record: Record) -> Record:
+    """The twin of a record type in which the numbers of each array of one dimension may be null."""
+
+    def mark(struct: Struct) -> Struct:
+        fields: list[Field] = []
+        for field in struct.fields:
+            array, marks = field.type, f"nulls of {field.name}"
+            is_open = not (field.notes.hidden or has_null_elements(field))
+            if is_open and isinstance(array, Array) and len(array.dims) == 1 and _is_number(array.element):
+                fields.append(replace(field, notes=replace(field.notes, null_items=marks)))
+                fields.append(Field(marks, Array(UINT8, array.dims), Notes(hidden=True)))
+            else:
+                fields.append(field)
+        return Struct(struct.name, tuple(fields))
+
+    return Record(tuple(map(mark, record.structs)))
+
+
+def _is_number(type_: Type) -> bool:
+    return isinstance(type_, Basic) and type_ not in (CHAR, STRING)
+
+
+def guard_nulls(program: ecode.Program) -> ecode.Program:
+    """A transform for records with nulls that its author did not expect: computing with one ends the record.
+
+    Copies and linear functions need no guard, since readers keep their nulls.
+
+    Raises MORPH_BAD_TRANSFORM if it computes with or into the parts of arrays or structures.
+    """
+    record, effects = parameter_type(program, ecode.Mode.IN), programs_to_effects([program])
+    output, parents = parameter_type(program, ecode.Mode.OUT), {path[:-1] for path in effects}
+    new, old = (param.name for param in program.params)
+    tested: dict[Path, None] = {}
+    guards = []
+    for path, effect in effects.items():
+        if not isinstance(effect, Computed) or path in parents or _is_hidden(output, path):
+            continue
+        sources = sorted(source for source in effect.sources if _may_meet_null(record, source))
+        # The copies beside a computed part of a structure run as a program too, and would lose their nulls.
+        if not (_is_scalar(output, path) and all(_is_scalar(record, source) for source in sources)):
+            reason = f"it computes {'.'.join(path)} with arrays or structures, and does not expect these records' nulls"
+            raise MorphError("MORPH_BAD_TRANSFORM", reason, record.name, "give it in the option transforms")
+        for source in sources:
+            tested[source] = None
+            target = member(old, path[0])
+            why = remark(path, f"is computed from {source[0]!r}, which is null")
+            guards.append(f"if (!present({member(new, source[0])}) && {TRAP}) {target} = {target};{why}\n")
+    if not guards:
+        return program
+    lexer = Lexer(program.source, (), Limits().nesting)
+    start = next(iter(lexer)).at
+    text = f"{program.source[:start]}{{ {''.join(guards)}{program.source[start:]}\n}}"
+    params = [ecode.Param(new, reduce(with_null_bit, tested, record)), ecode.Param(old, output, ecode.Mode.OUT)]
+    try:
+        return ecode.compile(text, params, None if program.checked.returns is None else INT32)
+    except ecode.EcodeError as error:
+        reason = f"it cannot be guarded against the nulls of these records: {error.summary}"
+        raise MorphError("MORPH_BAD_TRANSFORM", reason, record.name, "give it in the option transforms") from error
+
+
+def _is_hidden(record: Record, path: Path) -> bool:
+    field = field_at(record, path)
+    return field is not None and field.notes.hidden
+
+
+def _is_scalar(record: Record, path: Path) -> bool:
+    field = field_at(record, path)
+    return len(path) == 1 and field is not None and isinstance(_without_pointers(field.type), Basic)
+
+
+def _may_meet_null(record: Record, path: Path) -> bool:
+    """Whether a program may take a null in a field for zero, because its type does not show it."""
+    field = field_at(record, path)
+    if field is None or isinstance(_without_pointers(field.type), Array):
+        return not _is_hidden(record, path)
+    return not (field.notes.hidden or field.type == STRING or is_nullable(field))
+
+
+def with_null_bit(record: Record, path: Path) -> Record:
+    """The twin of a record type in which a field that cannot be null has a bit in the mask of its structure."""
+    holder = field_at(record, path[:-1])
+    struct = record.structs[0] if holder is None else record.struct(next(references(holder.type)))
+    bit = 1 + max((field.notes.null_bit for field in struct.fields if field.notes.null_bit is not None), default=-1)
+    fields = [
+        replace(field, notes=replace(field.notes, null_bit=bit)) if field.name == path[-1] else field
+        for field in struct.fields
+        if field is not struct.null_bits
+    ]
+    name = "null bits" if struct.null_bits is None else struct.null_bits.name
+    bits = Field(name, Array(UINT8, (bit // 8 + 1,)), Notes(logical=NULL_BITS, hidden=True))
+    masked = Struct(struct.name, (*fields, bits))
+    return Record(tuple(masked if other.name == struct.name else other for other in record.structs))

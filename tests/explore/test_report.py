@@ -73,8 +73,8 @@ def fits(page: Page, width: int) -> bool:
 def test_a_click_on_a_cell_shows_its_explanation(show: Callable[[Path], None], page: Page, tmp_path: Path) -> None:
     show(three(tmp_path / "three"))
     said = click(page, 2, 3)
-    assert said.startswith("Reading@2 read as Reading@3 rejected")
-    assert "the unit of temp is C, and K is wanted" in said
+    assert said.startswith("Reading@2 read as Reading@3 complete")
+    assert "A derived transform converts the records" in said
     said = click(page, 3, 2)
     assert said.startswith("Reading@3 read as Reading@2 lossy")
     assert "station not every int64 fits int32" in said

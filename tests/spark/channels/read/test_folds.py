@@ -24,6 +24,7 @@ def small(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(folding, "KEPT", 2)
     # A stream that slept finds what was folded when it next lists the log; here it lists it each time.
     monkeypatch.setattr(reader, "LISTING_PAUSE", {True: 0.0, False: 0.0})
+    monkeypatch.setattr(reader, "LISTING_SHARE", 0)
 
 
 def fill(space: ChannelSpace, first: int, last: int) -> None:

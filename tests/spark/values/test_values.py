@@ -83,11 +83,8 @@ def test_the_name_of_an_enumeration_decides(tmp_path: Path, first: tuple[tuple[s
         assert load(tmp_path, schema=as_number) == [{"c": 0}, {"c": 0}]
         assert load(tmp_path, filter="{ return input.c == 0; }") == [{"c": "RED"}, {"c": "RED"}]
         return
-    for options in (
-        {"schema": as_number},
-        {"readerFormat": '{"r": {"c": "enumeration32"}}'},
-        {"filter": "{ return input.c == 0; }"},
-    ):
+    assert load(tmp_path, filter="{ return input.c == 0; }") == [{"c": "GREEN"}]
+    for options in ({"schema": as_number}, {"readerFormat": '{"r": {"c": "enumeration32"}}'}):
         with pytest.raises(PbioError, match=r"\[PBIO_INCOMPATIBLE_TYPE\](.|\n)*\$\.c"):
             load(tmp_path, **options)
 

@@ -189,7 +189,7 @@ class LogFeed:
         where = checked_start(start)
         if where == "latest":
             self._check_dropped()
-        return self._follower.start_following(where).start(self._consumer.channel.id)
+        return self._follower.start(where).start(self._consumer.channel.id)
 
     def _read(self, version: int) -> Sequence[EventRange] | None:
         return self._follower.read(version, LogOffset(self.position))

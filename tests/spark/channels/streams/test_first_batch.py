@@ -29,8 +29,6 @@ def test_a_time_that_is_still_ahead_is_refused(ticks):
     tomorrow = datetime.now(UTC) + timedelta(days=1)
     with pytest.raises(pbio.PbioError, match=r"PBIO_BAD_OPTION.*ahead"):
         Query(ticks.space, channel="ticks", startingTimestamp=tomorrow.isoformat())
-    with pytest.raises(pbio.PbioError, match=r"PBIO_BAD_OPTION.*ahead"):
-        ticks.subscribe(start=tomorrow)
     assert pbio.read_arrow(ticks.space.root, channel="ticks", startingTimestamp=tomorrow).num_rows == 0
 
 

@@ -11,6 +11,7 @@ from pyspark.sql.types import LongType, StructField, StructType
 
 import pbio_spark as pbio
 from pbio_spark.tables.file_stream import archives
+from tests.selection import missing
 from tests.spark.channels.query import Query
 
 SCHEMA = StructType([StructField("n", LongType())])
@@ -51,16 +52,18 @@ def test_an_archive_whose_original_stays_is_a_copy(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(shutil.which("logrotate") is None, reason="logrotate is not installed")
 @pytest.mark.parametrize("directive", ["compress", "compress\ndelaycompress"])
 def test_logrotate(tmp_path, directive):
+    logrotate = shutil.which("logrotate") or shutil.which("logrotate", path="/usr/sbin")
+    if logrotate is None:
+        missing("logrotate is not installed; `make test` installs it where it can")
     (logs := tmp_path / "logs").mkdir(0o700)
     (config := tmp_path / "conf").write_text(f"{logs}/app.log {{\nrotate 9\n{directive}\n}}\n")
     config.chmod(0o600)
     query, numbers, each = Query(logs, schema=SCHEMA), [], 100_000
     for first in range(0, 3 * each, each):
         append(logs / "app.log", range(first, first + each))
-        with subprocess.Popen(["logrotate", "--force", "--state", tmp_path / "state", config]) as rotation:
+        with subprocess.Popen([logrotate, "--force", "--state", tmp_path / "state", config]) as rotation:
             while rotation.poll() is None:
                 numbers += drain(query)
         assert rotation.returncode == 0

@@ -21,7 +21,8 @@ INTRODUCTION = """\
 starts Spark. Each command shows the text below with `--help`.
 
 A `FILE` may be a folder, a URL such as `s3://bucket/loads` ([storage](../spark/storage.md)), or `-` for standard input.
-An option that takes a program or a type also takes `@FILE`.
+An option that takes a program or a type also takes `@FILE`. Every command of `pbio` takes `--storage KEY=VALUE`, once
+for each of the options `storage.KEY`.
 
 | exit code | meaning |
 | --- | --- |
@@ -51,7 +52,7 @@ def _sections(words: str, command: Any) -> Iterator[str]:
         else:
             yield _text(paragraph)
     hints = get_type_hints(inspect.unwrap(command.callback)) if command.callback else {}
-    if rows := [_row(one, hints.get(one.name)) for one in command.params if one.help]:
+    if rows := [_row(one, hints.get(one.name)) for one in command.params if one.help and one.name != "storage"]:
         yield "\n".join(["| argument | meaning |", "| --- | --- |", *rows])
     for verb, one in sorted(below.items(), key=lambda item: hasattr(item[1], "commands")):
         yield from _sections(f"{words} {verb}", one)

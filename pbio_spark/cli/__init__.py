@@ -15,6 +15,7 @@ hexdump    `pbio hexdump`: one place, byte by byte
 bp5        `pbio bp5`: ADIOS2's BP5 folders
 space      `pbio space`: channel spaces and the events in them; `derive`: derived channels
 query      the flags that read files as one table: --columns, --predicate, --c-header
+storage    the flag --storage of all commands
 jar        the JVM adapter as a file
 doctor     `pbio doctor`: checks this machine and a store
 gateway    `pbio gateway`: events to and from other programs, over the network
@@ -48,6 +49,7 @@ from pbio_spark.cli import (
     space,
     verify,
 )
+from pbio_spark.cli.storage import add_storage_flag
 from pbio_spark.errors import PbioError
 
 app = typer.Typer(
@@ -81,6 +83,7 @@ app.add_typer(space.app, name="space")
 app.add_typer(gateway.app, name="gateway")
 app.add_typer(bp5.app, name="bp5")
 app.add_typer(generate.app, name="generate")
+add_storage_flag(app)
 
 
 def _version(wanted: bool) -> None:

@@ -112,11 +112,14 @@ def _below(fs: AbstractFileSystem, folder: PathEntry, shown: str, above: tuple[s
     followed."""
     if folder.version.identity and folder.version.identity in above:
         return
-    entries = folder_entries(fs, folder.path)
+    try:
+        entries = folder_entries(fs, folder.path)
+    except FileNotFoundError:  # in a bucket, only its marker is there
+        return
     refuse_bp_folder(shown, entries)
     if SPACE in entries:
         raise _space_to_error(shown)
-    visible = sorted((name, entry) for name, entry in entries.items() if not is_hidden(name))
+    visible = [(entry.name, entry) for name, entry in sorted(entries.items()) if not is_hidden(name)]
     yield from (f"{shown}/{name}" for name, entry in visible if entry.kind == "file")
     for name, entry in visible:
         if entry.kind == "folder":

@@ -14,7 +14,7 @@ from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import IndexCheck, Item, ItemKind, Scanner, decode
-from pbio_spark.wire.hints.sidecar import ChecksumBlock, FileIndex, SplitPoint, read_sidecar
+from pbio_spark.wire.hints.sidecar import ChecksumBlock, FileIndex, SplitPoint, find_sidecar, read_sidecar
 from pbio_spark.wire.resync import damage_to_text, resume
 
 
@@ -127,7 +127,7 @@ def file_index_of(path: str) -> FileIndex | None:
     """The file's index, if it has one."""
     fs, plain = locate(path)
     entry = find_entry(fs, plain)
-    return None if entry is None else read_sidecar(fs, plain, entry.version)
+    return None if entry is None or find_sidecar(fs, plain) is None else read_sidecar(fs, plain, entry.version)
 
 
 def checksum_problems(path: str, source: BinaryIO, blocks: Sequence[ChecksumBlock]) -> Iterator[PbioError]:

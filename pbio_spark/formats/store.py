@@ -6,7 +6,6 @@ import os
 import re
 import uuid
 from collections.abc import Iterable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Protocol
 
 from pbio_spark.errors import PbioError
@@ -16,8 +15,9 @@ from pbio_spark.formats.history import oldest_first
 from pbio_spark.keywords import check_storage_options
 from pbio_spark.storage.atomic import create_file, sync_folder
 from pbio_spark.storage.errors import definite, into_what_is_there, translated
-from pbio_spark.storage.files import make_folder, move_file, open_file
+from pbio_spark.storage.files import make_folder, move_file, open_file, open_remote
 from pbio_spark.storage.locations import BUCKETS, is_local, locate, protocols
+from pbio_spark.storage.pool import at_once
 from pbio_spark.storage.settings import with_options
 
 FORMATS = "_formats"
@@ -25,10 +25,6 @@ FORMATS = "_formats"
 
 FORMAT_NAME = re.compile(r"(?:[0-9a-f]{2}){8}|(?:[0-9a-f]{2}){10}|(?:[0-9a-f]{2}){12}")
 """The name of a body's file: the format's ID."""
-
-
-_READERS = 16
-"""How many formats are read at once from where reading one takes long."""
 
 
 class FormatFinder(Protocol):
@@ -122,10 +118,8 @@ class FolderStore:
 
     def find(self, format_ids: Iterable[bytes]) -> list[Format]:
         wanted = list(format_ids)
-        if self._is_local or len(wanted) < 2:
-            return [found for format_id in wanted if (found := self.get(format_id)) is not None]
-        with ThreadPoolExecutor(_READERS) as pool:  # a bucket answers many as fast as one
-            return [found for found in pool.map(self.get, wanted) if found is not None]
+        formats = map(self.get, wanted) if self._is_local else at_once(self.get, wanted)
+        return [form for form in formats if form is not None]
 
     def put(self, format: Format) -> None:  # noqa: A002
         check_format(format)
@@ -174,7 +168,7 @@ class FolderStore:
         return self._known.get(format_id) or loaded  # another thread may have read it, too
 
     def _open(self, path: str) -> Any:
-        return open_file(path, "PBIO_BAD_BODY") if self._is_local else self._fs.open(path, "rb")
+        return open_file(path, "PBIO_BAD_BODY") if self._is_local else open_remote(self._fs, path)
 
     def _create(self, path: str, body: bytes) -> None:
         # A format whose outcome is open can be put again, because `put` looks for it first.

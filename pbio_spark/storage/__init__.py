@@ -3,6 +3,7 @@
 locations  from a path to its file system
 settings   the options `storage.*` and the default file system, bound to a path
 hadoop     Hadoop's settings as arguments of file systems
+identity   which arguments are one identity, and when the ambient one has changed
 secrets    what errors must not quote
 errors     what a disk or a store raises, as PbioErrors
 version    which file a name leads to, and in which state
@@ -10,6 +11,10 @@ listing    what is at a path, in a folder, and above it
 globs      globs as in Hadoop
 codecs     zstd, LZ4, gzip and bzip2: one frame
 compressed compressed files as the plain files that they hold
+pool       the one bounded pool for requests
+buckets    the requests that are made of an object store
+download   an object as a file to read
+upload     an object as a file to write
 files      opening, moving and removing
 atomic     files that appear whole: exclusive creation, and replacement
 backoff    waiting between attempts

@@ -11,7 +11,7 @@ import os
 import uuid
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.backoff import Backoff
@@ -21,8 +21,10 @@ from pbio_spark.storage.locations import is_local, protocols
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
+T = TypeVar("T")
+
 CONFLICT_RETRIES = 6
-"""How often a conditional request that met another is repeated."""
+"""How often a request that met another is repeated."""
 
 
 def may_create(fs: AbstractFileSystem) -> bool:
@@ -43,18 +45,10 @@ def create_file(fs: AbstractFileSystem, path: str, pieces: Sequence[Any]) -> boo
     """
     if is_local(fs):
         return _write_local(path, pieces, _link)
-    backoff, retries = Backoff(0.05, 1.6, jitter=True), CONFLICT_RETRIES
-    while True:
-        try:
-            with translated(path, is_sent=True), suppress(FileExistsError):
-                fs.pipe_file(path, b"".join(pieces), mode="create")
-                return True
-            return False
-        except PbioError as error:
-            if not (retries and is_conflict(error)):
-                raise
-        retries -= 1
-        backoff.sleep()
+    with translated(path, is_sent=True), suppress(FileExistsError):
+        past_conflicts(lambda: fs.pipe_file(path, b"".join(pieces), mode="create"))
+        return True
+    return False
 
 
 def replace_file(fs: AbstractFileSystem, path: str, data: bytes) -> None:
@@ -63,7 +57,20 @@ def replace_file(fs: AbstractFileSystem, path: str, data: bytes) -> None:
         _write_local(path, [data], os.replace)
         return
     with translated(path, is_sent=True):
-        fs.pipe_file(path, data)
+        past_conflicts(lambda: fs.pipe_file(path, data))
+
+
+def past_conflicts(request: Callable[[], T]) -> T:
+    """The result of a request that changes an object; it is repeated if the store dropped it because of another."""
+    backoff = Backoff(0.05, 1.6, jitter=True)
+    for _ in range(CONFLICT_RETRIES):
+        try:
+            return request()
+        except Exception as error:
+            if not is_conflict(error):
+                raise
+        backoff.sleep()
+    return request()
 
 
 def _write_local(path: str, pieces: Sequence[Any], name: Callable[[str, str], None]) -> bool:

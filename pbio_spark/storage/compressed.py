@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import io
 import os
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -47,6 +47,15 @@ class FrameIndex:
     stored: int
     starts: tuple[tuple[int, int], ...] = ((0, 0),)
     is_truncated: bool = False
+
+    def stored_span(self, plain: range) -> range:
+        """The stored bytes of the frames that hold some plain bytes.
+
+        >>> FrameIndex(30, 9, ((0, 0), (10, 3), (20, 6))).stored_span(range(12, 20))
+        range(3, 6)
+        """
+        first, after = bisect_left(self.starts, (plain.start + 1,)) - 1, bisect_left(self.starts, (plain.stop,))
+        return range(self.starts[first][1], self.starts[after][1] if after < len(self.starts) else self.stored)
 
 
 class Decompressed(io.BufferedIOBase):

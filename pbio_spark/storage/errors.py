@@ -173,14 +173,27 @@ def definite() -> Iterator[None]:
 
 def is_conflict(error: BaseException) -> bool:
     """Whether S3 dropped a conditional write because another one was under way, which may fail in turn."""
-    return "ConditionalRequestConflict" in _names(error)
+    return not {"ConditionalRequestConflict", "OperationAborted"}.isdisjoint(_names(error))
+
+
+@contextmanager
+def if_permitted() -> Iterator[None]:
+    """For a probe that the user's rights need not cover: PBIO_NO_PERMISSION just ends the block."""
+    try:
+        yield
+    except PbioError as error:
+        if error.code != "PBIO_NO_PERMISSION":
+            raise
 
 
 def _refusal(path: str, error: BaseException) -> PbioError | None:
     """The error for a refusal, after which nothing has happened; None for any other exception."""
     of_store = next((_REFUSALS[name] for name in _names(error) if name in _REFUSALS), None)
     number = error.errno if isinstance(error, OSError) else None
-    if of_store is not None or isinstance(error, PermissionError) or number == errno.EROFS:
+    if of_store is None and getattr(error, "status_code", None) in (401, 403):  # Azure has many codes for it
+        of_store = _ACCOUNT
+    is_forbidden = type(error) is OSError and str(error).startswith("Forbidden")  # as gcsfs says it
+    if of_store is not None or is_forbidden or isinstance(error, PermissionError) or number == errno.EROFS:
         hint = of_store or "check who may read and write there, and whether it is read-only"
         return PbioError("PBIO_NO_PERMISSION", f"not permitted: {_said(error)}", file=path, hint=hint)
     if number == errno.EFBIG:

@@ -5,52 +5,59 @@ from __future__ import annotations
 import errno
 import os
 import stat
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, BinaryIO, cast
 
 from ecode.text import TextError, read_text
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.backoff import Backoff
+from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.compressed import FrameIndex, decompressed
+from pbio_spark.storage.download import Download
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.locations import AZURE, BUCKETS, full_path, is_local, locate, protocols
+from pbio_spark.storage.upload import Upload
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
 _GLOB = "*?["
-_COPYING = 600.0
-"""How many seconds a store may take to copy an object."""
 
 
 @contextmanager
-def opened(path: str, frames: FrameIndex | None = None) -> Iterator[BinaryIO]:
+def opened(path: str, frames: FrameIndex | None = None, spans: Iterable[range] = ()) -> Iterator[BinaryIO]:
     """A file to read; of a compressed one, the plain bytes, which `frames` locate if they are known.
 
     Raises what `opened_as_stored` raises; PBIO_BAD_COMPRESSION while it is read.
     """
-    with opened_as_stored(path) as stored:
+    with opened_as_stored(path, spans) as stored:
         yield decompressed(stored, path, frames)
 
 
 @contextmanager
-def opened_as_stored(path: str) -> Iterator[BinaryIO]:
+def opened_as_stored(path: str, spans: Iterable[range] = ()) -> Iterator[BinaryIO]:
     """A file to read, compressed or not. Failures while it is open also become PbioErrors.
 
-    It opens only regular files, since a pipe would wait for a writer.
+    It opens only regular files, since a pipe would wait for a writer. `spans` are stored bytes that will be read,
+    in that order: an object store is asked for them at once.
 
     Raises FileNotFoundError; PBIO_NOT_FFS for a folder, a pipe or a device; PBIO_NO_PERMISSION, PBIO_FILE_SYSTEM.
     """
-    with opened_in(*locate(path)) as source:
+    with opened_in(*locate(path), spans) as source:
         yield source
 
 
 @contextmanager
-def opened_in(fs: AbstractFileSystem, plain: str) -> Iterator[BinaryIO]:
+def opened_in(fs: AbstractFileSystem, plain: str, spans: Iterable[range] = ()) -> Iterator[BinaryIO]:
     """`opened_as_stored` for a path that has been located."""
-    with translated(plain, fs), _open_file(plain) if is_local(fs) else fs.open(plain, "rb") as source:
-        yield cast(BinaryIO, source)
+    with translated(plain, fs), _open_file(plain) if is_local(fs) else open_remote(fs, plain, spans) as source:
+        yield source
+
+
+def open_remote(fs: AbstractFileSystem, path: str, spans: Iterable[range] = ()) -> BinaryIO:
+    """A file that is not on the local disk, to read. Raises what its library raises."""
+    bucket = bucket_of(fs)
+    return cast(BinaryIO, fs.open(path, "rb") if bucket is None else Download(bucket, path, spans).opened())
 
 
 def _open_file(path: str) -> BinaryIO:
@@ -122,8 +129,17 @@ class _WrittenFile:
 def open_to_write(fs: AbstractFileSystem, path: str, mode: str = "wb") -> BinaryIO:
     """A file to write. Opening, `write`, `flush` and `close` raise what `translated` raises."""
     with translated(path, fs):
-        file: Any = open(path, mode) if is_local(fs) else fs.open(path, mode)  # noqa: SIM115 - the caller closes it
+        if (bucket := bucket_of(fs)) is not None and mode == "wb":
+            file: Any = Upload(bucket, path)
+        else:
+            file = open(path, mode) if is_local(fs) else fs.open(path, mode)  # noqa: SIM115 - the caller closes it
     return cast(BinaryIO, _WrittenFile(file, full_path(fs, path)))
+
+
+def abandon(file: BinaryIO) -> None:
+    """Close a file from `open_to_write` that nobody needs. An object is not stored."""
+    upload = cast(_WrittenFile, file)._file
+    upload.discard() if isinstance(upload, Upload) else file.close()
 
 
 def make_folder(fs: AbstractFileSystem, path: str) -> None:
@@ -137,12 +153,9 @@ def move_file(fs: AbstractFileSystem, source: str, target: str) -> None:
     """Give a file another name. Both names are plain; fsspec's own `mv` takes some for globs."""
     if is_local(fs):
         os.replace(source, target)
-    elif not AZURE.isdisjoint(protocols(fs)):
-        size = fs.size(source)
-        fs.cp_file(source, target)  # which only starts the copy: the target is empty until it is done
-        if not any(fs.info(target, refresh=True)["size"] == size for _ in Backoff(0.05).attempts(_COPYING)):
-            raise TimeoutError(f"the store has not finished the copy to {target}")
-        fs.rm_file(source)
+    elif (bucket := bucket_of(fs)) is not None:
+        bucket.copy(source, target, bucket.head(source)["size"])
+        bucket.remove([source])
     elif any(sign in source + target for sign in _GLOB):
         fs.cp_file(source, target)
         fs.rm_file(source)
@@ -150,13 +163,35 @@ def move_file(fs: AbstractFileSystem, source: str, target: str) -> None:
         fs.mv(source, target)
 
 
+def remove_files(fs: AbstractFileSystem, paths: Sequence[str]) -> None:
+    """Remove files, as far as they exist; from a bucket many at once."""
+    if (bucket := bucket_of(fs)) is not None:
+        bucket.remove(paths)
+        return
+    for path in paths:
+        with suppress(FileNotFoundError):
+            fs.rm_file(path)
+
+
 def remove_folder(fs: AbstractFileSystem, folder: str) -> None:
-    """Remove a folder and everything in it. The name is plain; fsspec's own `rm` takes some for globs.
+    """Remove a folder with everything in it, unfinished uploads too.
+
+    The name is plain; fsspec's own `rm` takes some for globs.
 
     Raises FileNotFoundError on a local disk. In a bucket a folder disappears with its last file.
     """
     if is_local(fs):
         fs.rm(folder, recursive=True)
+        return
+    if (bucket := bucket_of(fs)) is not None:
+        with suppress(OSError):  # it takes a right of its own, and not every store has it
+            bucket.abort_uploads(folder)
+        with suppress(FileNotFoundError):
+            infos = bucket.keys(folder, flat=True)
+            bucket.remove([info["name"] for info in infos if info["type"] == "file"])
+            if not AZURE.isdisjoint(protocols(fs)):  # where folders may be real, and must be empty to be removed
+                for path in sorted({folder, *(info["name"] for info in infos if info["type"] != "file")}, reverse=True):
+                    bucket.remove([path])
         return
     fs.invalidate_cache()
     if any(sign in folder for sign in _GLOB):

@@ -52,12 +52,18 @@ def hadoop_to_arguments(hadoop: Mapping[str, str], url: str) -> dict[str, Any]:
     def first(*names: str) -> str:
         return next(filter(None, (hadoop.get(name, "").strip() for name in names)), "")
 
+    def settings(own: str, general: str, identity: tuple[str, ...]) -> Callable[[str], str]:
+        """Looks settings up by two patterns. Those of an identity are all general, or none is."""
+        is_own = bool(first(*(own.replace("*", name, 1) for name in identity[:2])))
+        return lambda name: first(own.replace("*", name, 1), "" if is_own and name in identity else general + name)
+
     found: dict[str, Any] = {}
     if protocol in S3:
-        found = _s3(lambda name: first(f"fs.s3a.bucket.{authority}.{name}", f"fs.s3a.{name}"), url)
+        keys = ("access.key", "secret.key", "session.token")
+        found = _s3(settings(f"fs.s3a.bucket.{authority}.*", "fs.s3a.", keys), url)
     elif protocol in AZURE:
-        host = authority.partition("@")[2]
-        found = _azure(lambda name: first(f"fs.azure.{name}.{host}", f"fs.azure.{name}"), host, protocol)
+        host, client = authority.partition("@")[2], ("account.oauth2.client.id", "account.oauth2.client.secret")
+        found = _azure(settings(f"fs.azure.*.{host}", "fs.azure.", client), host, protocol)
     elif protocol in GCS:
         found = _gcs(lambda name: first(f"fs.gs.{name}", f"google.cloud.{name}"))
     return {name: value for name, value in found.items() if value}
@@ -67,10 +73,11 @@ def _s3(said: Callable[[str], str], url: str) -> dict[str, Any]:
     endpoint, region = said("endpoint"), said("endpoint.region")
     if endpoint and "://" not in endpoint:
         endpoint = f"{'http' if said('connection.ssl.enabled').lower() == 'false' else 'https'}://{endpoint}"
+    provider = re.search(r"(Simple|Temporary)AWSCredentialsProvider", said("aws.credentials.provider"))
     return {
         "key": said("access.key"),
         "secret": said("secret.key"),
-        "token": said("session.token"),
+        "token": "" if provider and provider[1] == "Simple" else said("session.token"),
         "anon": said("aws.credentials.provider").partition(",")[0].endswith(".AnonymousAWSCredentialsProvider"),
         "endpoint_url": endpoint,
         "client_kwargs": region and {"region_name": region},

@@ -1,28 +1,38 @@
-"""What is at a path, in a folder, and above it."""
+"""What is at a path, in a folder, and above it.
+
+A bucket has no folders, but tools mark them with empty objects. An empty object is such a marker, and no file, if its
+key ends with `/` or `_$folder$`, if its name is `k=v`, or if there are keys below it.
+"""
 
 from __future__ import annotations
 
 import errno
 import os
 import stat
-from collections.abc import Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass
+from itertools import compress
 from os.path import realpath
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.errors import translated
+from pbio_spark.storage.buckets import Bucket, Info, bucket_of
+from pbio_spark.storage.errors import if_permitted, translated
 from pbio_spark.storage.locations import full_path, is_local, protocols
+from pbio_spark.storage.pool import at_once
 from pbio_spark.storage.version import FileVersion
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
+T = TypeVar("T")
+R = TypeVar("R")
+
 SPACE = "_space.json"
 """The file that marks a folder as a channel space."""
-_LISTED = frozenset({"s3", "s3a", "memory"})
-"""Protocols in whose listings an empty name can be told from the folder itself."""
+_MARKER = "_$folder$"
+_NO_VERSION = FileVersion(0, 0.0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,24 +55,62 @@ class PathEntry:
 
 def find_entry(fs: AbstractFileSystem, path: str) -> PathEntry | None:
     """The entry at a path, or None. Raises PBIO_NO_PERMISSION, PBIO_PATH_NOT_FOUND for a bad link, PBIO_FILE_SYSTEM."""
+    if (bucket := bucket_of(fs)) is not None and "/" in path:
+        return _object_or_folder(bucket, path, bucket.has_keys)
+    return find_file(fs, path)
+
+
+def find_file(fs: AbstractFileSystem, path: str) -> PathEntry | None:
+    """`find_entry` for the path of a file. In a bucket it takes one request, and finds no folder."""
     with translated(path, fs), suppress(FileNotFoundError, NotADirectoryError):
-        return _entry(path, os.stat(path)) if is_local(fs) else _remote_entry(fs.info(path))
+        if is_local(fs):
+            return _entry(path, os.stat(path))
+        bucket = bucket_of(fs)
+        return _remote_entry(fs.info(path) if bucket is None or "/" not in path else bucket.head(path))
     return None
+
+
+def _object_or_folder(bucket: Bucket, path: str, has_keys: Callable[[str], bool]) -> PathEntry | None:
+    """The entry at a path in a bucket. The rights to the object, or those to the keys below it, are enough."""
+    fs, entry, refusal = bucket.fs, None, None
+    try:
+        entry = find_file(fs, path)
+    except PbioError as error:
+        if error.code != "PBIO_NO_PERMISSION":
+            raise
+        refusal = error
+    if entry is not None and (entry.version.size or entry.kind == "folder"):
+        return entry
+    with nullcontext() if entry is None else if_permitted(), translated(path, fs), suppress(FileNotFoundError):
+        if has_keys(path):
+            return PathEntry(path, "folder", _NO_VERSION)
+    if refusal is not None:
+        folder, _, name = path.rpartition("/")
+        beside: list[Info] = []
+        with if_permitted(), translated(path, fs), suppress(FileNotFoundError):
+            beside = bucket.keys(folder, prefix=name)
+        if any(info["name"] == path for info in beside):
+            raise refusal
+    return entry
 
 
 def folder_entries(fs: AbstractFileSystem, folder: str) -> dict[str, PathEntry]:
     """The entries of a folder, by name, without broken links and entries that vanish meanwhile.
 
-    Raises FileNotFoundError, PBIO_NO_PERMISSION, PBIO_FILE_SYSTEM.
+    In a bucket a file and a folder can have one name; the folder is then under that name and a slash.
+
+    Raises FileNotFoundError, PBIO_NO_PERMISSION, PBIO_FILE_SYSTEM; PBIO_BAD_PATH for keys with an empty name.
     """
     found: dict[str, PathEntry] = {}
+    if bucket_of(fs) is not None:
+        return Tree(fs).entries(folder)
     with translated(folder, fs):
         if not is_local(fs):
             for info in fs.ls(folder, detail=True):
                 if (entry := _remote_entry(info)).path != folder.rstrip("/"):
                     found[entry.name] = entry
-                else:
-                    _check_listed(full_path(fs, folder), info)
+                elif "memory" in protocols(fs) and info["name"].endswith("/"):
+                    raise _empty_name_to_error(fs, entry.path)
             return found
         with os.scandir(folder) as names:
             for name in names:
@@ -74,6 +122,109 @@ def folder_entries(fs: AbstractFileSystem, folder: str) -> dict[str, PathEntry]:
     return found
 
 
+class Tree:
+    """The folders of a file system as one query sees them. Of a bucket, nothing is asked twice.
+
+    Its methods raise what `find_entry` and `folder_entries` raise.
+    """
+
+    def __init__(self, fs: AbstractFileSystem) -> None:
+        self.fs, self._bucket = fs, bucket_of(fs)
+        self._folders: dict[str, dict[str, PathEntry]] = {}
+        self._whole: set[str] = set()
+        """The folders below which everything is known."""
+
+    def each(self, function: Callable[[T], R], items: Iterable[T]) -> list[R]:
+        """The results of calls that look at the file system; in a bucket they run at once."""
+        return list(map(function, items)) if self._bucket is None else at_once(function, items)
+
+    def entry(self, path: str) -> PathEntry | None:
+        folder, _, name = path.rpartition("/")
+        if folder in self._folders:
+            return self._folders[folder].get(name)
+        if self._bucket is None or not folder:
+            return find_entry(self.fs, path)
+        return _object_or_folder(self._bucket, path, lambda path: self._listed(path) is not None)
+
+    def file(self, path: str) -> PathEntry | None:
+        """As `find_file`."""
+        return self.entry(path) if path.rpartition("/")[0] in self._folders else find_file(self.fs, path)
+
+    def entries(self, folder: str) -> dict[str, PathEntry]:
+        if self._bucket is None:
+            return folder_entries(self.fs, folder)
+        with translated(folder, self.fs):
+            entries = self._listed(folder := folder.rstrip("/"))
+        if entries is None:
+            raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), folder)
+        if "" in entries or "/" in entries:
+            raise _empty_name_to_error(self.fs, folder)
+        return entries
+
+    def expect(self, folder: str, names: Sequence[str]) -> None:
+        """List everything below some folders in a folder. In a bucket that takes a request for each 1,000 objects."""
+        if self._bucket is None or not names or folder in self._whole:
+            return
+        prefix = f"{names[0]}/" if len(names) == 1 else os.path.commonprefix(names)  # noqa: RUF071 - of keys
+        with translated(folder, self.fs), suppress(FileNotFoundError):
+            below = _keys_to_folders(folder, self._bucket.keys(folder, flat=True, prefix=prefix))
+            below.pop(folder, None)  # of which only a part was listed
+            self._folders |= below
+            self._whole.update(below)
+
+    def files_below(self, folder: str) -> list[PathEntry]:
+        """All files below a folder that is not local, hidden ones too."""
+        with translated(folder, self.fs), suppress(FileNotFoundError):
+            if self._bucket is None:
+                return list(map(_remote_entry, self.fs.find(folder, detail=True).values()))
+            below = _keys_to_folders(folder, self._bucket.keys(folder, flat=True))
+            return [entry for entries in below.values() for entry in entries.values() if entry.kind == "file"]
+        return []
+
+    def _listed(self, folder: str) -> dict[str, PathEntry] | None:
+        assert self._bucket is not None
+        if folder not in self._folders:
+            entries = _keys_to_folders(folder, self._bucket.keys(folder)).get(folder)
+            if entries is None:
+                return None
+            self._folders[folder] = entries
+        return self._folders[folder]
+
+
+def _keys_to_folders(root: str, infos: Iterable[Info]) -> dict[str, dict[str, PathEntry]]:
+    """The entries of a folder and of those below it, as far as a listing of a bucket shows them."""
+    folders: dict[str, dict[str, PathEntry]] = {}
+    files: list[PathEntry] = []
+
+    def add_folder(path: str) -> None:
+        if path not in folders:
+            folders[path] = {}
+            if len(path) > len(root):
+                above, _, name = path.rpartition("/")
+                add_folder(above)
+                folders[above][name] = PathEntry(path, "folder", _NO_VERSION)
+
+    for info in infos:
+        path = info["name"]
+        above, _, name = path.rpartition("/")
+        if info["type"] == "directory":
+            add_folder(path)
+        elif not info["size"] and (not name or name.endswith(_MARKER) or "=" in name):
+            add_folder(path.removesuffix(_MARKER).removesuffix("/"))
+        else:
+            add_folder(above)
+            files.append(PathEntry(path, "file", FileVersion.of_info(info)))
+    for file in files:
+        above, _, name = file.path.rpartition("/")
+        entries = folders[above]
+        if name in entries:
+            if not file.version.size:
+                continue
+            entries[f"{name}/"] = entries[name]
+        entries[name] = file
+    return folders
+
+
 def space_above(fs: AbstractFileSystem, *paths: str) -> str | None:
     """The root of the channel space that contains one of the paths, with its protocol unless it is local.
 
@@ -82,12 +233,15 @@ def space_above(fs: AbstractFileSystem, *paths: str) -> str | None:
     """
     if "http" in protocols(fs):
         return None
-    for folder in dict.fromkeys(folder for path in paths for folder in _upwards(fs, path)):
-        # A user may lack permission for the folders above.
-        with translated(folder, fs), suppress(FileNotFoundError, NotADirectoryError, PermissionError):
-            fs.info(f"{folder.rstrip('/')}/{SPACE}")
-            return full_path(fs, folder)
-    return None
+
+    def is_space(folder: str) -> bool:
+        with if_permitted():  # a user may lack permission for the folders above
+            return find_file(fs, f"{folder.rstrip('/')}/{SPACE}") is not None
+        return False
+
+    folders = list(dict.fromkeys(folder for path in paths for folder in _upwards(fs, path)))
+    spaces = compress(folders, Tree(fs).each(is_space, folders))
+    return next((full_path(fs, folder) for folder in spaces), None)
 
 
 def _upwards(fs: AbstractFileSystem, path: str) -> Iterator[str]:
@@ -99,18 +253,11 @@ def _upwards(fs: AbstractFileSystem, path: str) -> Iterator[str]:
         yield folder
 
 
-def _check_listed(folder: str, info: Mapping[str, Any]) -> None:
-    """Raise PBIO_BAD_PATH for an entry with an empty name in a folder's listing: no path leads to what is below it.
-
-    An empty object of that name marks the folder itself, as the consoles of stores make them.
-    """
-    is_empty_name = info["name"].endswith("/") and (info["type"] == "directory" or info["size"])
-    if not is_empty_name or folder.partition("://")[0] not in _LISTED:
-        return
-    raise PbioError(
+def _empty_name_to_error(fs: AbstractFileSystem, folder: str) -> PbioError:
+    return PbioError(
         "PBIO_BAD_PATH",
-        f"the bucket holds objects whose keys begin with {info['name'] + '/'!r}: no path leads to them",
-        file=folder,
+        f"the bucket holds objects whose keys begin with {folder + '//'!r}: no path leads to them",
+        file=full_path(fs, folder),
         hint="copy these objects to keys without an empty name between slashes, and remove them; or load single files",
     )
 

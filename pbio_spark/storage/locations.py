@@ -11,12 +11,14 @@ import os
 import posixpath
 import pwd
 import re
-from collections.abc import Iterable, Mapping
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, Self
 
 from pbio_spark.errors import PbioError
 from pbio_spark.keywords import OF_ANY_FILE_SYSTEM, unknown_argument
+from pbio_spark.storage.identity import drop_ambient_azure, forget_outdated, overridden, without_configured
+from pbio_spark.storage.pool import REQUESTS
 from pbio_spark.storage.secrets import hidden, remember
 
 if TYPE_CHECKING:
@@ -51,6 +53,19 @@ class Location(str):
         made = super().__new__(cls, path)
         made.arguments = arguments or {}
         return made
+
+
+_of_process: list[tuple[Mapping[str, Any], dict[str, type]]] = []
+
+
+@contextmanager
+def default_arguments(arguments: Mapping[str, Any]) -> Iterator[None]:
+    """Give arguments to all URLs of this process that are in the same kind of store as the first one."""
+    _of_process.append((arguments, {}))
+    try:
+        yield
+    finally:
+        _of_process.pop()
 
 
 def arguments_of(path: object) -> Mapping[str, Any]:
@@ -280,18 +295,28 @@ def _remote(text: str, storage_options: Mapping[str, Any]) -> tuple[AbstractFile
         reason = f"no file system opens the protocol {protocol}: {error}"
         hint = "use s3://, gs://, abfs:// or another protocol of fsspec, or a path on the local disk"
         raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=text, hint=hint) from None
+    for arguments, store in _of_process:
+        if store.setdefault("kind", kind) is kind:
+            storage_options = overridden(arguments, storage_options)
     if protocol in AZURE | GCS:
         _check_arguments(kind, storage_options)
     remember(storage_options)
+    if protocol in BUCKETS:
+        forget_outdated(kind)
+        storage_options = without_configured(kind, storage_options)
     try:
         made = kind._get_kwargs_from_urls(url)
         if protocol in AZURE and not made and (host := rest.partition("/")[0].partition("@")[2]):  # of another cloud
             made = {"account_name": host.partition(".")[0], "account_host": host.replace(".dfs.", ".blob.")}
         plain = str(kind._strip_protocol(url)).rstrip("/")
         fs = fsspec.filesystem(protocol, **{**made, **storage_options})
+        if protocol in AZURE:
+            drop_ambient_azure(fs, storage_options)
     except Exception as error:
         reason = f"the file system of {protocol} cannot be used: {type(error).__name__}: {error}"
         raise PbioError("PBIO_FILE_SYSTEM", hidden(reason), file=text) from error if hidden(reason) == reason else None
+    if protocol in S3:  # whose library otherwise makes 10 connections
+        fs.config_kwargs = {"max_pool_connections": REQUESTS, **fs.config_kwargs}
     if protocol in AZURE:
         _check_azure(fs, made.get("account_name"), text)
     # In an object store the first name is the bucket; on the web it is the host.

@@ -18,6 +18,7 @@ from typing import Any, Self
 
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.hadoop import DEFAULT_FS, USER, hadoop_to_arguments
+from pbio_spark.storage.identity import overridden
 from pbio_spark.storage.locations import AZURE, GCS, S3, Location, absolute, arguments_of, has_scheme
 
 STORAGE = "storage"
@@ -27,10 +28,6 @@ _HIDDEN = "secret."
 
 _FOLLOWED = S3 | AZURE | GCS | {"hdfs", "webhdfs"}
 """Protocols that mean the same to Hadoop and to fsspec."""
-_CREDENTIALS = frozenset(
-    {"key", "secret", "token", "anon", "profile", "username", "password"}
-    | {"account_key", "sas_token", "connection_string", "credential", "client_id", "client_secret", "tenant_id"}
-)
 _NUMBER = re.compile(r"port|(.*_)?(size|blocksize|timeout|time|retries|concurrency|replication|paths)")
 """Arguments whose digits are a number; others, such as a password, stay text."""
 
@@ -62,10 +59,7 @@ class StorageSettings:
         if not _store(path):
             return path
         own = self.arguments if _store(beside) in ("", _store(path)) else {}
-        inherited = hadoop_to_arguments(self.hadoop, path)
-        if not _CREDENTIALS.isdisjoint(own):  # a key of one user does not go with the token of another
-            inherited = {name: value for name, value in inherited.items() if name not in _CREDENTIALS}
-        return Location(path, {**inherited, **arguments_of(path), **own})
+        return Location(path, overridden(overridden(hadoop_to_arguments(self.hadoop, path), arguments_of(path)), own))
 
     def _qualified(self, path: str) -> str:
         default = self.hadoop.get(DEFAULT_FS, "").strip()
@@ -103,7 +97,7 @@ def with_options(root: Any, options: Mapping[str, Any]) -> Any:
     """A path with more arguments, named as by fsspec or as options `storage.*`. Raises PBIO_BAD_OPTION."""
     if not (options and isinstance(root, str)):
         return root
-    return Location(root, {**arguments_of(root), **to_arguments(options)})
+    return Location(root, overridden(arguments_of(root), to_arguments(options)))
 
 
 def to_arguments(options: Mapping[str, Any]) -> dict[str, Any]:

@@ -52,6 +52,8 @@ class FileVersion:
     def of_open(cls, source: BinaryIO) -> Self:
         """Of an open file; an object has no time, and the ETag that the store reported on opening."""
         source = source.stored if isinstance(source, Decompressed) else source
+        if isinstance(version := getattr(source, "version", None), cls):
+            return version
         position, size = source.tell(), source.seek(0, os.SEEK_END)
         source.seek(position)
         try:
@@ -75,6 +77,14 @@ class FileVersion:
     def inode(self) -> int:
         """Of a local file."""
         return int(self.identity.partition(":")[2])
+
+    @property
+    def stamp(self) -> str:
+        """Text that changes whenever the content does, however it was asked for; empty if nothing tells."""
+        if self.changed_ns:
+            return f"{self.size} {self.modified_ns} {self.changed_ns}"
+        mark = self.identity.removeprefix("W/").strip('"') or self.modified
+        return f"{self.size} {mark}" if mark else ""
 
     def is_another(self, other: FileVersion) -> bool:
         """Whether these are known to be two files: objects, or files of one device; other hosts number devices anew."""

@@ -7,6 +7,7 @@ import fsspec
 import pytest
 
 from tests.buckets import azurite
+from tests.buckets.watched import watching
 from tests.channels.conftest import bucket, endpoint
 
 __all__ = ["bucket", "endpoint"]
@@ -64,3 +65,17 @@ def store(request, tmp_path):
     if request.param == "s3":
         return on_s3(request.getfixturevalue("endpoint"))
     return on_azure(request.getfixturevalue("azure")) if request.param == "azure" else Store(str(tmp_path / "store"))
+
+
+@pytest.fixture(scope="session")
+def watched_server():
+    with watching() as server:
+        yield server
+
+
+@pytest.fixture
+def s3(watched_server, monkeypatch):
+    """A new bucket whose requests are noted."""
+    monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
+    watched_server.renew()
+    return watched_server

@@ -18,7 +18,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.keywords import check_storage_options
 from pbio_spark.storage.atomic import create_file, may_create, replace_file, sync_folder
 from pbio_spark.storage.errors import definite, translated
-from pbio_spark.storage.files import make_folder, open_file
+from pbio_spark.storage.files import make_folder, open_file, open_remote
 from pbio_spark.storage.listing import space_above
 from pbio_spark.storage.locations import full_path, is_local, locate, protocols
 from pbio_spark.storage.settings import with_options
@@ -132,7 +132,8 @@ class Folder:
     def open(self, name: str) -> Any:
         """A binary file to read. Raises FileNotFoundError."""
         with self._asking(name):
-            return open_file(self.path(name), "PBIO_BAD_LOG") if self.is_local else self._fs.open(self.path(name), "rb")
+            path = self.path(name)
+            return open_file(path, "PBIO_BAD_LOG") if self.is_local else open_remote(self._fs, path)
 
     @contextmanager
     def fetched(self, name: str) -> Iterator[BinaryIO | None]:

@@ -104,15 +104,20 @@ class History(LogReader):
                 self._list(1)
             if self._told - self.state.version > 2 * CHECKPOINT_EVERY:
                 self._leap()
+            if not self._log.is_near:
+                for _, listed in self.commits(range(self.state.version + 1, self._seen + 1)):
+                    self._apply(listed)
             while (entry := self.entry(self.state.version + 1)) is not None or self._is_folded(self.state.version + 1):
-                if entry is None:
-                    continue
-                try:
-                    self.state.apply(self.filled(entry))
-                except PbioError as error:
-                    raise error.at(file=commit_path(self.state.version + 1)) from None
-                self._seen = max(self._seen, self.state.version)
+                if entry is not None:
+                    self._apply(entry)
             return self.state
+
+    def _apply(self, entry: Commit) -> None:
+        try:
+            self.state.apply(self.filled(entry))
+        except PbioError as error:
+            raise error.at(file=commit_path(self.state.version + 1)) from None
+        self._seen = max(self._seen, self.state.version)
 
     def last_version(self) -> int:
         """The version of the last existing commit. Like the queries below, it catches up and takes `lock`."""

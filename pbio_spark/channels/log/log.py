@@ -104,6 +104,10 @@ class FolderLog:
         """The fold that has a version, by the last listing."""
         return self._folds.find(version) if version <= self._folded else None
 
+    def is_folded(self, version: int) -> bool:
+        """Whether a fold has a version, by the last listing."""
+        return version <= self._folded
+
     def withdraw(self, version: int) -> None:
         """Remove an entry whose version a fold already has. Failure raises no error."""
         with suppress(PbioError):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Container, Iterable, Iterator
 from dataclasses import replace
+from itertools import repeat
 from threading import Lock, RLock
 
 from cachetools import FIFOCache
@@ -18,6 +19,7 @@ from pbio_spark.channels.log.blocks import FoldBlock, fold_to_block
 from pbio_spark.channels.log.folds import Fold, prior_of
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.errors import PbioError
+from pbio_spark.storage.pool import ahead
 from pbio_spark.versions import GROUPS, STATES
 
 LISTING_SHARE = 100
@@ -165,8 +167,15 @@ class LogReader:
         return list(groups) if channels is None else groups.having(channels)
 
     def commits(self, versions: Iterable[int]) -> Iterator[tuple[int, Commit]]:
-        """Some commits with their versions, as far as they exist yet."""
-        return ((version, entry) for version in versions if (entry := self.entry(version)) is not None)
+        """Some commits with their versions, as far as they exist yet. A store is asked for many at once."""
+
+        def fetch(version: int) -> tuple[int, Commit | None]:
+            return version, None if self._log.is_folded(version) else self.entry(version)
+
+        # A fold is fetched once, by the reader itself.
+        for version, fetched in zip(versions, repeat(None)) if self._log.is_near else ahead(fetch, versions):
+            if (entry := fetched or self.entry(version)) is not None:
+                yield version, entry
 
     def groups_of(self, channel: int, versions: Iterable[int]) -> Iterator[tuple[int, Group]]:
         """Where the events of a channel are in some commits, with the versions of these."""

@@ -8,6 +8,7 @@ raw            the same for files of raw records
 planning       files -> splits and schema
 skipping       blocks that a filter excludes, by file indexes
 splits         splits -> batches
+prefetch       the objects of splits, requested ahead
 format_lookup  formats that a file index lacks
 changed        files that are not the planned ones any more
 """

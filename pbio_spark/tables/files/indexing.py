@@ -15,7 +15,6 @@ import os
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -37,6 +36,7 @@ from pbio_spark.reading.request import BatchLimits
 from pbio_spark.storage.compressed import decompressed, frames_of
 from pbio_spark.storage.files import opened_as_stored
 from pbio_spark.storage.locations import locate
+from pbio_spark.storage.pool import REQUESTS, at_once
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.base import PARTITION_BYTES
 from pbio_spark.tables.files.listing import ListedFile, list_files
@@ -51,6 +51,7 @@ from pbio_spark.wire.hints.sidecar import (
     file_index_from_json,
     file_index_to_json,
     read_sidecar,
+    stored_sample,
 )
 
 HEAD = 1 << 20
@@ -81,7 +82,8 @@ def index_files(
     Args:
         all_formats: whether every format of a file matters; otherwise, a file that needs no splitting is not walked.
         unread: files whose rows are not wanted. Their formats still count, so that a predicate changes neither columns
-            nor routes; but a sidecar is taken without opening the file, and errors are tolerated.
+            nor routes; but a sidecar is taken without opening the file, and errors are tolerated. Without `all_formats`
+            they are not looked at.
 
     Raises PBIO_NOT_FFS and the other errors of a file as far as it is read, unless `mode` or `ignoreCorruptFiles`
     tolerates them; PBIO_PATH_NOT_FOUND unless `ignoreMissingFiles` does.
@@ -98,6 +100,8 @@ def index_files(
                 walked.add(file.path)
 
     def file_index(file: ListedFile) -> FileIndex:
+        if file.path in unread and not all_formats and file.raw is None:
+            return FileIndex(file.size, file.modified, (), (), (), False)
         try:
             indexed, error = _file_index(file, file.path in walked, options, store, is_read=file.path not in unread)
         except FileNotFoundError:
@@ -122,8 +126,8 @@ def index_files(
         log.warning("%s", error)
         return indexed
 
-    with ThreadPoolExecutor(min(THREADS, os.cpu_count() or 1)) as pool:
-        file_indexes = list(pool.map(file_index, files))
+    is_remote = any("://" in file.path for file in files)
+    file_indexes = at_once(file_index, files, REQUESTS if is_remote else min(THREADS, os.cpu_count() or 1))
     _refuse_truncated(files, file_indexes, options)
     return file_indexes
 
@@ -180,7 +184,7 @@ def _file_index(
         known = None
     if known is not None and not is_read:
         return known, None
-    with opened_as_stored(file.path) as stored:
+    with opened_as_stored(file.path, _first_spans(file, known, options)) as stored:
         if known is not None:
             source = stored if known.frames is None else decompressed(stored, file.path, known.frames)
             if known.fits(source, cuts(known.points, known.size, options)):
@@ -199,6 +203,14 @@ def _file_index(
     if file.size >= REMEMBERED and error is None and store is None:
         _remember(file, file_index)
     return file_index, error
+
+
+def _first_spans(file: ListedFile, known: FileIndex | None, options: Options) -> list[range]:
+    """The bytes that planning reads of a file: the samples of its index, or else its head."""
+    if known is None:
+        return [range(min(file.size, HEAD))]
+    places = (0, *(point.offset for point in cuts(known.points, known.size, options)), known.size)
+    return [stored_sample(place, known.size, known.frames) for place in places]
 
 
 def _of_compressed(

@@ -12,17 +12,21 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
+from itertools import chain
 from typing import TYPE_CHECKING, Protocol
 
 from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError
+from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.compressed import FrameIndex
 from pbio_spark.storage.globs import compile_glob, expand, is_glob, is_hidden, is_literal, unescape
-from pbio_spark.storage.listing import SPACE, PathEntry, find_entry, folder_entries, space_above
+from pbio_spark.storage.listing import SPACE, PathEntry, Tree, find_entry, find_file, folder_entries, space_above
 from pbio_spark.storage.locations import check_key, from_where, full_path, like, locate
+from pbio_spark.storage.pool import at_once
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire.container import refuse_bp_folder
-from pbio_spark.wire.hints.sidecar import sidecar_path
+from pbio_spark.wire.hints.sidecar import find_sidecar, sidecar_path
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -97,19 +101,25 @@ def list_files(
     PBIO_BAD_OPTION for a file outside `basePath`.
     """
     by_path: dict[str, ListedFile] = {}
-    listers: list[_Lister] = []
-    for path in paths:
+
+    def lister_of(path: str) -> _Lister | None:
         try:
-            listers.append(_Lister(path, options, mark))
+            return _Lister(path, options, mark)
         except PbioError as error:
             if error.code != "PBIO_PATH_NOT_FOUND" or not may_be_gone(path):
                 raise
+        return None
+
+    each = at_once if any("://" in path for path in paths) else map
+    listers = [lister for lister in each(lister_of, paths) if lister is not None]
     for fs in dict.fromkeys(lister.fs for lister in listers):
-        inside = space_above(fs, *(root for lister in listers if lister.fs == fs for root in lister.roots))
-        if inside is not None:
+        roots = [root.path for lister in listers if lister.fs == fs for root in lister.roots]
+        if bucket_of(fs) is not None:  # the listing of a root shows whether it is a space itself
+            roots = [root.rpartition("/")[0] for root in roots]
+        if (inside := space_above(fs, *roots)) is not None:
             raise _space_to_error(inside)
-    for lister in listers:
-        by_path |= {file.path: file for file in lister.files(may_be_gone)}
+    for listed in each(_Lister.files, listers):
+        by_path |= {file.path: file for file in listed}
     files = list(by_path.values())
     if options.base_path is not None and files and not options.recursive_file_lookup:
         _, base = locate(like(options.base_path, paths[0]))
@@ -177,7 +187,13 @@ class _Lister:
         self.fs, self.path = _file_system(path)
         glob = options.path_glob_filter
         self.wanted = None if glob is None else compile_glob(glob, hidden=True)
-        self.roots = [self.path] if find_entry(self.fs, self.path) is not None else self._matches()
+        self.tree = Tree(self.fs)
+        root = self.tree.entry(self.path)
+        if root is not None and root.kind == "file" and path.endswith("/") and bucket_of(self.fs) is not None:
+            with suppress(FileNotFoundError):  # a folder may have the same name
+                self.tree.entries(self.path)
+                root = PathEntry(self.path, "folder", FileVersion(0, 0.0))
+        self.roots = self._matches() if root is None else [replace(root, path=self.path)]
 
     def _near(self) -> str | None:
         """A hint for a missing path: a similar name beside it, or that its folder is also missing."""
@@ -190,8 +206,8 @@ class _Lister:
             return did_you_mean(name, (n for n in folder_entries(self.fs, folder) if not is_hidden(n))) or None
         return None
 
-    def _matches(self) -> list[str]:
-        """The paths that the given one matches as a glob."""
+    def _matches(self) -> list[PathEntry]:
+        """The entries that the given one matches as a glob."""
         if not is_glob(self.path):
             hint = self._near() or "check the spelling of the path, and whether this machine can reach it"
             if "%" in self.path and find_entry(self.fs, unescape_name(self.path)) is not None:
@@ -203,7 +219,7 @@ class _Lister:
             globs = expand(self.path)
             for glob in globs:
                 check_key(full_path(self.fs, glob))
-            roots = sorted({root for glob in globs for root in _walk(self.fs, glob)})
+            roots = {(root.path, root.kind): root for glob in globs for root in _walk(self.tree, glob)}
         except ValueError as error:
             hint = "a backslash makes the next character literal"
             raise PbioError("PBIO_BAD_PATH", f"the path is not a glob: {error}", file=self.given, hint=hint) from None
@@ -217,32 +233,21 @@ class _Lister:
                 file=self.given,
                 hint=hint,
             )
-        return roots
+        return [roots[key] for key in sorted(roots)]
 
-    def files(self, may_be_gone: Callable[[str], bool]) -> Iterator[ListedFile]:
-        for root in self.roots:
-            entry = find_entry(self.fs, root)
-            if entry is None:  # removed meanwhile
-                if may_be_gone(self.given):
-                    continue
-                raise PbioError(
-                    "PBIO_PATH_NOT_FOUND",
-                    "file or folder not found",
-                    file=self.given,
-                    hint="check the spelling of the path, and whether the workers can reach it, too",
-                )
-            if entry.kind == "folder":
-                yield from self._folder(entry, (), ())
-            elif entry.kind == "other":
-                reason = "not a file, but a pipe, a socket or a device"
-                raise PbioError(
-                    "PBIO_NOT_FFS", reason, file=full_path(self.fs, root), hint="copy its content to a file first"
-                )
-            elif (
-                self._may_be_read(entry)
-                and (file := self._file(entry, (), find_entry(self.fs, sidecar_path(root)) is not None)) is not None
-            ):
-                yield file
+    def files(self) -> list[ListedFile]:
+        return [file for files in self.tree.each(self._root, self.roots) for file in files]
+
+    def _root(self, root: PathEntry) -> list[ListedFile]:
+        if root.kind == "folder":
+            return list(self._folder(root, (), ()))
+        if root.kind == "other":
+            reason, hint = "not a file, but a pipe, a socket or a device", "copy its content to a file first"
+            raise PbioError("PBIO_NOT_FFS", reason, file=full_path(self.fs, root.path), hint=hint)
+        if not self._may_be_read(root):
+            return []
+        file = self._file(root, (), find_sidecar(self.fs, root.path, self.tree.file) is not None)
+        return [] if file is None else [file]
 
     def _folder(
         self, folder: PathEntry, partition: tuple[tuple[str, str | None], ...], above: tuple[str, ...]
@@ -253,7 +258,7 @@ class _Lister:
             return
         above = (*above, folder.version.identity)
         try:
-            entries = folder_entries(self.fs, folder.path)
+            entries = self.tree.entries(folder.path)
         except FileNotFoundError:
             return  # removed since it was listed
         if self.mark is not None and self.mark in entries:
@@ -263,9 +268,11 @@ class _Lister:
             refuse_bp_folder(folder.path, entries)
         if SPACE in entries:
             raise _space_to_error(full_path(self.fs, folder.path))
-        for name, entry in sorted(entries.items()):
-            if is_hidden(name):
-                continue
+        shown = [(entry.name, entry) for name, entry in sorted(entries.items()) if not is_hidden(name)]
+        enters_all = self.options.recursive_file_lookup or self.mark is not None
+        below = [name for name, entry in shown if entry.kind == "folder" and (enters_all or "=" in name)]
+        self.tree.expect(folder.path, below)
+        for name, entry in shown:
             if entry.kind == "other":
                 log.warning("%s is a pipe, a socket or a device: left out", entry.path)
             elif entry.kind == "file":
@@ -278,7 +285,7 @@ class _Lister:
                 yield from self._folder(entry, (), above)
             elif "=" in name and not (self.mark is not None and name.lower().endswith(RUNS)):
                 yield from self._folder(entry, (*partition, _pair(name)), above)
-            elif self.mark is not None and find_entry(self.fs, f"{entry.path}/{self.mark}") is not None:
+            elif self.mark is not None and self.tree.file(f"{entry.path}/{self.mark}") is not None:
                 yield from self._folder(entry, partition, above)
 
     def _may_be_read(self, file: PathEntry) -> bool:
@@ -312,29 +319,34 @@ class _Lister:
         return ListedFile(path, entry.version, partition, has_sidecar)
 
 
-def _walk(fs: AbstractFileSystem, glob: str) -> Iterator[str]:
-    """The existing paths that a glob without slashes in braces matches. Raises ValueError if it is invalid."""
+def _walk(tree: Tree, glob: str) -> list[PathEntry]:
+    """The entries that a glob without slashes in braces matches. Raises ValueError if it is invalid."""
+
+    def matches(pattern: re.Pattern[str], folder: str) -> list[PathEntry]:
+        if bucket_of(tree.fs) is None and ((entry := tree.entry(folder or "/")) is None or entry.kind != "folder"):
+            return []
+        with suppress(FileNotFoundError):
+            entries = tree.entries(folder or "/").values()
+            return [replace(entry, path=f"{folder}/{entry.name}") for entry in entries if pattern.fullmatch(entry.name)]
+        return []
+
     start, *components = glob.split("/")
-    paths = [start]
+    paths, matched = [start], None
     for component in components:
         if is_literal(component):
-            paths = [f"{path}/{unescape(component)}" for path in paths]
+            paths, matched = [f"{path}/{unescape(component)}" for path in paths], None
             continue
-        pattern = compile_glob(component)
-        paths = [
-            f"{path}/{name}"
-            for path in paths
-            if (folder := find_entry(fs, path or "/")) is not None and folder.kind == "folder"
-            for name in folder_entries(fs, folder.path)
-            if pattern.fullmatch(name)
-        ]
-    return (path for path in paths if find_entry(fs, path) is not None)
+        matched = list(chain.from_iterable(tree.each(partial(matches, compile_glob(component)), paths)))
+        paths = list(dict.fromkeys(entry.path for entry in matched))
+    if matched is not None:
+        return matched
+    return [replace(entry, path=path) for path, entry in zip(paths, tree.each(tree.entry, paths), strict=True) if entry]
 
 
 def _is_space(fs: AbstractFileSystem, folder: str) -> bool:
     """Whether a folder that is not read is a channel space, as far as one may look."""
     with suppress(PbioError):
-        return find_entry(fs, f"{folder}/{SPACE}") is not None
+        return find_file(fs, f"{folder}/{SPACE}") is not None
     return False
 
 

@@ -7,6 +7,7 @@ if the file is still the one that the file index describes.
 from __future__ import annotations
 
 import logging
+import os
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import cache, partial
@@ -18,8 +19,9 @@ import numpy.typing as npt
 from morph import Rejection
 from pbio_spark.reading.plan import ReadPlan, plan_to_block_filter
 from pbio_spark.reading.raw import RawLayout
-from pbio_spark.storage.listing import find_entry
+from pbio_spark.storage.listing import find_file
 from pbio_spark.storage.locations import locate
+from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.wire.hints.ranges import runs_of
 from pbio_spark.wire.hints.sidecar import FileIndex, SplitPoint, sample_of
@@ -167,16 +169,25 @@ def _with_next(split: Split, after: Split) -> Split:
     )
 
 
-def is_as_listed(file: ListedFile) -> bool:
-    """Whether a file has the size and the time that it had."""
-    entry = find_entry(*locate(file.path))
-    return entry is not None and (entry.version.size, entry.version.modified) == (file.version.size, file.modified)
+def is_as_listed(file: ListedFile, current: FileVersion | None = None) -> bool:
+    """Whether a file has the size and the time that it had, or an object its ETag, which `current` may have."""
+    listed = file.version
+    if listed.changed_ns:
+        try:
+            status = os.stat(file.path)
+        except OSError:  # which opening it reports
+            return False
+        return (status.st_size, status.st_mtime) == (listed.size, listed.modified)
+    if current is None or not (current.identity and listed.identity):
+        entry = find_file(*locate(file.path))
+        current = None if entry is None else entry.version
+    return current is not None and current.stamp == listed.stamp and current.size == listed.size
 
 
-def is_as_planned(split: Split, source: BinaryIO) -> bool:
+def is_as_planned(split: Split, source: BinaryIO, current: FileVersion) -> bool:
     """Whether a file is as listed, and has the file index's bytes where blocks are skipped."""
-    size = split.file.size
-    return is_as_listed(split.file) and all(sample_of(source, place, size) == sample for place, sample in split.samples)
+    size, samples = split.file.size, split.samples
+    return is_as_listed(split.file, current) and all(sample_of(source, at, size) == sample for at, sample in samples)
 
 
 def kept_parts(split: Split) -> Iterator[tuple[int, int, int | None]]:

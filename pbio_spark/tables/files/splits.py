@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, closing
 from dataclasses import replace
 from typing import BinaryIO
 
@@ -17,13 +17,13 @@ from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import FilePart, ReadPlan
 from pbio_spark.reading.request import BatchLimits
 from pbio_spark.storage.compressed import frames_of
-from pbio_spark.storage.files import opened, opened_as_stored
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.changed import check_planned, check_size, check_sums, check_unchanged
 from pbio_spark.tables.files.format_lookup import EarlierFormats
 from pbio_spark.tables.files.partitions import partition_values
 from pbio_spark.tables.files.planning import Split
-from pbio_spark.tables.files.skipping import is_as_listed, is_as_planned, kept_parts
+from pbio_spark.tables.files.prefetch import Prefetcher, check_counts
+from pbio_spark.tables.files.skipping import is_as_planned, kept_parts
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -37,18 +37,11 @@ FILE_ERRORS = frozenset(
 """The errors that `ignoreCorruptFiles` tolerates: not an FFS file, broken formats, wrong checksums, corrupt frames."""
 
 
-def open_split(split: Split) -> AbstractContextManager[BinaryIO]:
-    """The file of a split. Raises what `opened` raises."""
-    file = split.file
-    is_plain = file.frames is None and bool(split.start or split.skips)  # and a store need not send its start
-    return opened_as_stored(file.path) if is_plain else opened(file.path, file.frames)
-
-
 def read_splits(
     plan: ReadPlan,
     splits: Sequence[Split],
     options: Options,
-    opener: Callable[[Split], AbstractContextManager[BinaryIO]] = open_split,
+    opener: Callable[[Split], AbstractContextManager[BinaryIO]] | None = None,
     *,
     is_stream: bool = False,
 ) -> Iterator[pa.RecordBatch]:
@@ -62,10 +55,20 @@ def read_splits(
     PBIO_FILE_CHANGED for one that is not the planned one any more; PBIO_CHECKSUM; PBIO_UNEXPECTED_NULL.
     """
     began, rows = time.monotonic(), 0
-    decoded = (batch for split in splits for batch in _read_split(plan, split, options, opener, is_stream))
-    for batch in gather(decoded, plan.limits):
-        rows += batch.num_rows
-        yield batch
+    are_counted = check_counts(splits)
+    prefetcher = Prefetcher([split for split, is_counted in zip(splits, are_counted, strict=True) if not is_counted])
+
+    def decoded() -> Iterator[pa.RecordBatch]:
+        for split, is_counted in zip(splits, are_counted, strict=True):
+            if not is_counted:
+                yield from _read_split(plan, split, options, opener or prefetcher.open, is_stream)
+            elif split.counted:
+                yield from plan.counted(split.counted, _partition_of(split, plan))
+
+    with closing(prefetcher):
+        for batch in gather(decoded(), plan.limits):
+            rows += batch.num_rows
+            yield batch
     log.info(
         "read %d records, %d bytes, %d files in %d ms",
         rows,
@@ -75,6 +78,10 @@ def read_splits(
     )
 
 
+def _partition_of(split: Split, plan: ReadPlan) -> tuple[pa.Scalar, ...]:
+    return partition_values(split.file, plan.selection.partition_columns, plan.selection.schema)
+
+
 def _read_split(
     plan: ReadPlan,
     split: Split,
@@ -82,11 +89,7 @@ def _read_split(
     opener: Callable[[Split], AbstractContextManager[BinaryIO]],
     is_stream: bool,
 ) -> Iterator[pa.RecordBatch]:
-    path = split.file.path
-    partition = partition_values(split.file, plan.selection.partition_columns, plan.selection.schema)
-    if split.counted is not None and is_as_listed(split.file):
-        yield from plan.counted(split.counted, partition)
-        return
+    path, partition = split.file.path, _partition_of(split, plan)
     # A split that ends inside its file must end at an item boundary, or records would be lost or repeated.
     within = replace(plan.errors, tail="planned")
     # Formats of other files help to find a route for an unplanned one, if their IDs are hashes.
@@ -101,7 +104,7 @@ def _read_split(
                 check_size(split, source, before)  # or a truncated file would be a corrupt one, which may be tolerated
             check_sums(split, source, before)
             parts: Iterable[tuple[int, int, int | None]] = kept_parts(split)
-            if split.skips and not is_as_planned(split, source):
+            if split.skips and not is_as_planned(split, source, before):
                 log.warning("%s has changed since its sidecar index was made, or meanwhile: nothing is skipped", path)
                 parts = [(split.start, split.end, split.ordinal)]
             has_file_index = split.file.has_sidecar and not is_stream

@@ -11,18 +11,23 @@ That of a compressed file also locates its frames.
 from __future__ import annotations
 
 import json
+import logging
 import zlib
 from base64 import b64decode, b64encode
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
+from functools import partial
 from hashlib import sha256
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, BinaryIO
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.compressed import FRAME, Decompressed, FrameIndex
-from pbio_spark.storage.files import move_file, opened_as_stored
+from pbio_spark.storage.errors import PASSING
+from pbio_spark.storage.files import move_file, opened_in
+from pbio_spark.storage.listing import PathEntry, find_file
 from pbio_spark.storage.locations import full_path, is_local
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.versions import SIDECAR, LaterVersionError
@@ -41,6 +46,8 @@ PIECE = 1 << 20
 """The bytes that are read at once to make a checksum."""
 SAMPLE, END_SAMPLE = 64, 4096
 """The bytes that are compared at each point, and at the start and the end of the file."""
+
+log = logging.getLogger("pbio_spark.source")
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,6 +162,13 @@ def sampled(place: int, size: int) -> range:
     return range(start, min(start + length, size))
 
 
+def stored_sample(place: int, size: int, frames: FrameIndex | None) -> range:
+    """The same among the stored bytes of a file that may be compressed."""
+    if frames is None:
+        return sampled(place, size)
+    return sampled(frames.stored if place == size else frames.stored_span(range(place, place)).start, frames.stored)
+
+
 def sample_of(source: BinaryIO, place: int, size: int) -> int:
     """The CRC-32 of a file's sample at a place. What follows the first `size` bytes does not count.
 
@@ -262,13 +276,18 @@ def sidecar_path(path: str) -> str:
 def read_sidecar(fs: AbstractFileSystem, path: str, version: FileVersion) -> FileIndex | None:
     """The file index in a file's sidecar; None if it is missing or does not fit the current file.
 
-    Raises LaterVersionError: without the sidecar, columns may be missing and checksums would not be compared.
+    Raises LaterVersionError, PBIO_NO_PERMISSION and PBIO_FILE_SYSTEM: without the sidecar, columns may be missing and
+    checksums would not be compared.
     """
     try:
-        with opened_as_stored(full_path(fs, sidecar_path(path))) as file:
+        with opened_in(fs, sidecar_path(path), [range(PIECE)]) as file:
             text = file.read(LIMIT)
-    except (OSError, ValueError, PbioError):
+    except FileNotFoundError:
         return None
+    except PbioError as error:
+        if error.code in PASSING:
+            raise
+        return None  # it is no file, or is being replaced
     try:
         file_index = file_index_from_json(text)
     except LaterVersionError as error:
@@ -282,8 +301,32 @@ def read_sidecar(fs: AbstractFileSystem, path: str, version: FileVersion) -> Fil
     return file_index if file_index.is_of(version) else None
 
 
-def write_sidecar(fs: AbstractFileSystem, path: str, file_index: FileIndex) -> None:
-    """Write the sidecar of a file, whole or not at all."""
-    target = sidecar_path(path)
-    fs.pipe_file(f"{target}.tmp", file_index_to_json(file_index).encode())
-    move_file(fs, f"{target}.tmp", target)
+def find_sidecar(
+    fs: AbstractFileSystem, path: str, find: Callable[[str], PathEntry | None] | None = None
+) -> str | None:
+    """The stamp of the sidecar of a file that was named; None if it has none, or if that may not be known.
+
+    The right to read one object does not cover the names beside it.
+    """
+    try:
+        entry = (find or partial(find_file, fs))(sidecar_path(path))
+    except PbioError as error:
+        if error.code == "PBIO_NO_PERMISSION":
+            log.warning(
+                "%s: not permitted to look for its sidecar index: no checksums are compared", full_path(fs, path)
+            )
+        elif error.code in PASSING:
+            raise
+        return None
+    return None if entry is None else entry.version.stamp
+
+
+def write_sidecar(fs: AbstractFileSystem, path: str, file_index: FileIndex) -> str:
+    """Write the sidecar of a file, whole or not at all. Returns its stamp."""
+    target, data = sidecar_path(path), file_index_to_json(file_index).encode()
+    if (bucket := bucket_of(fs)) is None:
+        fs.pipe_file(f"{target}.tmp", data)
+        move_file(fs, f"{target}.tmp", target)
+    elif (version := bucket.write(target, data)) is not None:
+        return version.stamp
+    return find_sidecar(fs, path) or ""

@@ -15,7 +15,7 @@ import pbio_spark as pbio
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.version import FileVersion
-from pbio_spark.tables.files import splits
+from pbio_spark.tables.files import prefetch
 from pbio_spark.tables.files.changed import check_planned
 from pbio_spark.tables.files.indexing import index_file
 from pbio_spark.tables.files.listing import ListedFile
@@ -267,7 +267,7 @@ def test_files_are_compared_whatever_opens_them(divided: Path) -> None:
     last = reader.partitions()[-1]
     REWRITINGS["another of its size"](divided)
     with pytest.raises(PbioError, match=r"\[PBIO_FILE_CHANGED\]"):
-        list(reader.scan.read(last.value[0], opener=lambda split: splits.open_split(split)))
+        list(reader.scan.read(last.value[0], opener=prefetch.open_split))
 
 
 @pytest.mark.parametrize("change", REWRITINGS)

@@ -131,7 +131,7 @@ def read(large: Path, monkeypatch: pytest.MonkeyPatch) -> list[int]:
     found: list[int] = []
 
     @contextmanager
-    def open_(path: str) -> Iterator[Any]:
+    def open_(path: str, *_: object) -> Iterator[Any]:
         with opened(path) as file:
             yield Counting(file, found)
 

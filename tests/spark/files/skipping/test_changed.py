@@ -18,7 +18,7 @@ from pbio_spark.cli.verify import range_problems
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
 from pbio_spark.storage.version import FileVersion
-from pbio_spark.tables.files import planning, splits
+from pbio_spark.tables.files import planning, prefetch, splits
 from pbio_spark.tables.files.indexing import index_file
 from pbio_spark.tables.files.listing import list_files
 from pbio_spark.wire import FileWriter, Scanner
@@ -99,7 +99,7 @@ def test_a_file_that_changes_after_planning_is_read_whole(
 ) -> None:
     def opened_late(split: planning.Split) -> Any:
         change(ordered)
-        return splits.open_split(split)
+        return prefetch.open_split(split)
 
     monkeypatch.setattr(splits.read_splits, "__defaults__", (opened_late,))
     assert rows(ordered) == [100] * 398 + [99]

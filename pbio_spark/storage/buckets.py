@@ -1,0 +1,257 @@
+"""The requests that are made of an object store, each of them one request, and none answered from a cache.
+
+fsspec imitates folders, and for that asks more than it is told to: `info` also lists, `cp_file` first looks, a range
+does not say of which version it is. Paths are in the form of the file system; call all this inside `translated`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar, cast
+
+from pbio_spark.storage.atomic import past_conflicts
+from pbio_spark.storage.backoff import Backoff
+from pbio_spark.storage.locations import AZURE, BUCKETS, S3, protocols
+from pbio_spark.storage.pool import at_once
+from pbio_spark.storage.version import FileVersion
+
+if TYPE_CHECKING:
+    from fsspec import AbstractFileSystem
+
+T = TypeVar("T")
+Info: TypeAlias = Mapping[str, Any]
+"""What fsspec says of an object or a folder."""
+
+_COPYING = 600.0
+"""How many seconds a store may take to copy an object."""
+_LARGEST_COPY, _MOST_DELETED = 5 * 10**9, 1000
+"""What one request to S3 can copy, in bytes, and delete, in objects."""
+
+
+def bucket_of(fs: AbstractFileSystem) -> Bucket | None:
+    """The requests of a file system; None unless it is an object store."""
+    names = protocols(fs)
+    if BUCKETS.isdisjoint(names):
+        return None
+    return (_S3 if not S3.isdisjoint(names) else _Azure if not AZURE.isdisjoint(names) else Bucket)(fs)
+
+
+class Bucket:
+    """Any object store, by the calls that all file systems have. What is missing raises FileNotFoundError."""
+
+    def __init__(self, fs: AbstractFileSystem) -> None:
+        self.fs = fs
+
+    def head(self, path: str) -> Info:
+        """The object of a key."""
+        self.fs.invalidate_cache()
+        return cast(Info, self.fs.info(path))
+
+    def keys(self, folder: str, *, flat: bool = False, prefix: str = "") -> list[Info]:
+        """What is in a folder, or with `flat` all below it; at least that of which the name has a prefix."""
+        self.fs.invalidate_cache()
+        infos = self.fs.find(f"{folder}/", detail=True).values() if flat else self.fs.ls(folder, detail=True)
+        return [info for info in infos if info["name"].startswith(f"{folder}/")]
+
+    def has_keys(self, folder: str) -> bool:
+        return bool(self.keys(folder))
+
+    def read(self, path: str, span: range) -> tuple[bytes, FileVersion]:
+        """Some bytes of an object, fewer at its end, and the version that they are of."""
+        while True:
+            version = FileVersion.of_info(self.head(path))
+            end = min(span.stop, version.size)
+            data = self.fs.cat_file(path, start=span.start, end=end) if span.start < end else b""
+            if FileVersion.of_info(self.head(path)) == version:
+                return data, version
+
+    def write(self, path: str, data: bytes) -> FileVersion | None:
+        """Make an object. Returns its version, without a time, if the reply names it."""
+        reply = past_conflicts(lambda: self.fs.pipe_file(path, data))
+        etag = reply.get("ETag") if isinstance(reply, Mapping) else None
+        return FileVersion(len(data), 0.0, etag) if etag else None
+
+    def copy(self, source: str, target: str, size: int) -> FileVersion:
+        """Copy an object of a size. Returns the version of the copy, perhaps without a time."""
+        self.fs.cp_file(source, target)  # on Azure this only starts the copy: the target is empty until it is done
+        for _ in Backoff(0.05).attempts(_COPYING):
+            if (version := FileVersion.of_info(self.head(target))).size == size:
+                return version
+        raise TimeoutError(f"the store has not finished the copy to {target}")
+
+    def remove(self, paths: Sequence[str]) -> None:
+        """Remove objects, as far as they exist."""
+        at_once(self._remove_one, paths)
+
+    def _remove_one(self, path: str) -> None:
+        with suppress(FileNotFoundError):
+            past_conflicts(lambda: self.fs.rm_file(path))
+
+    def abort_uploads(self, folder: str) -> None:
+        """Drop the parts of unfinished uploads below a folder, where the store would keep them for ever."""
+
+    def _run(self, request: Callable[[], Awaitable[T]]) -> T:
+        from fsspec.asyn import sync
+
+        return cast(T, sync(self.fs.loop, request))
+
+
+class _S3(Bucket):
+    def _call(self, method: str, **arguments: Any) -> Any:
+        return self._run(lambda: self.fs._call_s3(method, **arguments, **self.fs.req_kw))
+
+    def _object(self, path: str) -> dict[str, str]:
+        bucket, key, version = self.fs.split_path(path)
+        return {"Bucket": bucket, "Key": key, **({"VersionId": version} if version else {})}
+
+    def _below(self, folder: str) -> dict[str, str]:
+        bucket, key, _ = self.fs.split_path(folder)
+        return {"Bucket": bucket, "Prefix": f"{key}/"}
+
+    def head(self, path: str) -> Info:
+        reply = self._call("head_object", **self._object(path))
+        return {**reply, "name": path, "type": "file", "size": reply["ContentLength"]}
+
+    def keys(self, folder: str, *, flat: bool = False, prefix: str = "") -> list[Info]:
+        infos = self._run(lambda: self.fs._lsdir(folder, refresh=True, delimiter="" if flat else "/", prefix=prefix))
+        self.fs.invalidate_cache(folder)
+        return list(infos)
+
+    def has_keys(self, folder: str) -> bool:
+        reply = self._call("list_objects_v2", **self._below(folder), Delimiter="/", MaxKeys=1)
+        return bool(reply.get("Contents") or reply.get("CommonPrefixes") or reply.get("IsTruncated"))
+
+    def read(self, path: str, span: range) -> tuple[bytes, FileVersion]:
+        async def get() -> tuple[bytes, FileVersion] | Exception:
+            wanted = f"bytes={span.start}-{span.stop - 1}"
+            reply = await self.fs._call_s3("get_object", **self._object(path), Range=wanted, **self.fs.req_kw)
+            try:
+                data = await reply["Body"].read()
+            except Exception as error:  # the library repeats a request, but not a reply that breaks off
+                return error
+            finally:
+                reply["Body"].close()
+            if "ContentRange" not in reply:  # the whole object
+                return data[span.start : span.stop], FileVersion(len(data), 0.0, reply.get("ETag", ""))
+            return data, FileVersion(int(reply["ContentRange"].rpartition("/")[2]), 0.0, reply.get("ETag", ""))
+
+        backoff, attempts = Backoff(0.1, 2.0), self.fs.retries
+        try:
+            while isinstance(result := self._run(get), Exception):
+                if (attempts := attempts - 1) <= 0:
+                    raise result
+                backoff.sleep()
+        except OSError as error:
+            if getattr(error.__cause__, "response", {}).get("Error", {}).get("Code") not in ("InvalidRange", "416"):
+                raise
+            return b"", FileVersion.of_info(self.head(path))
+        return result
+
+    def copy(self, source: str, target: str, size: int) -> FileVersion:
+        if size > _LARGEST_COPY:
+            return super().copy(source, target, size)
+        bucket, key, _ = self.fs.split_path(source)
+        names = {**self._object(target), "CopySource": {"Bucket": bucket, "Key": key}}
+        reply = past_conflicts(lambda: self._call("copy_object", **names))
+        self.fs.invalidate_cache(target)
+        return FileVersion(size, 0.0, reply["CopyObjectResult"]["ETag"])
+
+    def remove(self, paths: Sequence[str]) -> None:
+        batches = [paths[at : at + _MOST_DELETED] for at in range(0, len(paths), _MOST_DELETED)]
+        super().remove([path for left in at_once(self._remove_many, batches) for path in left])
+        self.fs.invalidate_cache()
+
+    def _remove_many(self, paths: Sequence[str]) -> Sequence[str]:
+        """Returns those that are left, to be removed one by one: that says why, and works in stores without batches."""
+        bucket = self.fs.split_path(paths[0])[0]
+        by_key = {self.fs.split_path(path)[1]: path for path in paths}
+        batch = {"Objects": [{"Key": key} for key in by_key], "Quiet": True}
+        with suppress(OSError):
+            if len(paths) > 1:
+                reply = self._call("delete_objects", Bucket=bucket, Delete=batch)
+                return [by_key[error["Key"]] for error in reply.get("Errors", ())]
+        return paths
+
+    def abort_uploads(self, folder: str) -> None:
+        below = self._below(folder)
+
+        def abort(upload: Info) -> None:
+            names = {"Bucket": below["Bucket"], "Key": upload["Key"], "UploadId": upload["UploadId"]}
+            with suppress(FileNotFoundError):
+                self._call("abort_multipart_upload", **names)
+
+        after: dict[str, str] = {}
+        while True:
+            reply = self._call("list_multipart_uploads", **below, **after)
+            at_once(abort, reply.get("Uploads", ()))
+            if not reply.get("IsTruncated"):
+                return
+            after = {"KeyMarker": reply["NextKeyMarker"], "UploadIdMarker": reply["NextUploadIdMarker"]}
+
+
+class _Azure(Bucket):
+    def _blob(self, path: str) -> tuple[Any, dict[str, Any]]:
+        """The client of a blob, and the arguments of its requests."""
+        container, name, version = self.fs.split_path(path)
+        return self.fs.service_client.get_blob_client(container, name), {"version_id": version}
+
+    def _container(self, folder: str) -> tuple[Any, str]:
+        """The client of a container, and the prefix of the blobs below a folder."""
+        container, _, name = folder.partition("/")
+        return self.fs.service_client.get_container_client(container), name and f"{name}/"
+
+    def _run(self, request: Callable[[], Awaitable[T]]) -> T:
+        with _found_in_azure():
+            return super()._run(request)
+
+    def head(self, path: str) -> Info:
+        async def get() -> Info:
+            blob, arguments = self._blob(path)
+            return cast(Info, (await self.fs._details([await blob.get_blob_properties(**arguments)]))[0])
+
+        return self._run(get)
+
+    def keys(self, folder: str, *, flat: bool = False, prefix: str = "") -> list[Info]:
+        async def get() -> list[Info]:
+            container, start = self._container(folder)
+            pages = (container.list_blobs if flat else container.walk_blobs)(start + prefix, include=["metadata"])
+            blobs = [blob async for blob in pages]
+            infos = await self.fs._details(blobs)  # which drops the slash that marks a folder
+            return [
+                {**info, "name": f"{blob.container}/{blob.name}"} if info["type"] == "file" else info
+                for blob, info in zip(blobs, infos, strict=True)
+            ]
+
+        return self._run(get)
+
+    def has_keys(self, folder: str) -> bool:
+        async def get() -> bool:
+            container, start = self._container(folder)
+            return await anext(aiter(container.list_blobs(start, results_per_page=1)), None) is not None
+
+        return self._run(get)
+
+    def read(self, path: str, span: range) -> tuple[bytes, FileVersion]:
+        async def get() -> tuple[bytes, FileVersion]:
+            blob, arguments = self._blob(path)
+            reply = await blob.download_blob(span.start, len(span), **arguments, **self.fs._timeout_kwargs)
+            size = int(reply.properties.content_range.rpartition("/")[2])
+            return await reply.readall(), FileVersion(size, 0.0, reply.properties.etag)
+
+        try:
+            return self._run(get)
+        except Exception as error:
+            if getattr(error, "status_code", None) != 416:
+                raise
+            return b"", FileVersion.of_info(self.head(path))
+
+
+@contextmanager
+def _found_in_azure() -> Iterator[None]:
+    from azure.core.exceptions import ResourceNotFoundError
+
+    try:
+        yield
+    except ResourceNotFoundError as error:
+        raise FileNotFoundError(error.reason) from error

@@ -1,0 +1,69 @@
+"""The one bounded pool of a process, in which requests to stores wait together.
+
+Work that is given by a thread of the pool runs in that thread, so no work waits for a thread that waits for it.
+
+>>> at_once(abs, [-1, 2, -3])
+[1, 2, 3]
+"""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections import deque
+from collections.abc import Callable, Generator, Iterable
+from concurrent.futures import Future, ThreadPoolExecutor, wait
+from contextlib import suppress
+from functools import cache, partial
+from typing import TypeVar
+
+T = TypeVar("T")
+R = TypeVar("R")
+
+REQUESTS = 32
+"""The most requests that are under way together."""
+_NAME = "pbio-requests"
+
+
+@cache
+def _pool(pid: int) -> ThreadPoolExecutor:
+    """By the process, since a fork inherits no threads."""
+    return ThreadPoolExecutor(REQUESTS, _NAME)
+
+
+def submit(work: Callable[[], R]) -> Future[R]:
+    """Start some work."""
+    if not threading.current_thread().name.startswith(_NAME):
+        with suppress(RuntimeError):  # the interpreter is ending
+            return _pool(os.getpid()).submit(work)
+    done: Future[R] = Future()
+    try:
+        done.set_result(work())
+    except Exception as error:
+        done.set_exception(error)
+    return done
+
+
+def ahead(function: Callable[[T], R], items: Iterable[T], most: int = 2 * REQUESTS) -> Generator[R]:
+    """`map` with at most so many calls started ahead of its reader. When it ends, by an error too, no call runs."""
+    started: deque[Future[R]] = deque()
+    try:
+        for item in items:
+            started.append(submit(partial(function, item)))
+            if len(started) >= most:
+                yield started.popleft().result()
+        while started:
+            yield started.popleft().result()
+    finally:
+        settle(started)
+
+
+def at_once(function: Callable[[T], R], items: Iterable[T], most: int = 2 * REQUESTS) -> list[R]:
+    """The results of `ahead`. A single call runs in this thread, from where it can use the pool itself."""
+    items = list(items)
+    return list(map(function, items) if len(items) == 1 or most == 1 else ahead(function, items, most))
+
+
+def settle(futures: Iterable[Future[R]]) -> None:
+    """Cancel work that has not begun, and wait for the rest."""
+    wait([future for future in futures if not future.cancel()])

@@ -77,11 +77,12 @@ SIDECAR = StoredFormat("sidecar index", 3, "PBIO_BAD_INDEX")
 """Version 1 has no digest of itself and no samples of its file. Version 3 adds frames, and is only for compressed
 files."""
 SPACE = StoredFormat("channel space", 1, "PBIO_BAD_LOG")
-COMMIT = StoredFormat("commit", 4, "PBIO_BAD_LOG")
+COMMIT = StoredFormat("commit", 5, "PBIO_BAD_LOG")
 """Version 1 lacks the digest of the previous commit; before version 3, derivations have no state. Only a commit
-that creates a live channel is written as version 4."""
-CHECKPOINT = StoredFormat("checkpoint of the log", 2, "PBIO_BAD_LOG", key="format")
-"""Its key `version` is the number of a commit. Version 1 may state wrong limits for derivations of release 0.1.0."""
+that creates a live channel is written as version 4, and only one that evolves a channel as version 5."""
+CHECKPOINT = StoredFormat("checkpoint of the log", 3, "PBIO_BAD_LOG", key="format")
+"""Its key `version` is the number of a commit. Version 1 may state wrong limits for derivations of release 0.1.0.
+Version 3 is written only if the type of a channel has evolved."""
 FOLD = StoredFormat("fold", 1, "PBIO_BAD_LOG")
 GROUPS = StoredFormat("file of groups", 1, "PBIO_BAD_LOG")
 STATES = StoredFormat("file of states", 1, "PBIO_BAD_LOG")

@@ -75,6 +75,19 @@ class Replace:
     keeps_state: bool = False
 
 
+@dataclass(frozen=True, slots=True)
+class Evolve:
+    """A channel, by ID, has a later version of its type, or keeps its events for another time.
+
+    Attributes:
+        format, keep: as in `Create`, from now on.
+    """
+
+    channel: Number
+    format: FormatId
+    keep: Keep
+
+
 class Watch(Struct, frozen=True):
     """A derived channel, by ID, gains its first subscriber or loses its last."""
 
@@ -246,7 +259,7 @@ class Turn:
     milliseconds: Annotated[int, Meta(ge=0, le=LONGEST_TURN)]
 
 
-AnyChange: TypeAlias = "Create | Share | Change | Replace | Watch | Drop | Trim | Trims | Data | Compact | Turn"
+AnyChange: TypeAlias = "Create | Share | Change | Replace | Evolve | Watch | Drop | Trim | Trims | Data | Compact | Turn"
 
 
 @dataclass(frozen=True, slots=True)

@@ -32,6 +32,7 @@ from pbio_spark.channels.commits.commit import (
     Data,
     DataFile,
     Drop,
+    Evolve,
     Held,
     Made,
     Replace,
@@ -58,7 +59,7 @@ from pbio_spark.versions import COMMIT
 
 KINDS: dict[str, type[AnyChange]] = {
     kind.__name__.lower(): kind
-    for kind in (Create, Share, Change, Replace, Watch, Drop, Trim, Trims, Compact, Turn, Data)
+    for kind in (Create, Share, Change, Replace, Evolve, Watch, Drop, Trim, Trims, Compact, Turn, Data)
 }
 """The changes, by their keys in a commit."""
 
@@ -83,12 +84,17 @@ def commit_to_json(entry: Commit, version: int) -> bytes:
     >>> commit_to_json(Commit("5a", "c0", 7, Drop(3), prior=""), 1)
     b'{"version":3,"number":1,"prior":"","space":"5a","commit":"c0","time":7,"drop":{"channel":3}}'
     """
-    # A space without live channels stays open to the programs of release 0.9.0.
-    is_live = isinstance(entry.change, Create) and entry.change.keep == "never"
-    stored = COMMIT if is_live else replace(COMMIT, version=min(COMMIT.version, 3))
+    stored = replace(COMMIT, version=min(COMMIT.version, _least_version(entry.change)))
     made = {} if entry.prior is None else stored.marked({"number": version, "prior": entry.prior})
     made |= {"space": entry.space, "commit": entry.commit, "time": entry.time}
     return encode(made | {type(entry.change).__name__.lower(): _change_to_json(entry.change)})
+
+
+def _least_version(change: AnyChange) -> int:
+    """The first format version that has a change: a space stays open to earlier releases until it uses a later one."""
+    if isinstance(change, Evolve):
+        return 5
+    return 4 if isinstance(change, Create) and change.keep == "never" else 3
 
 
 def _change_to_json(change: AnyChange) -> object:

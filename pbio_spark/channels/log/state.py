@@ -16,6 +16,7 @@ from pbio_spark.channels.commits.commit import (
     Create,
     Data,
     Drop,
+    Evolve,
     Made,
     Replace,
     Share,
@@ -52,6 +53,8 @@ class ChannelInfo:
         keep: how long its events are kept.
         first: events in commits of lower versions are no longer kept.
         gone: the first position after the removed events.
+        earlier: the IDs of the formats of its earlier types, the oldest first; events may still have them.
+        input: the ID of the format that its code sees, if the parent's type has evolved since the code was given.
     """
 
     id: Number
@@ -70,6 +73,19 @@ class ChannelInfo:
     version: Number = 0
     until: Time = 0
     is_watched: bool = False
+    earlier: tuple[FormatId, ...] = ()
+    input: FormatId | None = None
+
+    @property
+    def types(self) -> tuple[str, ...]:
+        """The IDs of the formats of all versions of its type, the oldest first."""
+        return *self.earlier, self.format
+
+    def as_of(self, format_id: str | None) -> ChannelInfo:
+        """The channel with an earlier version of its type; itself if the format is not one."""
+        if format_id is None or format_id not in self.earlier:
+            return self
+        return replace(self, format=format_id, earlier=self.earlier[: self.earlier.index(format_id)])
 
     @property
     def is_live(self) -> bool:
@@ -246,6 +262,8 @@ class State:
                 if known is None or known.parent != derivation.parent:
                     bad(f"the channel {channel} is not derived from the channel {derivation.parent}")
                 self._check_block(derivation)
+            case Evolve() as change:
+                self._check_evolve(change)
             case Watch(channel):
                 if self._known(channel).derivation is None:
                     bad(f"the channel {channel} is not derived")
@@ -272,13 +290,15 @@ class State:
             case Create(name, format_id, derivation, keep):
                 since = 0 if derivation is None else version
                 info = ChannelInfo(version, name, format_id, entry.time, derivation=derivation, since=since, keep=keep)
-                self.add(replace(info, first=version + 1, version=since))
+                self.add(replace(info, first=version + 1, version=since, earlier=self._inherited(derivation)))
             case Share(name, parameters):
                 self.derived.blocks[version] = SharedBlock(version, name, parameters, version)
             case Change() as change:
                 self._change(change, version, entry.time)
             case Replace() as change:
                 self._replace(change, version)
+            case Evolve() as change:
+                self._evolve(change)
             case Watch(channel, is_watched):
                 self.channels[channel] = replace(self.channels[channel], is_watched=is_watched)
             case Trim() as trim:
@@ -294,7 +314,7 @@ class State:
                 self._remove(channel)
             case Data() as data:
                 self._add(version, data, entry.time)
-        if isinstance(entry.change, Create | Share | Change | Replace | Watch | Drop):
+        if isinstance(entry.change, Create | Share | Change | Replace | Evolve | Watch | Drop):
             self.control = version
         self.turn = entry.change if isinstance(entry.change, Turn) else None
         self.version, self.commit, self.digest, self.time = version, entry.commit, entry.digest, entry.time
@@ -342,7 +362,30 @@ class State:
             version=version,
             until=0,
             refused=None,
+            earlier=self._inherited(change.derivation),
+            input=None,
         )
+
+    def _inherited(self, derivation: Derivation | None) -> tuple[str, ...]:
+        """The earlier types of a channel with new code: without a transform, it has the events of its parent."""
+        if derivation is None or derivation.transform is not None:
+            return ()
+        return self.channels[derivation.parent].earlier
+
+    def _check_evolve(self, change: Evolve) -> None:
+        info = self._known(change.channel)
+        if info.is_live != (change.keep == "never"):
+            bad(f"the channel {info.id} cannot change between live and durable")
+        if change.format != info.format and (info.derivation is not None or change.format in info.earlier):
+            bad(f"the channel {info.id} is derived, or has had that type before")
+
+    def _evolve(self, change: Evolve) -> None:
+        info = self.channels[change.channel]
+        if change.format != info.format:
+            for child in self.children(info.id):
+                self.channels[child.id] = replace(child, input=child.input or info.format)
+            info = replace(info, format=change.format, earlier=info.types)
+        self.channels[info.id] = replace(info, keep=change.keep)
 
     def _check_trim(self, trim: Trim) -> None:
         if trim.before < self._known(trim.channel).first:

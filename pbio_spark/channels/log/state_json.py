@@ -34,7 +34,7 @@ class _Checkpoint(Struct, omit_defaults=True):
     commit: str
     time: Time
     control: Number
-    channels: list[Annotated[list[Any], Meta(min_length=13, max_length=16)]]
+    channels: list[Annotated[list[Any], Meta(min_length=13, max_length=18)]]
     sequences: list[tuple[Number, str, Number]]
     transactions: Object  # not `tuple[Number, Number] | Number`: with such a union msgspec crashes the interpreter
     compactions: list[tuple[Number, Number, Number]]
@@ -65,7 +65,7 @@ def state_to_json(state: State) -> bytes:
         [(channel, producer, last) for (channel, producer), last in state.sequences.items()],
         dict(state.transactions),
         state.compactions,
-        CHECKPOINT.version,
+        CHECKPOINT.version if any(info.earlier for info in state.channels.values()) else 2,
         state.digest,
         tuple(blocks),
         tuple(states_to_json(states)),
@@ -147,7 +147,9 @@ def _info_to_json(info: ChannelInfo) -> list[Any]:
     derivation = None if info.derivation is None else derivation_to_json(info.derivation)
     numbers = info.created, info.events, info.bytes, info.last
     kept = info.keep, info.first, str(info.gone)
-    later = [info.version, info.until, info.is_watched] if info.derivation is not None else []
+    later: list[Any] = [info.version, info.until, info.is_watched, info.earlier, info.input]
+    if not (info.earlier or info.input):
+        later = [] if info.derivation is None else later[:3]
     return [info.id, info.name, info.format, *numbers, derivation, info.since, info.refused, *kept, *later]
 
 

@@ -67,6 +67,7 @@ CODES: dict[str, str] = {
     # channels
     "PBIO_BAD_LOG": "A file of a channel space is corrupt, missing, contradicts another, or belongs to another space.",
     "PBIO_CANNOT_CREATE": "The file system cannot create a file only if it is new, so it cannot hold a channel space.",
+    "PBIO_CANNOT_EVOLVE": "A new type would not serve an event, a derived channel or an earlier type of a channel.",
     "PBIO_CHANNEL_EXISTS": "A channel with that name already exists.",
     "PBIO_EVENTS_GONE": "A subscriber is too far behind: events that it has not seen have been removed, or dropped.",
     "PBIO_OUT_OF_ORDER": "The events of a producer are not in the order of their sequence numbers.",

@@ -60,6 +60,8 @@ class Channel:
         self.name = info.name
         self.is_live = info.is_live
         self._info = info
+        if not info.earlier:
+            space.preparer.versions.used[info.id] = info.format
 
     @property
     def info(self) -> ChannelInfo:
@@ -151,7 +153,10 @@ class Channel:
                 seconds = seconds_to_wait(delivery, sync_timeout)
             is_one = type(events) is dict or is_dataclass(type(events))
             if is_one and format is None and sequence is None and event_time is None and columns is _NO_COLUMNS:
-                return self.space.live.submit(self._info, events, producer, seconds)
+                published = self.space.live.submit(self._info, events, producer, seconds)
+                if published is not None:
+                    return published
+            self.space.live.catch_up(self._info)
         form = self._to_format(format)
         rows = as_rows(events, lambda: form or self.format)
         submission = Submission(self.name, rows, form, producer, sequence, event_time, columns)
@@ -183,7 +188,9 @@ class Channel:
 
         Raises PBIO_BAD_OPTION, PBIO_UNKNOWN_CHANNEL; PBIO_REJECTED if `format` does not reach the channel's type.
         """
-        form = self._to_format(format) or self.format
+        versions = self.space.preparer.versions
+        given = self._to_format(format)
+        form = self.format if given is None else versions.of_format(self.info, given)
         check_submission(Submission(self.name, [], form, producer, sequence))
         info, first = self._find(self.name), sequence
         if producer is not None and sequence is None:
@@ -200,7 +207,8 @@ class Channel:
             return self.space.publisher.publish([events], unless=sole_sender(events[0]) if is_own else None)
 
         options = SenderOptions(form, producer, first, seconds, *sizes, math.inf if live is None else live.largest)
-        return Sender(info, options, publish, Admission(self.space.formats))
+        choose = (lambda event: versions.of_rows(info, [event])) if info.earlier and given is None else None
+        return Sender(info, options, publish, Admission(self.space.formats), choose)
 
     @overload
     def subscribe(

@@ -15,7 +15,7 @@ from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.concentrator.client import TIMEOUT
 from pbio_spark.channels.concentrator.publisher import ConcentratorPublisher, Use
 from pbio_spark.channels.datafiles.prepared import Prepared, channels_of
-from pbio_spark.channels.derive.control import Control, current, making
+from pbio_spark.channels.derive.control import Control, check_unevolved, current, making
 from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.derive.modulator import Modulator, ModulatorOptions, to_modulator
 from pbio_spark.channels.derive.reports import DerivationReport, state_to_reports
@@ -36,7 +36,8 @@ from pbio_spark.channels.publish.packed import pack_all
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.channels.publish.submission import Submission, in_pieces
-from pbio_spark.channels.types import AnyType, channel_format, event_format, is_format_of
+from pbio_spark.channels.types import AnyType, event_format, is_format_of, stored_format
+from pbio_spark.channels.upkeep.evolution import Evolution
 from pbio_spark.channels.upkeep.retention import Removed, compact, vacuum
 from pbio_spark.columns import checksum_kernel
 from pbio_spark.errors import PbioError
@@ -167,7 +168,8 @@ class ChannelSpace:
         Args:
             keep: which events `vacuum` may remove: none (`always`); those that every named subscriber has acknowledged,
                 once there is one (`subscribed`); those older than a duration.
-            exist_ok: open an existing channel of this name and type; its own `keep` does not change.
+            exist_ok: open an existing channel of this name and type, or whose type has evolved from it; its own `keep`
+                does not change.
             live: whether events go straight to the current subscribers, and are not stored.
 
         Raises:
@@ -203,9 +205,11 @@ class ChannelSpace:
         """
         source = self.channel(parent)
         modulator = to_modulator(modulator, options)
-        form, checked = self._control.derivation(source.info, modulator)
+        known = self.history.channel_named(name) if exist_ok and isinstance(name, str) else None
+        info = source.info.as_of(None if known is None else known.input)
+        form, checked = self._control.derivation(info, modulator)
         type_ = form if modulator.type is None else modulator.type
-        return self._create(name, type_, checked.derivation, keep, exist_ok, source.is_live)
+        return self._create(name, type_, (info, checked.derivation), keep, exist_ok, source.is_live)
 
     def replace_channel(
         self, name: AnyChannel, modulator: Modulator | None = None, **options: Unpack[ModulatorOptions]
@@ -224,11 +228,44 @@ class ChannelSpace:
         """
         return self._announced(self._control.replace(name, to_modulator(modulator, options)))
 
+    @suggesting
+    def evolve_channel(
+        self,
+        name: AnyChannel,
+        new_format: AnyType | None = None,
+        *,
+        keep: Literal["always", "subscribed"] | Duration | None = None,
+    ) -> Channel:
+        """Make a later version the type of a channel, or change how long it keeps events; returns the channel.
+
+        Publishers, subscribers and derived channels of the earlier versions carry on. All kept events are read once.
+        Nothing is committed if the channel already has that type and `keep`.
+
+        Args:
+            new_format: the later version, with transforms to the present one (`evolve`) unless it only adds fields.
+            keep: as for `create_channel`; it applies from the next `vacuum` on, also to the events that are there.
+
+        Raises:
+            PbioError: nothing has changed. PBIO_CANNOT_EVOLVE, which names the event, derived channel or version that
+                could not be served; PBIO_UNKNOWN_CHANNEL; PBIO_BAD_OPTION; what `event_format` raises for the type.
+        """
+        if new_format is None and keep is None:
+            raise PbioError("PBIO_BAD_OPTION", "nothing is to change", hint="give a new format, keep=, or both")
+        channel = self.channel(name)
+        form = None if new_format is None else event_format(resolve_label(new_format, self.formats))
+        evolution = Evolution(self.folder, self.history, self.formats, channel.info, form)
+        version = evolution.commit(None if keep is None else keep_to_value(keep))
+        if version is not None:
+            self._announced(version)
+            if form is not None:  # this program knows both versions, so its earlier rows say nothing of later ones
+                self.preparer.versions.used.pop(channel.id, None)
+        return self.channel(channel)
+
     def _create(
         self,
         name: str,
         type_: AnyType,
-        derivation: Derivation | None,
+        derived: tuple[ChannelInfo, Derivation] | None,
         keep: Literal["always", "subscribed"] | Duration,
         exist_ok: bool,
         live: bool,
@@ -237,6 +274,7 @@ class ChannelSpace:
             reason = "a live channel keeps no events" if live is True else f"live cannot be {live!r:.80}"
             raise PbioError("PBIO_BAD_OPTION", reason, hint="give live=True without keep=, or live=False")
         form = event_format(type_)
+        parent, derivation = derived or (None, None)
         kept: Keep = "never" if live else keep_to_value(keep)
         check_name(name, "channel")
         if not form.record.fields:
@@ -258,18 +296,26 @@ class ChannelSpace:
             if name in state.names:
                 known = state.named(name)
                 is_alike = making(known.derivation) == making(derivation) and known.is_live == live
-                if exist_ok and is_alike and self._has_type(known, type_):
+                if exist_ok and is_alike and (version := self._find_version(known, type_)):
+                    self.preparer.versions.used[known.id] = version
                     return None
                 raise self._exists(known, exist_ok)
+            if parent is not None:
+                check_unevolved(parent, state)
             return Create(name, form.id.hex(), derivation and current(derivation, state), kept)
 
         self.history.commit(create)
         return self.channel(name)
 
-    def _has_type(self, info: ChannelInfo, type_: AnyType) -> bool:
+    def _find_version(self, info: ChannelInfo, type_: AnyType) -> str | None:
+        """The ID of the format of that version of a channel's type which is a given type."""
         created = self.history.entry(info.id)
         is_old = created is not None and created.prior is None
-        return is_format_of(type_, channel_format(info, self.formats), is_of_first_release=is_old)
+        for version in reversed(info.types):
+            stored = stored_format(version, self.formats)
+            if is_format_of(type_, stored, is_of_first_release=is_old and version == info.types[0]):
+                return version
+        return None
 
     def _exists(self, info: ChannelInfo, is_other: bool) -> PbioError:
         """PBIO_CHANNEL_EXISTS; with `is_other`, for a channel that differs from the one to be created."""
@@ -277,7 +323,7 @@ class ChannelSpace:
         hint = "`ChannelSpace.channel` opens it, and so does exist_ok=True"
         if is_other:
             reason += ", of another type or derived in another way" + (", and live" if info.is_live else "")
-            hint = "choose another name, or drop that channel"
+            hint = "choose another name, or drop that channel; `ChannelSpace.evolve_channel` gives it a later type"
         return PbioError("PBIO_CHANNEL_EXISTS", reason, file=self.root, format=info.format, hint=hint)
 
     def channel(self, name: AnyChannel) -> Channel:
@@ -360,7 +406,7 @@ class ChannelSpace:
 
     def derived_format(self, parent: ChannelInfo, modulator: Modulator) -> Format:
         """The format of the events that code derives from a channel. Raises as `derive_channel` does."""
-        return self._control.derivation(parent, modulator)[0]
+        return self._control.derived_format(parent, modulator)
 
     def attach(
         self,

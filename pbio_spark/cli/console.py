@@ -304,6 +304,9 @@ _FOR_SHELLS = {
     "`ChannelSpace.open(path)` opens it": "`pbio space ls` lists its channels",
     "`ChannelSpace.channel` opens it, and so does exist_ok=True": "`pbio space describe` shows it; choose another name",
     "the option mode decides what becomes of bad records": "`pbio cat --skip-bad` leaves bad records out",
+    "evolve(channel.format, new, changes=...)": """--transform '{"changes": {...}}'""",
+    "evolve(..., upgrade={field: expression})": '"upgrade" in --transform',
+    "`ChannelSpace.evolve_channel`": "`pbio space evolve`",
     "or a datetime": "or a time such as 2026-01-31T12:00:00Z",
 }
 """Hints for programs -> hints for a shell."""

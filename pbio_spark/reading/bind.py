@@ -73,7 +73,7 @@ def bind_request(
         transform=request.transform,
         context=request.context,
         on_reject=request.on_reject,
-        described=(*named, *catalogue.find_stored(types)),
+        described=(*named, *catalogue.find_stored(types), *filter(carries_transforms, filter(None, [channel]))),
         versions=() if targets else order_versions(earlier, formats, catalogue.formats, transforms),
         channel=channel,
     )

@@ -40,6 +40,7 @@ from pbio_spark.channels import (
 )
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.arrow.written import with_schema
 from pbio_spark.options.options import Options, machine_of, nulls_of, options_to_key
 from pbio_spark.spark.compat import DataSourceStreamArrowWriter
@@ -248,7 +249,7 @@ def _channels(state: State) -> list[ChannelInfo]:
 
 def _task_writer(space: ChannelSpace, options: Options, schema: pa.Schema, infos: Sequence[ChannelInfo]) -> TaskWriter:
     """The writer for some options and columns, possibly from the cache."""
-    key = space, schema, options_to_key(replace(options, txn_version=None))
+    key = space, schema_key(schema), options_to_key(replace(options, txn_version=None))
     if key not in _task_writers:
         transforms = tuple(
             (_find_target(text.target, options, list(_targets(text.target, space, infos))), text)

@@ -229,3 +229,21 @@ def test_events_with_dates_that_python_lacks_are_shown(pbio: Pbio, root: Path, t
     ran = pbio("space", "publish", root, "days", tmp_path / "days.ffs")
     assert ran.code == 0
     assert [one.batch["day"] for one in channel.subscribe(start="earliest").deliveries()] == table["day"].chunks * 2
+
+
+def test_evolve(pbio: Pbio, root: Path) -> None:
+    evolve = "space", "evolve", root, "notes"
+    renamed = "--type", '{"note": {"n": "int32", "body": "string"}}'
+    refused = pbio(*evolve, *renamed)
+    assert (refused.code, "PBIO_CANNOT_EVOLVE" in refused.err, "--transform" in refused.err) == (1, True, True)
+    assert pbio(*evolve).code == pbio(*evolve, "--keep", "1d", "--transform", "{}").code == 2
+    changed = pbio(*evolve, *renamed, "--transform", '{"changes": {"text": "body"}}')
+    assert changed.out.startswith("notes: changed; keeps all events; version 2 of its type is")
+    assert pbio(*evolve, *renamed, "--transform", '{"changes": {"text": "body"}}').out.startswith("notes: unchanged")
+    assert pbio(*evolve, "--keep", "7d").out.startswith("notes: changed; keeps events for 7 days")
+    assert "earlier versions of its type" in pbio("space", "describe", root, "notes").out
+    for n, field in enumerate(("text", "body")):
+        (root.parent / "more.jsonl").write_text(json.dumps({"n": n, field: field}))
+        assert pbio("space", "publish", root, "notes", root.parent / "more.jsonl").code == 0
+    bodies = [json.loads(line)["event"]["body"] for line in pbio("space", "tail", root, "notes").out.splitlines()]
+    assert bodies == ["note 0", "note 1", "note 2", "text", "body"]

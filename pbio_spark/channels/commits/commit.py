@@ -259,7 +259,9 @@ class Turn:
     milliseconds: Annotated[int, Meta(ge=0, le=LONGEST_TURN)]
 
 
-AnyChange: TypeAlias = "Create | Share | Change | Replace | Evolve | Watch | Drop | Trim | Trims | Data | Compact | Turn"
+AnyChange: TypeAlias = (
+    "Create | Share | Change | Replace | Evolve | Watch | Drop | Trim | Trims | Data | Compact | Turn"
+)
 
 
 @dataclass(frozen=True, slots=True)

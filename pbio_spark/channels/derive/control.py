@@ -6,6 +6,7 @@ import hashlib
 import json
 import logging
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -52,7 +53,7 @@ class Control:
         None if it no longer compiles, because its parent was replaced or a format is lost.
         """
         with self.history.lock:
-            parent = self.history.state.channels[self._derivation(info).parent]
+            parent = self.history.state.channels[self._derivation(info).parent].as_of(info.input)
         key = info.id, info.since, parent.format
         if key not in self._costs:
             try:
@@ -102,13 +103,14 @@ class Control:
             known = self._derivation(info)
             parent = state.channels[known.parent]
         own, made = self.derivation(parent, modulator, is_temporary=known.is_temporary, when=known.when)
-        form = channel_format(parent, self.formats)
         self.formats.put(own)
 
         def change(state: State) -> Replace:
             now = self.named(name, state)
             if now.id != info.id:
                 raise dropped_to_error(info.name, recreated=True)
+            check_unevolved(parent, state)
+            form = channel_format(parent.as_of(now.input), self.formats)
             # If another program has replaced the code meanwhile, this replaces that.
             return Replace(info.id, own.id.hex(), current(made.derivation, state), self._kept(form, now) == made.kept)
 
@@ -210,6 +212,7 @@ class Control:
             subscriber: its name; None for one that is forgotten when it leaves.
             is_moving: whether it will leave its present code by itself.
         """
+        parent = self._as_attached(folder, parent, modulator, subscriber)
         own, checked = self.derivation(parent, modulator, is_temporary=True)
         derivation = checked.derivation
         self.formats.put(own)
@@ -224,7 +227,10 @@ class Control:
             if derivation.parent not in state.channels:
                 raise dropped_to_error(parent.name)
             keep: Keep = "never" if parent.is_live else "always"
-            return None if name in state.names else Create(name, own.id.hex(), current(derivation, state), keep)
+            if name in state.names:
+                return None
+            check_unevolved(parent, state)
+            return Create(name, own.id.hex(), current(derivation, state), keep)
 
         while True:
             self.history.commit(create)
@@ -242,6 +248,32 @@ class Control:
                         subscriber,
                     )
                 return info, presence, is_new
+
+    def _as_attached(
+        self, folder: Folder, parent: ChannelInfo, modulator: Modulator, subscriber: str | None
+    ) -> ChannelInfo:
+        """A channel with the version of its type for which a returning subscriber has given the same code."""
+        for before in map(parent.as_of, parent.earlier if subscriber else ()):
+            try:
+                own, checked = self.derivation(before, modulator, is_temporary=True)
+            except PbioError:
+                continue
+            for is_shared in (True, False):
+                name = _own_name(before, own, checked.derivation, subscriber or "", is_shared=is_shared)
+                info = self.history.channel_named(name)
+                if info is not None and subscribers.read(folder, info.id, subscriber or "") is not None:
+                    return before
+        return parent
+
+    def derived_format(self, parent: ChannelInfo, modulator: Modulator) -> Format:
+        """The format of what code derives from a channel, or else from an earlier version, as it may still do."""
+        try:
+            return self.derivation(parent, modulator)[0]
+        except PbioError:
+            for before in map(parent.as_of, reversed(parent.earlier)):
+                with suppress(PbioError):
+                    return self.derivation(before, modulator)[0]
+            raise
 
     def _is_replaced(self, folder: Folder, name: str, wanted: Derivation, presence: str) -> bool:
         """Whether another subscriber has replaced the code of the channel that would be shared."""
@@ -292,10 +324,19 @@ class Control:
 
 def _own_name(parent: ChannelInfo, own: Format, how: Derivation, presence: str, *, is_shared: bool) -> str:
     """The name of a channel derived for subscribers: the same for all that can share it."""
-    said = json.dumps(derivation_to_json(how), sort_keys=True) + own.id.hex()
+    said = (
+        json.dumps(derivation_to_json(how), sort_keys=True) + own.id.hex() + (parent.format if parent.earlier else "")
+    )
     digest = hashlib.sha256(said.encode()).hexdigest()[:16]
     whose = "" if is_shared else f"-{hashlib.sha256(presence.encode()).hexdigest()[:8]}"
     return f"{parent.name[:_LONGEST_PARENT]}{ANONYMOUS}{digest}{whose}"
+
+
+def check_unevolved(parent: ChannelInfo, state: State) -> None:
+    """Raise PBIO_BAD_PROGRAM if a channel has a later type than the one against which code was checked."""
+    if parent.format in state.channels[parent.id].earlier:
+        reason = f"the type of the channel {parent.name!r} has evolved since the code was checked"
+        raise PbioError("PBIO_BAD_PROGRAM", reason, hint="give the code again, if it suits the new type")
 
 
 def current(derivation: Derivation, state: State) -> Derivation:

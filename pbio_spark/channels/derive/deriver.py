@@ -175,8 +175,10 @@ class Deriver:
         """The stage that sees each event as it is published. Raises PBIO_BAD_PROGRAM for what the source does not
         grant."""
         assert child.derivation is not None
+        parent = parent.as_of(child.input)
         parent_format, own = channel_format(parent, self._formats), channel_format(child, self._formats)
-        return self._enqueue(parent_format, own, child.derivation)
+        stage = self._enqueue(parent_format, own, child.derivation)
+        return replace(stage, takes_earlier=True) if parent.earlier else stage
 
     def dequeue(self, child: ChannelInfo) -> Stage | None:
         """The stage that sees each event as it is committed to the log, if any."""
@@ -185,8 +187,10 @@ class Deriver:
         if how.dequeue is None:
             return None
         if alters(how.dequeue):
-            return self._stage(own, own, how, None, with_copy(how.dequeue))
-        return self._stage(own, None, how, how.dequeue, None)
+            stage = self._stage(own, own, how, None, with_copy(how.dequeue))
+        else:
+            stage = self._stage(own, None, how, how.dequeue, None)
+        return replace(stage, takes_earlier=bool(child.earlier))
 
     def step(self, stage: Stage, form: Format) -> StageStep:
         """A stage, compiled for events of a format. Raises what `compiled` raises."""
@@ -370,4 +374,4 @@ def _how(child: ChannelInfo) -> str:
         is_temporary=False,
         max_traps=0,
     )
-    return repr((child.format, how))
+    return repr((child.format, child.input, how))

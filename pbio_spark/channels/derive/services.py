@@ -49,7 +49,7 @@ class ServiceCalls:
         assert child.derivation is not None
         if replace(first.derivation, parameters=child.derivation.parameters) != child.derivation:
             first = self._channels[child.id] = child
-        return first if first.format == child.format else child
+        return first if (first.format, first.input) == (child.format, child.input) else child
 
 
 _current: ContextVar[ServiceCalls | None] = ContextVar("service calls", default=None)

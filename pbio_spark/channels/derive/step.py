@@ -7,7 +7,7 @@ can call. Both behave alike: events come in order, and an event on which a progr
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -82,6 +82,7 @@ class Stage:
         work: units of work that the programs may take for an event.
         is_ordered: whether each producer's events come in order, so that programs may keep state.
         is_tight: whether the source allows less than was checked when the channel was derived.
+        takes_earlier: whether events may have an earlier version of `input`, which lacks some of its fields.
     """
 
     input: Format
@@ -94,6 +95,7 @@ class Stage:
     work: int
     is_ordered: bool
     is_tight: bool = False
+    takes_earlier: bool = False
 
     @property
     def parameters_type(self) -> Record | None:
@@ -112,7 +114,7 @@ class Stage:
         return ReadRequest(
             Selection(columns),
             reader_types=(self.input.record,),
-            policy=WHOLE,
+            policy=replace(WHOLE, mismatch_threshold=1.0) if self.takes_earlier else WHOLE,
             filter=self.filter,
             transform=self.transform,
             context=context,

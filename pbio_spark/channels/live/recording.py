@@ -146,7 +146,10 @@ def record(live: Channel, durable: AnyChannel, capacity: Size) -> Recording:
         reason = f"the channel {live.name!r} is not live"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="its events are stored, and Spark reads it as it is")
     if isinstance(durable, str) and durable not in {info.name for info in space.channels()}:
-        space.create_channel(durable, live.format, exist_ok=True)
+        first, *later = (stored_format(version, space.formats) for version in live.info.types)
+        space.create_channel(durable, first, exist_ok=True)
+        for version in later:  # sources may still send each of them
+            space.evolve_channel(durable, version)
     info = space.channel(durable).info.check_durable()
     admission = Admission(space.formats, is_foreign=True)
     admission.plans(info, [live.format])  # compiled before events wait

@@ -43,6 +43,7 @@ class _Flow:
     """What happens to the events of a channel, until the log or the subscribers change.
 
     Attributes:
+        has_versions: whether its type has evolved.
         state: the channel and its descendants that lead to a subscriber; None if there are none.
         filters: if all these are children with only a filter: each distinct filter, and its channels.
     """
@@ -52,6 +53,7 @@ class _Flow:
     format_id: str
     writer: RowWriter
     route: Route
+    has_versions: bool
     state: State | None = None
     filters: list[tuple[_Keeps, list[tuple[ChannelInfo, Route]]]] | None = None
 
@@ -90,9 +92,18 @@ class LiveSource:
         self._timer = PeriodTimer(self._run_periods)
         self._join()
 
-    def submit(self, info: ChannelInfo, row: Any, producer: str | None, seconds: float | None) -> Published:
-        """Send one event of the channel's own format, without columns if its code allows. Raises as `publish` does."""
+    def catch_up(self, info: ChannelInfo) -> None:
+        """Read the log, if another program has announced a change to channels. Raises PBIO_UNKNOWN_CHANNEL."""
+        self._flow(info)
+
+    def submit(self, info: ChannelInfo, row: Any, producer: str | None, seconds: float | None) -> Published | None:
+        """Send one event of the channel's own format, without columns if its code allows. Raises as `publish` does.
+
+        Returns None, with nothing sent, if the event may have another version of the type.
+        """
         flow = self._flow(info)
+        if flow.has_versions:
+            return None
         if producer is not None:
             check_name(producer, "producer")
         try:
@@ -237,7 +248,7 @@ class LiveSource:
         form = self._deriver.format_of(info)
         if form not in self._writers:
             self._writers[form] = RowWriter(form)
-        flow = _Flow(info.id, form, info.format, self._writers[form], self._outlet.route(info.id))
+        flow = _Flow(info.id, form, info.format, self._writers[form], self._outlet.route(info.id), bool(info.earlier))
         if wanted := self._wanted(info.id, known):
             flow.state = State(known.space)
             flow.state.derived = self._derived
@@ -262,7 +273,7 @@ class LiveSource:
         how, (code, kept) = child.derivation, self._code.get(child.id, (None, None))
         if how is not None and (how.is_ordered or code is not None) and making(how) != code:
             try:
-                parent = self._deriver.format_of(known.channels[how.parent])
+                parent = self._deriver.format_of(known.channels[how.parent].as_of(child.input))
                 now: object = check_derivation(parent, self._deriver.format_of(child), how).kept
             except PbioError:
                 now = None  # deriving reports it

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import io
-from collections.abc import MutableMapping, Sequence
+from collections.abc import Iterable, Mapping, MutableMapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import chain
@@ -15,9 +15,10 @@ from ecode.types import Field, Record, references
 from morph import MorphError, Rejection, field_fits
 from morph.effects import unwritten_paths
 from morph.evolution.edits import Insert, Move, Update, edit_script
-from morph.explain import FIELDS_SHOWN
+from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.grouping import column_of
+from pbio_spark.channels.publish.type_versions import TypeVersions, some
 from pbio_spark.channels.types import WHOLE, channel_format
 from pbio_spark.columns import Encoded
 from pbio_spark.errors import PbioError
@@ -36,7 +37,11 @@ _FOREIGN_PLANS = 64
 
 
 class Admission:
-    """Checks events and stores their formats; caches what it compiled, and pickles with it."""
+    """Checks events and stores their formats; caches what it compiled, and pickles with it.
+
+    Attributes:
+        formats: the store of the space.
+    """
 
     def __init__(self, formats: FormatStore, *, is_foreign: bool = False) -> None:
         """
@@ -44,11 +49,12 @@ class Admission:
             is_foreign: whether others encoded the events, so that their IDs and further fields are checked too.
                 Threads must not share such a one.
         """
-        self._formats = formats
+        self.formats = formats
         self._is_foreign = is_foreign
-        self._plans: MutableMapping[tuple[str, frozenset[Format]], list[ReadPlan]]
+        self._plans: MutableMapping[tuple[tuple[str, ...], frozenset[Format]], list[ReadPlan]]
         self._plans = LRUCache(_FOREIGN_PLANS) if is_foreign else {}
         self._stored: set[Format] = set()
+        self._versions: dict[tuple[str, tuple[str, ...]], TypeVersions] = {}
 
     def admit(
         self, info: ChannelInfo, forms: Sequence[Format], encoded: Encoded, columns: Sequence[str] = ()
@@ -58,7 +64,7 @@ class Admission:
         Raises what `plans`, `read_batches` and the format store raise, and PBIO_UNKNOWN_COLUMN.
         """
         found = []
-        if self._is_foreign or list(forms) != [channel_format(info, self._formats)]:
+        if self._is_foreign or list(forms) != [channel_format(info, self.formats)]:
             plans = self.plans(info, forms)
             # A part never begins at offset 0, where a file has its magic.
             data = b"".join((b"\0", encoded.buffer))
@@ -73,10 +79,25 @@ class Admission:
             self.store(form)  # the channel's own too, which a copy of the space may have lost
         return found
 
+    def admit_evolved(self, events: Iterable[Prepared], channels: Mapping[int, ChannelInfo]) -> None:
+        """Check those of some events that go to channels whose types have evolved. Raises what `admit` raises."""
+        for one in events:
+            for channel in set(one.groups.rows["channel"].tolist()):
+                info = channels.get(channel)
+                if info is not None and info.earlier and one.format.id.hex() != info.format:
+                    self.admit(info, [one.format], one.encoded.take(one.of_channels([channel]).groups.ordinals))
+
+    def versions(self, info: ChannelInfo) -> TypeVersions:
+        """The versions of a channel's type."""
+        key = info.name, info.types
+        if key not in self._versions:
+            self._versions[key] = TypeVersions(info, self.formats)
+        return self._versions[key]
+
     def store(self, form: Format) -> None:
         """Store a format and its history for readers, before its first event."""
         if form not in self._stored or not self._stored.issuperset(form.history):
-            self._formats.put(form)
+            self.formats.put(form)
             self._stored.update((form, *form.history))
 
     def plans(self, info: ChannelInfo, forms: Sequence[Format]) -> list[ReadPlan]:
@@ -87,30 +108,46 @@ class Admission:
         foreign = forms if self._is_foreign else ()
         for form in chain.from_iterable(map(oldest_first, foreign)):
             self._check_id(form)
-        key = info.format, frozenset(forms)
+        key = info.types, frozenset(forms)
         if key in self._plans:
             return self._plans[key]
-        own = channel_format(info, self._formats)
-        planner = ReadPlanner(ReadRequest.of_type(own.record, policy=WHOLE), Catalogue([*forms, own], self._formats))
-        for form in forms:
-            route = planner.resolve(form)
-            if isinstance(route, Rejection):
-                raise _rejected(route, form, own, info.name)
-        plans = [planner.plan(InputSummary(forms))]
+        own = channel_format(info, self.formats)
+        plans = [self._plan_of_versions(info, forms, own) if info.earlier else self._plan(info, forms, own)]
         for form in foreign:
             if form.record != own.record:
                 with suppress(PbioError):  # it has no columns, so no reader reads it as a whole
                     whole = ReadRequest(Selection(record_to_arrow(form.record), ids=(form.id,)))
-                    plans.append(ReadPlanner(whole, Catalogue(forms, self._formats)).plan(InputSummary([form])))
+                    plans.append(ReadPlanner(whole, Catalogue(forms, self.formats)).plan(InputSummary([form])))
         self._plans[key] = plans
         return plans
+
+    def _plan(self, info: ChannelInfo, forms: Sequence[Format], own: Format) -> ReadPlan:
+        planner = ReadPlanner(ReadRequest.of_type(own.record, policy=WHOLE), Catalogue([*forms, own], self.formats))
+        for form in forms:
+            route = planner.resolve(form)
+            if isinstance(route, Rejection):
+                raise _rejected(route, form, own, info.name)
+        return planner.plan(InputSummary(forms))
+
+    def _plan_of_versions(self, info: ChannelInfo, forms: Sequence[Format], own: Format) -> ReadPlan:
+        """Events may also have an earlier version of the type, and then lack the fields that were added since."""
+        versions = self.versions(info)
+        for form in forms:
+            version = versions.version_of(form)
+            if version is None:
+                route = versions.route(form, own)
+                assert isinstance(route, Rejection)
+                raise _rejected(route, form, own, info.name)
+            versions.check(form, version)
+        request = ReadRequest.of_type(own.record, on_unfilled="ignore")
+        return ReadPlanner(request, Catalogue([*forms, own], self.formats)).plan(InputSummary(forms, channel=own))
 
     def _check_id(self, form: Format) -> None:
         """Raise PBIO_BAD_ID or PBIO_FORMAT_CONFLICT for a format that has another format's ID."""
         if form in self._stored:
             return
         form.verify_id()
-        known = self._formats.get(form.id)
+        known = self.formats.get(form.id)
         if known is not None and known != form:
             reason = "the space has another body with this ID"
             raise PbioError(
@@ -125,7 +162,7 @@ def _rejected(route: Rejection, form: Format, own: Format, channel: str) -> Pbio
     """PBIO_REJECTED, for events of a format that do not reach the channel's type."""
     if unfilled := _unfilled_by_upgrade(form, own):
         reason = f"the events have an older version of the type of the channel {channel!r}, which takes only events "
-        reason += f"that fill all its fields; nothing fills {_some(unfilled)}"
+        reason += f"that fill all its fields; nothing fills {some(unfilled)}"
         hint = "write the channel's version; or create the channel with the older one, which takes newer events too, "
         hint += "or with a format whose `upgrade` fills these fields"
     else:
@@ -155,10 +192,10 @@ def _lacking(form: Format, own: Format, channel: str) -> tuple[str, str]:
         if isinstance(edit, Insert | Move)
     ]
     said = [f"{path} {type_}" for path, type_ in absent if path.rpartition(".")[2] not in hidden]
-    lacking = f"lack {_some(said)}, which the channel {channel!r} has"
+    lacking = f"lack {some(said)}, which the channel {channel!r} has"
     updates = [edit for edit in edits if isinstance(edit, Update)]
     others = [text for edit in updates if (text := _misfit(edit, form.record, own.record))]
-    differing = f"have fields of other types than the channel {channel!r}" + (f": {_some(others)}" if others else "")
+    differing = f"have fields of other types than the channel {channel!r}" + (f": {some(others)}" if others else "")
     if said and others:
         return (
             f"the events {lacking}, and {differing}",
@@ -167,11 +204,6 @@ def _lacking(form: Format, own: Format, channel: str) -> tuple[str, str]:
     if said:
         return f"the events {lacking}", "add the missing fields"
     return f"the events {differing}", "give the fields the channel's types"
-
-
-def _some(said: Sequence[str]) -> str:
-    more = f" and {len(said) - FIELDS_SHOWN} more" if len(said) > FIELDS_SHOWN else ""
-    return f"{', '.join(said[:FIELDS_SHOWN])}{more}"
 
 
 def _misfit(edit: Update, mine: Record, theirs: Record) -> str:

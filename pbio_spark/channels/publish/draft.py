@@ -18,9 +18,10 @@ from pbio_spark.channels.derive.timer import Period, PeriodTimer
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.state import State
+from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.deduplicate import known_of
 from pbio_spark.channels.publish.packed import Packed, pack, remove_files
-from pbio_spark.formats.store import FormatStore
+from pbio_spark.errors import PbioError
 
 
 class _Part:
@@ -29,6 +30,7 @@ class _Part:
     Attributes:
         groups: of all of them, known ones included.
         known: those that `packed` leaves out, as `known_of` says it.
+        control: as in `Packed`.
     """
 
     def __init__(self, events: Sequence[Prepared] | Packed) -> None:
@@ -37,6 +39,7 @@ class _Part:
         self.groups = events.own if isinstance(events, Packed) else Groups.concat(one.groups for one in events)
         self.known: Mapping[int, int] = {}
         self.calls = events.calls if isinstance(events, Packed) else ServiceCalls()
+        self.control = events.control if isinstance(events, Packed) else -1
 
 
 class Draft:
@@ -50,7 +53,7 @@ class Draft:
         self,
         folder: Folder,
         history: History,
-        formats: FormatStore,
+        admission: Admission,
         deriver: Deriver,
         events: Iterable[Sequence[Prepared] | Packed],
         timer: PeriodTimer | None = None,
@@ -62,7 +65,8 @@ class Draft:
             quiet: as for `derive_in_order`.
         """
         self._timer, self._quiet, self._calls = timer, quiet, ServiceCalls()
-        self._folder, self._history, self._formats, self._deriver = folder, history, formats, deriver
+        self._folder, self._history, self._admission, self._deriver = folder, history, admission, deriver
+        self._formats = admission.formats
         self._parts = [_Part(one) for one in events]
         self.events = sum(part.groups.events for part in self._parts)
         self._ordered = Derivatives()
@@ -71,9 +75,14 @@ class Draft:
         self._data: Data | None = None
 
     def pack(self, state: State) -> int:
-        """Have the events that the log lacks in data files; returns how many they are. Raises as `known_of` does."""
+        """Have the events that the log lacks in data files; returns how many they are.
+
+        Raises as `known_of` and `Admission.admit` do.
+        """
         known = known_of([part.groups for part in self._parts], state, state.sequences)
         for part, own in zip(self._parts, known, strict=True):
+            if part.control != state.control:
+                self._admit(part, state)
             if part.packed is not None:
                 if part.known == own and part.packed.is_current(state):
                     continue
@@ -84,6 +93,19 @@ class Draft:
                 part.packed = pack(self._folder.add, self._deriver, new, state, calls=part.calls)
                 part.known, self._data = own, None
         return sum(one.own.events for one in self._packed)
+
+    def _admit(self, part: _Part, state: State) -> None:
+        """Check events again if their channel has evolved: it may have done so since they were prepared."""
+        if any(state.channels[channel].earlier for channel in set(part.groups.rows["channel"].tolist())):
+            events = part.events
+            if not events and part.packed is not None:
+                events = read_back(self._folder, self._formats, part.packed.file, part.groups)
+            try:
+                self._admission.admit_evolved(events, state.channels)
+            except PbioError:
+                self.discard()
+                raise
+        part.control = state.control
 
     def append(self, state: State, transaction: Transaction | None, holder: str) -> int | None:
         """Commit what `pack` made; returns the version, or None if another writer was faster or has its turn.

@@ -39,6 +39,7 @@ class Packed:
         events: its events, own and then derived, while the writer has them in memory.
         contents: the contents of what was submitted, if the batch has a number.
         task: the number of the task that wrote it; None if no others wrote concurrently.
+        control: the version of a control change after which its events were admitted; -1 if that is unknown.
     """
 
     file: DataFile
@@ -50,6 +51,7 @@ class Packed:
     events: tuple[Prepared, ...] = field(default=(), compare=False, repr=False)
     contents: Contents = Contents()  # noqa: RUF009 - it never changes
     task: int | None = None
+    control: int = -1
 
     def is_current(self, state: State) -> bool:
         """Whether it has what must now be derived from its events."""
@@ -114,7 +116,8 @@ def pack_all(
         with ThreadPoolExecutor(1, "pbio-data-files") as disk:
             for events in filter(None, pieces):
                 contents = Contents() if summing is None else contents_of_all(events, summing)
-                files.append(replace(pack(add, deriver, events, state, ranging), events=(), contents=contents))
+                packed = pack(add, deriver, events, state, ranging)
+                files.append(replace(packed, events=(), contents=contents, control=state.control))
         if writing:
             writing.pop().result()
     except BaseException:

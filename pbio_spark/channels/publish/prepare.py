@@ -3,19 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
 from itertools import chain
 from typing import NamedTuple
 
 import numpy as np
 import pyarrow as pa
 
+from morph import MorphError
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.datafiles.prepared import Prepared, by_channel, split
 from pbio_spark.channels.log.state import ChannelInfo
+from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.grouping import Find, column_of, group, in_runs, named_channels, names_of, one_group
+from pbio_spark.channels.publish.row_versions import RowVersions
 from pbio_spark.channels.publish.submission import Columns, Submission, check_submission
-from pbio_spark.channels.types import channel_format
+from pbio_spark.channels.types import channel_format, stored_format
 from pbio_spark.columns import (
     Encoders,
     NullValue,
@@ -59,6 +64,7 @@ class Preparer:
 
     Attributes:
         encoders: of the formats of events.
+        versions: of rows for channels whose types have evolved.
     """
 
     def __init__(
@@ -85,9 +91,11 @@ class Preparer:
         self._null_value = null_value
         self.encoders = Encoders()
         self._admission = Admission(formats)
+        self.versions = RowVersions(self._admission)
+        self._evolved: dict[int, ChannelInfo] = {}
         self._warm: set[tuple[int, bytes, Columns]] = set()
         self._writers: dict[Format, RowWriter] = {}
-        self._written: dict[tuple[Format, Format | None, bytes, Columns], tuple[Format, list[str]]] = {}
+        self._written: dict[tuple[object, ...], tuple[Format, list[str]]] = {}
 
     def prepare(self, submission: Submission, find: Find) -> list[Prepared]:
         """Encode the events of a submission, for all channels of one type together.
@@ -100,8 +108,31 @@ class Preparer:
         check_submission(submission)
         if not isinstance(submission.events, pa.RecordBatch | pa.Table):
             return self._of_mappings(find(submission.channel or ""), submission)
-        parts = (part for part in self._by_type(submission, find) if part.rows.num_rows)
-        return [one for part in parts for one in self._of_columns(part, submission)]
+
+        def find_version(channel: AnyChannel) -> ChannelInfo:
+            return self._in_version(find(channel), submission)
+
+        parts = (part for part in self._by_type(submission, find_version) if part.rows.num_rows)
+        events = [one for part in parts for one in self._of_columns(part, submission)]
+        if self._evolved:
+            self._admission.admit_evolved(events, self._evolved)
+        return events
+
+    def _in_version(self, info: ChannelInfo, submission: Submission) -> ChannelInfo:
+        """A channel as if it had only that version of its type to which some columns belong."""
+        assert isinstance(submission.events, pa.RecordBatch | pa.Table)
+        if not info.earlier:
+            self.versions.used[info.id] = info.format
+            return info
+        self._evolved[info.id] = info
+        if submission.format is not None:
+            version = self._admission.versions(info).version_of(submission.format)
+        elif self._transforms:
+            led_to = (self._admission.versions(info).version_of(prior) for prior, _ in self._transforms)
+            version = next(filter(None, led_to), None)
+        else:
+            version = self.versions.of_columns(info, submission.events.schema)
+        return replace(info, format=info.format if version is None else version.id.hex(), earlier=())
 
     def prepare_all(self, submissions: Iterable[Submission], find: Find) -> list[Prepared]:
         """The events of a program's submissions, for one data file. Raises what `prepare` raises."""
@@ -127,23 +158,31 @@ class Preparer:
 
         Raises what `prepare` raises for any of them.
         """
+        evolved, info = info if info.earlier else None, self._in_version(info, submission)
         own, events = channel_format(info, self._formats), submission.events
         assert isinstance(events, pa.RecordBatch | pa.Table)
         key = self.encoders.shape(own), schema_key(events.schema), submission.columns
-        if key in self._warm:
+        if key in self._warm and evolved is None:
             return own
         nothing = _Alike([info], [0], rows_to_batch(events, None).slice(0, 0), np.empty(0, np.int64))
         form = self._of_columns(nothing, submission)[0].format
+        if evolved is not None:
+            self._admission.plans(evolved, [form])
         if form == own:
             self._warm.add(key)
         return form
 
     def _of_mappings(self, info: ChannelInfo, submission: Submission) -> list[Prepared]:
-        form = submission.format or channel_format(info, self._formats)
         check_rows(submission.events)
         rows = list(submission.events)
         if not rows:
             return []
+        if submission.format is not None:
+            form = self.versions.of_format(info, submission.format)
+        elif info.earlier:
+            form = self.versions.of_rows(info, rows)
+        else:
+            form, self.versions.used[info.id] = channel_format(info, self._formats), info.format
         if form not in self._writers:
             self._writers[form] = RowWriter(form)
         groups = one_group(info.id, len(rows), submission)
@@ -173,11 +212,31 @@ class Preparer:
     def _format_of(self, info: ChannelInfo, schema: pa.Schema, submission: Submission) -> tuple[Format, list[str]]:
         """The format that columns are written in for a channel, and those of them that are its fields."""
         own, columns = channel_format(info, self._formats), submission.columns
-        key = own, submission.format, schema_key(schema), columns
+        evolved = self._evolved.get(info.id)
+        key = own, submission.format, schema_key(schema), columns, evolved and evolved.types
         if key not in self._written:
             form = submission.format or self._made_format(_fields(schema, own, columns), own)
+            if evolved is not None:
+                form = (
+                    self._linked(form, own, evolved)
+                    if submission.format is None
+                    else self.versions.of_format(evolved, form)
+                )
             self._written[key] = form, _fields(schema, form, columns).names
         return self._written[key]
+
+    def _linked(self, form: Format, version: Format, info: ChannelInfo) -> Format:
+        """A format made from columns, with transforms if it needs them to reach the other versions than its own."""
+        try:
+            self._admission.versions(info).check(form, version)
+        except PbioError:
+            with suppress(PbioError, MorphError):  # admission says what the columns lack
+                if form.record != version.record:
+                    return evolve(version, form, changes={})
+                for link in version.transforms:  # the same type for another machine
+                    prior = stored_format(link.prior.hex(), self._formats)
+                    form = evolve(prior, form, link.ecode, upgrade=dict(link.upgrade) or None)
+        return form
 
     def _made_format(self, schema: pa.Schema, own: Format) -> Format:
         """A channel's own format; or another if the columns differ from its fields, or for another machine, or with

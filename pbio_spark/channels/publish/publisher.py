@@ -28,6 +28,7 @@ from pbio_spark.channels.derive.timer import Period, PeriodTimer
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History, pause
 from pbio_spark.channels.log.state import State
+from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.deduplicate import next_transaction
 from pbio_spark.channels.publish.draft import Draft
 from pbio_spark.channels.publish.packed import Packed, contents_of_all
@@ -132,14 +133,18 @@ class Publisher:
 
     def draft(self, events: Iterable[Sequence[Prepared] | Packed]) -> Draft:
         """The draft of a commit of events, given as for `publish`."""
-        return Draft(self.folder, self.history, self.formats, self.deriver, events, self._timer)
+        return Draft(self.folder, self.history, self._admission, self.deriver, events, self._timer)
+
+    @cached_property
+    def _admission(self) -> Admission:
+        return Admission(self.formats)
 
     @cached_property
     def _timer(self) -> PeriodTimer | None:
         return PeriodTimer(self._run_periods) if self.has_timer else None
 
     def _run_periods(self, due: list[Period]) -> None:
-        draft = Draft(self.folder, self.history, self.formats, self.deriver, (), self._timer, due)
+        draft = Draft(self.folder, self.history, self._admission, self.deriver, (), self._timer, due)
         self.commit(lambda state, holder: draft.append(state, None, holder))
 
     def commit(self, attempt: Callable[[State, str], T | None]) -> T:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import os
+import threading
 import weakref
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from itertools import accumulate, groupby
 from multiprocessing.util import Finalize
@@ -85,16 +86,18 @@ class Sender:
         options: SenderOptions,
         publish: Callable[[list[Prepared], bool], Published],
         admission: Admission,
+        choose: Callable[[Any], Format] | None = None,
     ) -> None:
-        """`publish` is told whether no earlier attempt can have stored the batch."""
+        """
+        Args:
+            publish: is told whether no earlier attempt can have stored the batch.
+            choose: gives the format of all events by the first one, in place of that of `options`.
+        """
         self.stored = self.known = 0
         self._info, self._options, self._publish = info, options, publish
-        self._writer, self._largest = RowWriter(options.format), options.largest
-        self._quick_item = self._writer.quick_item
-        admission.store(options.format)
-        self._admission = None if options.format.id.hex() == info.format else admission
-        if self._admission is not None:
-            admission.plans(info, [options.format])
+        self._largest, self._admission = options.largest, admission
+        self._choose, self._choosing = choose, threading.Lock()
+        self._use(options.format)
         self._failure: Exception | None = None
         self._lost: list[_Item] = []
         self._is_told = False
@@ -103,6 +106,21 @@ class Sender:
         )
         self._at_exit = Finalize(None, self.close, exitpriority=20)  # children of multiprocessing skip atexit
         _senders.add(self)
+
+    def _use(self, form: Format) -> None:
+        self._admission.store(form)
+        self._is_own = form.id.hex() == self._info.format
+        if not self._is_own:
+            self._admission.plans(self._info, [form])
+        self._options, self._writer = replace(self._options, format=form), RowWriter(form)
+        self._quick_item = self._writer.quick_item
+
+    def _choose_format(self, event: Any) -> None:
+        with self._choosing:
+            if self._choose is not None:
+                self._use(self._choose(event))
+                self._writer.item(event)  # one that is refused decides nothing
+                self._choose = None
 
     def send(self, event: Any, *, event_time: datetime | None = None) -> None:
         """Queue one event; blocks only while the queue is full.
@@ -114,13 +132,15 @@ class Sender:
         if self._failure is not None:
             self.flush()
         try:
+            if self._choose is not None:
+                self._choose_format(event)
             item = self._quick_item(event) or self._writer.item(event)
         except PbioError as error:
             raise with_row(error, [event]) from None
         if len(item) > self._largest:
             reason = f"the event has {len(item)} bytes, and the channel takes {self._largest}"
             raise PbioError("PBIO_BAD_VALUE", reason, hint="divide it, or use a durable channel")
-        if self._admission is not None:
+        if not self._is_own:
             self._admission.admit(self._info, [self._options.format], self._prepared([item], None).encoded)
         room = self._batcher.add(item if event_time is None else (item, to_microseconds(event_time)), len(item))
         if room is not None and not self._batcher.is_caller:

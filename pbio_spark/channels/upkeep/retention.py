@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import logging
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
 import numpy as np
 
-from pbio_spark.channels.commits.checked import bad
+from pbio_spark.channels.commits.checked import Keep, bad
 from pbio_spark.channels.commits.commit import Commit, Compact, Data, DataFile, Drop, Trim, Trims
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.datafiles.footer_builder import merged_footer, points_in
@@ -71,7 +71,7 @@ def vacuum(history: History, folder: Folder, grace: Duration, linger: Duration) 
     state = history.catch_up()
     everyone = subscribers.read_all(folder)
     gone = expired(folder, everyone, time.time_ns() // 1000)
-    trims = []
+    trims, keeps = [], {}
     # A fast clock would expire young events.
     now = history.certain_now() if any(isinstance(one.keep, int) for one in state.channels.values()) else 0
     for info in list(state.channels.values()):
@@ -82,7 +82,8 @@ def vacuum(history: History, folder: Folder, grace: Duration, linger: Duration) 
         end = _last_end(history, info, before)
         if end is not None:
             trims.append(Trim(info.id, before, end))
-    trimmed = _trim(history, trims)
+            keeps[info.id] = info.keep
+    trimmed = _trim(history, trims, keeps)
     make_folds(history, folder)
     old = _unneeded(history, folder, for_writers, for_readers) + folded_files(history, folder, for_readers)
     removed = [size for path in old if (size := folder.size(path)) is not None]
@@ -198,14 +199,15 @@ def _is_done_with(history: History, version: int, file: DataFile) -> bool:
     return not is_alive(own, version, state)
 
 
-def _trim(history: History, trims: Sequence[Trim]) -> tuple[str, ...]:
-    """Commit trims, except for channels dropped or already trimmed by another vacuum; returns the names."""
+def _trim(history: History, trims: Sequence[Trim], keeps: Mapping[int, Keep]) -> tuple[str, ...]:
+    """Commit trims, except for channels dropped, trimmed or given another `keep` meanwhile; returns the names."""
     names: tuple[str, ...] = ()
 
     def trim(state: State) -> Trim | Trims | None:
         nonlocal names
         channels = state.channels
         left = [one for one in trims if one.channel in channels and channels[one.channel].first < one.before]
+        left = [one for one in left if channels[one.channel].keep == keeps[one.channel]]
         names = tuple(channels[one.channel].name for one in left)
         return Trims(tuple(left)) if len(left) > 1 else left[0] if left else None
 

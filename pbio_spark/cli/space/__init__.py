@@ -5,7 +5,8 @@ from __future__ import annotations
 import time
 from collections import Counter, deque
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Annotated
+from datetime import timedelta
+from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 import typer
 
@@ -22,16 +23,21 @@ from pbio_spark.cli.console import (
     table,
 )
 from pbio_spark.cli.formats import struct_to_text
-from pbio_spark.cli.matching import one_format
+from pbio_spark.cli.matching import TRANSFORM_HELP, one_format, parse_transform
 from pbio_spark.cli.space import derive, live, relay
 from pbio_spark.cli.space.concentrate import concentrate
 from pbio_spark.cli.space.derive import SHOWN, Name, Root, open_space
 from pbio_spark.errors import PbioError
 
 if TYPE_CHECKING:
+    from ecode.types import Record
     from pbio_spark.channels import Channel, Event
 
 app = typer.Typer(help="Channel spaces: named, typed streams of events in a folder.", no_args_is_help=True)
+
+Like: TypeAlias = Annotated[
+    str | None, typer.Option("--like", metavar="FILE", help="A file of that type: FILE, FILE#NAME or FILE#ID.")
+]
 
 
 @app.command()
@@ -52,9 +58,7 @@ def create(
     root: Root,
     name: Name,
     type_: TypeText = None,
-    like: Annotated[
-        str | None, typer.Option("--like", metavar="FILE", help="A file of that type: FILE, FILE#NAME or FILE#ID.")
-    ] = None,
+    like: Like = None,
     is_live: Annotated[bool, typer.Option("--live", help="Events go to the current subscribers, unstored.")] = False,
 ) -> None:
     """Create a channel.
@@ -72,6 +76,49 @@ def create(
         channel = open_space(root).create_channel(name, said_type(type_), live=is_live)
     print(f"{printable(name)}: channel {channel.id} of")
     print(printable_lines("\n".join(map(struct_to_text, channel.format.record.structs))))
+
+
+@app.command()
+def evolve(
+    root: Root,
+    name: Name,
+    type_: TypeText = None,
+    like: Like = None,
+    transform: Annotated[
+        str | None, typer.Option(metavar="TEXT", help=f"From the new type to the present one: {TRANSFORM_HELP}")
+    ] = None,
+    keep: Annotated[
+        str | None,
+        typer.Option(metavar="HOW", help="Which events vacuum keeps: always, subscribed, or an age such as 7d."),
+    ] = None,
+) -> None:
+    """Make a later version the type of a channel, or change how long it keeps events.
+
+    \b
+    Example:
+      pbio space evolve space readings --keep 30d
+    """
+    from pbio_spark.formats import Format
+    from pbio_spark.formats.evolve import evolve as evolve_format
+
+    if (type_ is not None and like is not None) or (type_ is None and like is None and (transform or keep is None)):
+        raise typer.BadParameter("give the new type with either --type or --like, or give only --keep")
+    channel = open_space(root).channel(name)
+    new: Record | Format | None = said_type(type_) if type_ is not None else None if like is None else one_format(like)
+    before = channel.info
+    if new is not None and transform is not None:
+        text = parse_transform(transform)
+        if (new.record if isinstance(new, Format) else new) != channel.format.record:  # or it has evolved already
+            new = evolve_format(channel.format, new, text.ecode, changes=text.changes, upgrade=text.upgrade)
+    info = channel.space.evolve_channel(channel, new, keep=keep).info
+    outcome = "unchanged" if (info.format, info.keep) == (before.format, before.keep) else "changed"
+    print(f"{printable(name)}: {outcome}; keeps {_keep_to_text(info.keep)}; version {len(info.types)} of its type is")
+    print(printable_lines("\n".join(map(struct_to_text, channel.format.record.structs))))
+
+
+def _keep_to_text(keep: str | int) -> str:
+    words = {"always": "all events", "subscribed": "events until they are acknowledged", "never": "no events"}
+    return words[keep] if isinstance(keep, str) else f"events for {timedelta(microseconds=keep)}"
 
 
 app.command()(derive.derive)
@@ -223,6 +270,10 @@ def describe(
         print(f"and {len(numbered) - SHOWN} more")
     if info.derivation is not None:
         derive.describe_derivation(space, channel, versions=versions)
+    if info.keep not in ("always", "never"):
+        print(f"keeps: {_keep_to_text(info.keep)}")
+    if info.earlier:
+        print(f"earlier versions of its type: {', '.join(info.earlier)}")
     print(printable_lines(str(channel.format)))
     own = [subscriber for subscriber in space.subscribers() if subscriber.channel == info.id]
     gone = expired(space.folder, own, time.time_ns() // 1000, note=False)

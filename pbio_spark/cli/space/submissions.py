@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import cache
-from itertools import groupby
+from itertools import chain, groupby, islice
 
 import pyarrow as pa
 
@@ -33,18 +33,27 @@ from pbio_spark.wire import Item, ItemKind
 
 def files_to_submissions(paths: Sequence[str], channel: Channel, said: Submission) -> Iterator[Submission]:
     """The events of files, with the producer and the time of `said`, and numbers that count up from its."""
-    own, number = channel.format, said.sequence
+    number = said.sequence
     units: dict[Path, str] = {}
     yield said  # its options are checked even if there are no events
     for path in paths:
         batches: Iterator[tuple[pa.RecordBatch, Format]]
         if path == "-" or is_lines(path):
-            batches = ((batch, own) for batch, _ in lines_to_records(lines_of([path]), own))
+            batches = _lines(path, channel)
         else:
             batches = _records(list(expand([path])), channel, units)
         for batch, form in batches:
             yield replace(said, events=batch, format=form, sequence=number)
             number = None if number is None else number + batch.num_rows
+
+
+def _lines(path: str, channel: Channel) -> Iterator[tuple[pa.RecordBatch, Format]]:
+    """JSON lines, in that version of the channel's type whose fields the first one names."""
+    lines, info, own = iter(lines_of([path])), channel.info, channel.format
+    first = list(islice(lines, 1))
+    if first and info.earlier:
+        own = channel.space.preparer.versions.of_names(info, first[0].row)
+    return ((batch, own) for batch, _ in lines_to_records(chain(first, lines), own))
 
 
 def _records(paths: list[str], channel: Channel, units: dict[Path, str]) -> Iterator[tuple[pa.RecordBatch, Format]]:

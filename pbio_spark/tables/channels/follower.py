@@ -41,7 +41,11 @@ READER_FORMATS = "readerFormats"
 class ChannelFollower(Follower):
     """Plans the batches of a stream of channels; the first call opens the log."""
 
-    def __init__(self, root: str, options: Options, request: ReadRequest, types: ReaderTypes) -> None:
+    def __init__(
+        self, root: str, options: Options, request: ReadRequest, types: ReaderTypes, versions: Mapping[int, str]
+    ) -> None:
+        """`versions` are the `types` of `ChannelLog`."""
+        self._versions = versions
         self._root = root
         self._options = options
         self.limits = TriggerLimits(options.max_records_per_trigger, options.max_bytes_per_trigger)
@@ -67,7 +71,7 @@ class ChannelFollower(Follower):
                     f"the checkpoint's offset names the reader {str(reader)[:80]!r}",
                     hint="the checkpoint belongs to another query; start with a new one",
                 )
-            log, name = ChannelLog(self._root, self._options, reader), self._options.subscriber
+            log, name = ChannelLog(self._root, self._options, self._versions, reader), self._options.subscriber
             try:
                 planner = self._start_planning(log, stored or {})
             except BaseException:

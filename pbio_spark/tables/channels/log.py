@@ -36,16 +36,17 @@ class ChannelLog(LogFollower):
     Raises PBIO_UNKNOWN_CHANNEL for unknown names, and what `ChannelSpace.open` and `ChannelSpace.attach` raise.
     """
 
-    def __init__(self, root: str, options: Options, reader: str | None = None) -> None:
+    def __init__(self, root: str, options: Options, types: Mapping[int, str], reader: str | None = None) -> None:
         """
         Args:
+            types: by the ID of a channel, the version of its type from which the query has its columns.
             reader: the name under which sources know this reader; None for a new one.
         """
         self.space = ChannelSpace.open(root)
         self.eager: EagerStream | None = None
         self._options = options
         state = self.space.history.snapshot()
-        infos = choose_channels(state.channels, options, root)
+        infos = [info.as_of(types.get(info.id)) for info in choose_channels(state.channels, options, root)]
         if options.modulator is not None:
             (parent,), name, fail = infos, options.subscriber or reader, options.fail_on_data_loss
             self.eager = EagerStream(self.space, parent, options_to_modulator(options), name, fail_on_loss=fail)
@@ -75,16 +76,16 @@ def options_to_modulator(options: Options) -> Modulator:
     return replace(options.modulator, parameters=options.parameters)
 
 
-def read_formats(root: str, options: Options) -> tuple[ChannelSpace, list[Format]]:
-    """The space, and the types of the named channels, or of what the code makes from one.
+def read_formats(root: str, options: Options) -> tuple[ChannelSpace, dict[int, Format]]:
+    """The space, and by their IDs the types of the named channels, or of what the code makes from one.
 
     Raises PBIO_UNKNOWN_CHANNEL, what `ChannelSpace.open` raises, and for code what `ChannelSpace.attach` raises.
     """
     space = ChannelSpace.open(root)
     infos = choose_channels(space.history.snapshot().channels, options, root)
     if options.modulator is not None:
-        return space, [space.derived_format(infos[0], options_to_modulator(options))]
-    return space, [channel_format(info, space.formats) for info in infos]
+        return space, {infos[0].id: space.derived_format(infos[0], options_to_modulator(options))}
+    return space, {info.id: channel_format(info, space.formats) for info in infos}
 
 
 def choose_channels(channels: Mapping[int, ChannelInfo], options: Options, root: str) -> list[ChannelInfo]:

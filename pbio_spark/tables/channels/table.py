@@ -40,6 +40,8 @@ class ChannelTable:
             )
         self._root, self._options = paths[0], options
         self._types = ReaderTypes(options.reader_format)
+        self._versions: dict[int, str] = {}
+        """By the ID of a channel, its type when the columns were inferred; it may evolve before they are read."""
         self.chosen_columns: Sequence[str] = options.columns
 
     def schema(self) -> pa.Schema:
@@ -48,7 +50,9 @@ class ChannelTable:
         Raises PBIO_NO_SCHEMA without channels, PBIO_CANNOT_MERGE, and what `read_formats` and `check_names` raise.
         """
         options = replace(self._options, format_store=self._root)
-        space, formats = read_formats(self._root, options)
+        space, by_channel = read_formats(self._root, options)
+        formats = list(by_channel.values())
+        self._versions = {channel: form.id.hex() for channel, form in by_channel.items()}
         if not formats and not options.reader_format:
             raise PbioError(
                 "PBIO_NO_SCHEMA",
@@ -74,7 +78,7 @@ class ChannelTable:
         root, options = self._root, self._options
         request = self._request(schema, is_projection, pushdown)
         request = replace(request, reader_types=self._types.with_fixed(self._types.inferred))  # `latest` may have moved
-        log = ChannelLog(root, options, OF_BATCHES)
+        log = ChannelLog(root, options, self._versions, OF_BATCHES)
         is_new_code = log.eager is not None and log.eager.is_new
         try:
             end = log.end if snapshot is None else snapshot
@@ -91,7 +95,7 @@ class ChannelTable:
 
     def stream(self, schema: pa.Schema, *, is_projection: bool) -> Follower:
         request = replace(self._request(schema, is_projection, None), is_stream=True, is_open=True)
-        return ChannelFollower(self._root, self._options, request, self._types)
+        return ChannelFollower(self._root, self._options, request, self._types, self._versions)
 
     def _request(self, schema: pa.Schema, is_projection: bool, pushdown: Pushdown | None) -> ReadRequest:
         options = self._options

@@ -1,0 +1,168 @@
+"""`Evolution`: a channel gets a later version of its type, or another `keep`, in one commit.
+
+The kept events are read without the lock of the log. Those that come meanwhile are read in the step that commits, and
+those that come later are checked by their publishers (`Draft`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from morph import Rejection
+from pbio_spark.channels.commits.checked import Keep
+from pbio_spark.channels.commits.commit import Evolve
+from pbio_spark.channels.derive.check import check_derivation
+from pbio_spark.channels.log.files import Folder
+from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.state import ChannelInfo, State
+from pbio_spark.channels.position import Position
+from pbio_spark.channels.publish.admission import Admission
+from pbio_spark.channels.publish.type_versions import TypeVersions, some
+from pbio_spark.channels.subscribe.data_files import DataFiles
+from pbio_spark.channels.subscribe.follower import LogFollower
+from pbio_spark.channels.subscribe.offset import LogOffset
+from pbio_spark.channels.subscribe.reading import EventRange, FileRange
+from pbio_spark.channels.types import channel_format, stored_format
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.formats_to_graph import carries_transforms
+from pbio_spark.formats.store import FormatStore, MemoryStore
+from pbio_spark.reading.column_paths import is_below
+
+_OF_VALUES = ("PBIO_REJECTED", "PBIO_TRAP", "PBIO_VALUE_BEYOND_TYPE", "PBIO_UNEXPECTED_NULL", "PBIO_INCOMPATIBLE_TYPE")
+"""The errors of events that are due to the new type, rather than to the space."""
+
+
+class Evolution:
+    """One request to evolve a channel."""
+
+    def __init__(
+        self, folder: Folder, history: History, formats: FormatStore, info: ChannelInfo, form: Format | None
+    ) -> None:
+        """`form` is the new type; None if it stays."""
+        self._folder, self._history, self._formats, self._info, self._form = folder, history, formats, info, form
+        # A type that is refused must not be stored: it would be the `latest` version for readers.
+        self._trial = MemoryStore([*formats, *form.history, form] if form is not None else ())
+        self._admission = Admission(self._trial)
+        self._checked: tuple[tuple[str, ...], int] = (), 0
+        """The versions that were checked, and the first commit whose events were not."""
+
+    def commit(self, keep: Keep | None) -> int | None:
+        """Check everything and commit; returns the version, or None if nothing changes. Raises PBIO_CANNOT_EVOLVE."""
+        if keep is not None and self._info.is_live:
+            raise PbioError("PBIO_BAD_OPTION", "a live channel keeps no events", hint="leave keep= out")
+
+        def change(state: State) -> Evolve | None:
+            info = state.named(self._info, self._folder.root)
+            form = self._check(info, state)
+            if form is not None:
+                self._formats.put(form)
+            made = Evolve(info.id, info.format if form is None else form.id.hex(), info.keep if keep is None else keep)
+            return None if (made.format, made.keep) == (info.format, info.keep) else made
+
+        state = self._history.snapshot()
+        self._check(state.named(self._info, self._folder.root), state)
+        return self._history.commit(change)
+
+    def _check(self, info: ChannelInfo, state: State) -> Format | None:
+        """The new type, if the channel can have it; None if it has it already."""
+        form = self._form
+        if form is None or _is_version(form, channel_format(info, self._formats)):
+            return None
+        if info.derivation is not None:
+            hint = "evolve the channel that it is derived from; replace_channel gives it other code and another type"
+            raise self._refusal("it is derived, so its code decides its type", hint)
+        for format_id in info.types:  # another program may have added one
+            self._trial.put(stored_format(format_id, self._formats))
+        if any(_is_version(form, stored_format(one, self._trial)) for one in info.earlier):
+            raise self._refusal("that is an earlier version of its type", "publishers and subscribers can still use it")
+        evolved = replace(info, format=form.id.hex(), earlier=info.types)
+        versions = self._admission.versions(evolved)
+        if self._checked[0] != evolved.types:
+            for old in reversed(versions.formats[:-1]):
+                self._check_version(versions, old, form)
+            self._checked = evolved.types, 0
+        self._check_derivations(info, state, versions)
+        if not info.is_live:
+            self._check_events(evolved, Position(max(info.first, self._checked[1])), Position(state.version + 1))
+        self._checked = evolved.types, state.version + 1
+        return form
+
+    def _check_version(self, versions: TypeVersions, old: Format, new: Format) -> None:
+        """Publishers and subscribers of an earlier version may still be running."""
+        name, link = f"version {versions.number(old)} ({old.id.hex()})", "evolve(channel.format, new, changes=...)"
+        down, up = versions.route(new, old), versions.unfilled(old, new)
+        if isinstance(down, Rejection):
+            reason = f"subscribers of {name} could not read the new events\n{replace(down, hint='').explain()}"
+            raise self._refusal(reason, f"say what changes: {link}")
+        upgrade = "say how old events fill the new fields: evolve(..., upgrade={field: expression})"
+        if isinstance(up, Rejection):
+            reason = f"events of {name} could not be read as the new type\n{replace(up, hint='').explain()}"
+            raise self._refusal(reason, upgrade)
+        effects = versions.graph.effects(down).values() if down else ()
+        sources = {".".join(path) for effect in effects for path in effect.sources}
+        if lost := sorted(path for path in up if any(is_below(source, {path}) for source in sources)):
+            reason = f"events of {name} would lose values: their fields are made from {some(lost)}, and not the reverse"
+            raise self._refusal(reason, upgrade)
+
+    def _check_derivations(self, info: ChannelInfo, state: State, versions: TypeVersions) -> None:
+        """Code goes on seeing the version that it was written for; the new events must fill what it reads."""
+        for parent, child in _with_same_events(info, state):
+            assert child.derivation is not None
+            seen = channel_format(parent.as_of(child.input), self._formats)
+            unfilled = versions.unfilled(versions.formats[-1], seen)
+            if not unfilled:
+                continue
+            if isinstance(unfilled, Rejection):
+                reason = f"the derived channel {child.name!r} could not read the new events"
+                raise self._refusal(reason, "replace its code, or drop it")
+            programs = check_derivation(seen, channel_format(child, self._formats), child.derivation).programs
+            if child.derivation.transform is not None:
+                programs = {what: program for what, program in programs.items() if what != "dequeue"}
+            read = {path for program in programs.values() for path in program.analysis.reads.get("input", ())}
+            if lost := sorted(path for path in read if is_below(path, unfilled)):
+                reason = f"the derived channel {child.name!r} reads {some(lost)}, which the new events leave empty"
+                raise self._refusal(reason, "fill it in the transform; or first replace that code, or drop the channel")
+
+    def _check_events(self, evolved: ChannelInfo, start: Position, end: Position) -> None:
+        """Read the kept events as the new type. Those that `vacuum` removes meanwhile do not matter."""
+        follower = LogFollower(self._folder, self._history, [self._info], fail_on_loss=False)
+        files = DataFiles(self._folder, self._history, fail_on_loss=False)
+        for piece in follower.pieces(LogOffset(start), end):
+            follower.forget(piece.version)
+            self._trial.put(form := stored_format(piece.group.format, self._formats))
+            try:
+                plan = self._admission.plans(evolved, [form])[0]
+                for _ in files.read(plan, FileRange.of([piece], {evolved.id: evolved.name})):
+                    pass
+            except PbioError as error:
+                if error.code not in _OF_VALUES:
+                    raise
+                raise self._unserved(piece, error) from error
+
+    def _unserved(self, piece: EventRange, error: PbioError) -> PbioError:
+        first = Position(piece.version, piece.group.file, piece.first)
+        field = f" ({error.field})" if error.field else ""
+        reason = (
+            f"not all kept events from {first} on, of the format {piece.group.format}, can be read as the new type: "
+        )
+        hint = "give the new type a transform to that format, or an `upgrade` that suits its events; or let them expire"
+        return self._refusal(f"{reason}{error.reason}{field}", hint)
+
+    def _refusal(self, reason: str, hint: str) -> PbioError:
+        reason = f"the channel {self._info.name!r} cannot evolve: {reason}"
+        return PbioError("PBIO_CANNOT_EVOLVE", reason, file=self._folder.root, hint=hint)
+
+
+def _is_version(form: Format, version: Format) -> bool:
+    """Whether a format is a version, or its type without the transforms."""
+    return form == version or (form.record == version.record and not carries_transforms(form))
+
+
+def _with_same_events(info: ChannelInfo, state: State) -> Iterator[tuple[ChannelInfo, ChannelInfo]]:
+    """The derived channels whose code sees the events of a channel, at most filtered; each after its parent."""
+    for child in state.children(info.id):
+        yield info, child
+        if child.derivation is not None and child.derivation.transform is None:
+            yield from _with_same_events(child, state)

@@ -21,7 +21,7 @@ from pbio_spark.formats.store import missing_hint
 from pbio_spark.reading.chunks import DAMAGE, Chunk
 from pbio_spark.reading.decoders import AnyDecoder, Decoders
 from pbio_spark.reading.null_check import forbids_nulls, unexpected_nulls
-from pbio_spark.reading.plan import FilePart, ReadPlan, rejection_to_error
+from pbio_spark.reading.plan import FilePart, Misfit, ReadPlan, rejection_to_error
 from pbio_spark.wire import TruncatedError
 from pbio_spark.wire.foreign import unknown_format
 from pbio_spark.wire.resync import damage_to_text, numbered
@@ -30,7 +30,7 @@ log = logging.getLogger("pbio_spark.columns")
 
 MODE_HINT = "the option mode decides what becomes of bad records"
 CORRUPT_BYTES = 1 << 20
-"""The most bytes of a bad record that its row keeps."""
+"""The most bytes of a bad record that its row keeps, unless the record is sound and only of the wrong type."""
 
 
 class BatchMaker:
@@ -159,6 +159,8 @@ class BatchMaker:
 
     def _is_dropped(self, rejection: Rejection, count: int) -> bool:
         """Whether records that reach no wanted type are left out; otherwise they are bad records."""
+        if isinstance(rejection, Misfit):
+            return False
         request = self.plan.selection.request
         on_reject = request.on_reject if request is not None else "fail"
         if on_reject == "fail":
@@ -320,9 +322,10 @@ class BatchMaker:
 
     def _corrupt_value(self, chunk: Chunk, entry: int, type_: pa.DataType, bad: _Bad) -> Any:
         offset, record = self._record(chunk, entry)
-        if not pa.types.is_struct(type_):
-            return record[:CORRUPT_BYTES]
         number = int(chunk.formats[entry])
+        kept = record if self._decoders.rejection(number) is not None else record[:CORRUPT_BYTES]
+        if not pa.types.is_struct(type_):
+            return kept
         length = len(record)
         if chunk.refused is not None:
             length = int(chunk.ends[entry] - address_of(chunk.data) - chunk.positions[entry]) - 8
@@ -333,7 +336,7 @@ class BatchMaker:
             "length": length,
             "reason": str(self._error(chunk, entry, bad)),
             "format_id": self.formats[number].id.hex() if number >= 0 else None,
-            "bytes": record[:CORRUPT_BYTES],
+            "bytes": kept,
         }
 
     def _metadata(self, chunk: Chunk, kept: npt.NDArray[np.int64]) -> pa.Array:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterable, Mapping
+from copy import copy
 from dataclasses import replace
 from itertools import chain
 from typing import TYPE_CHECKING, Any
@@ -28,12 +29,15 @@ from pbio_spark.formats.arrow.metadata import nested_fields, schema_to_units
 from pbio_spark.pushdown.predicates import FALSE, TRUE, Predicate, conditions, rewritten
 from pbio_spark.pushdown.pruning import Pushdown, assuming, leaves, pruned
 from pbio_spark.reading.catalogue import order_versions
-from pbio_spark.reading.plan import ReadPlan, rejection_to_error
+from pbio_spark.reading.plan import Misfit, ReadPlan, rejection_to_error
 from pbio_spark.reading.prefilter import Prefilter, split_into_stages
 from pbio_spark.reading.resolve import find_route
 
 if TYPE_CHECKING:
     from pbio_spark.columns import AnyConverter
+
+MISFITS = ("PBIO_INCOMPATIBLE_TYPE", "PBIO_AMBIGUOUS_NAME")
+"""The codes of errors that say that a format does not fit the columns."""
 
 log = logging.getLogger("pbio_spark.columns")
 
@@ -52,7 +56,7 @@ def with_converters(plan: ReadPlan, coming: Iterable[Format], *, fused: bool, is
     for form in coming:
         if form.id not in converters:
             converters[form.id] = found = compile_converter(plan, form, shared, fused=fused)
-            if is_strict and isinstance(found, Rejection):
+            if is_strict and isinstance(found, Rejection) and not isinstance(found, Misfit):
                 raise rejection_to_error(found)
     return replace(plan, converters=converters)
 
@@ -158,7 +162,16 @@ def compile_converter(
     Args:
         shared: what it can share with other converters of the plan.
     """
-    shared = shared or SharedPlans()
+    try:
+        return _compile_best_route(plan, form, shared or SharedPlans(), fused=fused)
+    except PbioError as error:
+        if plan.errors.mode == "FAILFAST" or error.code not in MISFITS:
+            raise
+        error.at(format=f"{form.name} ({form.id.hex()})")
+        return Misfit(form.id.hex(), form.name, (), 0, (), error.reason, error=copy(error))
+
+
+def _compile_best_route(plan: ReadPlan, form: Format, shared: SharedPlans, *, fused: bool) -> AnyConverter | Rejection:
     unusable: dict[Transform, Problem] = {}
     while True:
         route = route_in_plan(plan, form, unusable)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from copy import copy
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
@@ -51,6 +52,13 @@ METADATA_TYPE = pa.struct(
 )
 """The type of the metadata column, which may have any of these parts: the record's place in its file, its format, and
 how and as what it became a row."""
+
+
+@dataclass(frozen=True, slots=True)
+class Misfit(Rejection):
+    """The columns cannot hold a format's values, so that in a lenient mode all its records are bad ones."""
+
+    error: PbioError = field(kw_only=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,6 +154,8 @@ def plan_to_block_filter(plan: ReadPlan, form: Format) -> BlockFilter | None:
 
 def rejection_to_error(rejection: Rejection) -> PbioError:
     """The error of records that reach no wanted type."""
+    if isinstance(rejection, Misfit):
+        return copy(rejection.error)
     return PbioError(
         "PBIO_REJECTED",
         replace(rejection, hint="").explain(),

@@ -26,6 +26,7 @@ True
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -50,7 +51,7 @@ from pbio_spark.reading.compile import (
     with_units,
 )
 from pbio_spark.reading.names import warn_of_new_columns
-from pbio_spark.reading.plan import ReadPlan, rejection_to_error
+from pbio_spark.reading.plan import Misfit, ReadPlan, rejection_to_error
 from pbio_spark.reading.request import BoundRequest, ReadRequest, Selection
 from pbio_spark.reading.resolve import merge_formats
 from pbio_spark.reading.unfilled import Unfilled
@@ -60,6 +61,8 @@ FUSED, FUSED_COLUMN = 1 << 30, 32 << 20
 """The least bytes of records, and per column, for which fused converters are compiled if not cached. Measured: one
 takes 0.015 s per field to compile, for which the query waits, and then saves 0.1 s per GB (of strings and arrays) to 1
 s per GB (of numbers)."""
+
+log = logging.getLogger("pbio_spark.source")
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,6 +113,7 @@ class ReadPlanner:
         self._compiled: dict[Format | None, _Compiled] = {}
         """By the type of a channel; None stands for all other input."""
         self._unfilled = Unfilled(request, self.catalogue, _find_hops)
+        self._misfits: set[str] = set()
 
     def resolve(self, form: Format, channel: Format | None = None) -> RecordRoute | Rejection:
         """MaxMatch's answer for one format; nothing is compiled to machine code. Raises what `find_route` raises."""
@@ -128,6 +132,7 @@ class ReadPlanner:
         for summary in summaries:  # the units of all types come before those of single events
             self._prepare(summary)
         compiled = [self._compile(summary) for summary in summaries]
+        self._report_misfits(summaries)
         self._report_unfilled(summaries)
         return [self._prune(*pair) for pair in zip(compiled, summaries, strict=True)]
 
@@ -201,6 +206,23 @@ class ReadPlanner:
             prefilters={form.id: plan.prefilters[form.id] for form in formats if form.id in plan.prefilters},
         )
 
+    def _report_misfits(self, summaries: Sequence[InputSummary]) -> None:
+        """Warn once of each format that does not fit the columns. If none fits or ever will, and no column keeps the
+        records, the columns are at fault: raise what a strict read does."""
+        answers = [
+            self._compiled[summary.channel].whole.converters[form.id]
+            for summary in summaries
+            for form in summary.formats
+        ]
+        misfits = [answer for answer in answers if isinstance(answer, Misfit)]
+        is_final = not (self.request.is_open or self.request.is_stream or self.request.selection.corrupt_column)
+        if is_final and misfits and len(misfits) == len(answers):
+            raise rejection_to_error(misfits[0])
+        for misfit in misfits:
+            if misfit.incoming not in self._misfits:
+                self._misfits.add(misfit.incoming)
+                log.warning("all records of a format are bad records: %s", misfit.error)
+
     def _report_unfilled(self, summaries: Sequence[InputSummary]) -> None:
         """Apply `on_unfilled`. A channel without events counts with its type, whose fields events will fill."""
         if self.request.on_unfilled == "ignore":
@@ -224,7 +246,7 @@ class ReadPlanner:
     def _refuse_unreachable(self, awaited: Sequence[tuple[ReadPlan, Format]]) -> None:
         """Raise PBIO_REJECTED if neither a channel's type nor any other format of its space reaches a wanted type."""
         answers = [plan.converters[channel.id] for plan, channel in awaited]
-        rejections = [answer for answer in answers if isinstance(answer, Rejection)]
+        rejections = [answer for answer in answers if type(answer) is Rejection]
         is_strict = self.request.on_reject == "fail" and self.request.on_unfilled != "warn"
         if not (is_strict and rejections and len(rejections) == len(answers)):
             return

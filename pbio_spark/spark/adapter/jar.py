@@ -13,7 +13,7 @@ from typing import Any
 
 import pyspark
 from py4j.java_gateway import JavaGateway
-from py4j.protocol import Py4JError
+from py4j.protocol import Py4JError, Py4JJavaError
 from pyspark import SparkContext
 from pyspark.find_spark_home import _find_spark_home
 
@@ -92,10 +92,12 @@ def _build_jar() -> bytes:
                 with suppress(Py4JError):  # the adapter warns when it misses the classes, and reads rows
                     classes = _compile(jvm, sources)
             for_rows = {name: text for name, text in sources.items() if not name.startswith("Columnar")}
-            classes = classes or _compile(jvm, for_rows)
+            try:
+                classes = classes or _compile(jvm, for_rows)
+            except Py4JJavaError as error:  # whose text is in the JVM, which may end with this block
+                raise ValueError(str(error.java_exception)) from None
     except (Py4JError, OSError, ValueError) as error:
-        why = getattr(error, "java_exception", error)
-        reason = f"cannot compile the JVM adapter for Spark {pyspark.__version__}: {why}"
+        reason = f"cannot compile the JVM adapter for Spark {pyspark.__version__}: {error}"
         hint = "it needs Java and the jars of a full PySpark; without it, use the options columns and predicate"
         raise PbioError("PBIO_NO_ADAPTER", reason, hint=hint) from None
     content = io.BytesIO()

@@ -20,6 +20,9 @@ PARTITION_BYTES = 128 << 20
 Offset: TypeAlias = dict[str, Any]
 """How far a stream has read, as the JSON of its checkpoint."""
 
+UNREAD = "unread"
+"""The key under which the offset that a stream reports counts what it has not read, by unit."""
+
 Task: TypeAlias = "Callable[[], Iterator[pa.RecordBatch]]"
 """Reads a part of a micro-batch. It is pickled, with everything that it needs."""
 
@@ -119,7 +122,10 @@ class Follower(Protocol):
         """The offset up to which a batch can read; `start` if there is nothing. After that, the next call pauses."""
 
     def available(self, end: Offset) -> Offset:
-        """How far the input goes, to be shown beside `end`, the last result of `latest_offset`; `end` if no further."""
+        """How far the input goes, to be shown beside `end`, the last result of `latest_offset`; `end` if no further.
+
+        It may say under `UNREAD` how much lies between the two.
+        """
 
     def tasks(self, start: Offset, end: Offset) -> list[Task]:
         """The parts of the batch between two offsets. A batch that is planned again has the same rows."""

@@ -22,7 +22,7 @@ from pbio_spark.options.options import Options
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.request import ReadRequest
 from pbio_spark.storage.backoff import Backoff
-from pbio_spark.tables.base import Follower, Offset, Task, TriggerLimits
+from pbio_spark.tables.base import UNREAD, Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.channels.log import ChannelLog
 from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
 from pbio_spark.tables.query.reader_types import ReaderTypes
@@ -148,7 +148,8 @@ class ChannelFollower(Follower):
         if not self._has_moved:
             return end
         reached, last = json_to_offset(end, log.space.id), log.now()
-        return self._to_json(reached.at(last)) if reached.position < last else end
+        events, size = log.backlog.count(reached, last) if reached.position < last else (0, 0)
+        return {**self._to_json(reached.at(last)), UNREAD: {"records": events, "bytes": size}} if events else end
 
     def tasks(self, start: Offset, end: Offset) -> list[Task]:
         log, planner, subscriber = self._open(start)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Mapping
 from dataclasses import replace
+from functools import cached_property, partial
 from typing import Literal
 
 from ecode.suggest import did_you_mean
@@ -21,6 +22,7 @@ from pbio_spark.channels import (
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.options.options import Options
+from pbio_spark.tables.channels.backlog import Backlog
 
 SHOWN = 10
 """The most names of channels that an error lists."""
@@ -51,14 +53,14 @@ class ChannelLog(LogFollower):
             (parent,), name, fail = infos, options.subscriber or reader, options.fail_on_data_loss
             self.eager = EagerStream(self.space, parent, options_to_modulator(options), name, fail_on_loss=fail)
             infos = [self.eager.info]
-        super().__init__(
-            self.space.folder,
-            self.space.history,
-            infos,
-            pattern=options.channel_pattern,
-            fail_on_loss=options.fail_on_data_loss,
-            known=state.version if self.eager is None else self.eager.info.id,
-        )
+        where = self.space.folder, self.space.history, infos
+        pattern, known = options.channel_pattern, state.version if self.eager is None else self.eager.info.id
+        super().__init__(*where, pattern=pattern, fail_on_loss=options.fail_on_data_loss, known=known)
+        self._follow_again = partial(LogFollower, *where, pattern=pattern, fail_on_loss=False, known=known)
+
+    @cached_property
+    def backlog(self) -> Backlog:
+        return Backlog(self._follow_again())
 
     def first(self, default: Literal["earliest", "latest"], *, is_stream: bool = False) -> LogOffset:
         """Where reading begins, by the options."""

@@ -20,7 +20,7 @@ from pbio_spark.reading.plan import ReadPlan
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.storage.locations import among
 from pbio_spark.storage.version import FileVersion
-from pbio_spark.tables.base import Follower, Offset, Task, TriggerLimits
+from pbio_spark.tables.base import UNREAD, Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.file_stream.follower import FileFollower, refuse_loss
 from pbio_spark.tables.file_stream.matching import Comparer, match
 from pbio_spark.tables.file_stream.migration import migrate
@@ -109,7 +109,7 @@ class FileStream(Follower):
     def available(self, end: Offset) -> Offset:
         """An offset has digests of the bytes before it, so the rest is only counted."""
         files, size = self._follower.unread
-        return {**end, "unread": {"files": files, "bytes": size}} if files else end
+        return {**end, UNREAD: {"files": files, "bytes": size}} if files else end
 
     def tasks(self, start: Offset, end: Offset) -> list[Task]:
         if start == end:

@@ -210,6 +210,7 @@ final class RelayScan implements SupportsPushDownRequiredColumns, SupportsPushDo
 
     public MicroBatchStream toMicroBatchStream(String checkpoint) {
         isStream = true;
-        return source.table(sent()).newScanBuilder(options).build().toMicroBatchStream(checkpoint);
+        Scan scan = source.table(sent()).newScanBuilder(options).build();
+        return NamedStream.of(scan.toMicroBatchStream(checkpoint), table.name, options);
     }
 }

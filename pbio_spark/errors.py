@@ -65,8 +65,8 @@ CODES: dict[str, str] = {
     # explore
     "PBIO_MISSING_EXTRA": "A function needs a library that comes with an optional extra of this package.",
     # channels
-    "PBIO_BAD_LOG": "A file of a channel space is corrupt, missing, contradicts another, or belongs to another space.",
-    "PBIO_CANNOT_CREATE": "The file system cannot create a file only if it is new, so it cannot hold a channel space.",
+    "PBIO_BAD_LOG": "A file of a channel space or a stream's receipt is corrupt, missing or out of place.",
+    "PBIO_CANNOT_CREATE": "The file system cannot create a file only if it is new, as channels and streams need.",
     "PBIO_CANNOT_EVOLVE": "A new type would not serve an event, a derived channel or an earlier type of a channel.",
     "PBIO_CHANNEL_EXISTS": "A channel with that name already exists.",
     "PBIO_EVENTS_GONE": "A subscriber is too far behind: events that it has not seen have been removed, or dropped.",
@@ -75,7 +75,7 @@ CODES: dict[str, str] = {
     "PBIO_BAD_SETUP": "`pbio doctor` found that Java, Python or the kernel cache cannot be used.",
     "PBIO_SPARK_VERSION": "This version of Spark cannot do what was asked.",
     "PBIO_OTHER_PYTHON": "Spark starts a Python other than the one that runs the program.",
-    "PBIO_OTHER_BATCH": "A batch has the number of a published batch, but other events.",
+    "PBIO_OTHER_BATCH": "A batch has the number of a batch that was written, but other rows.",
     "PBIO_NOT_DELIVERED": "Events are published, but some subscribers have not acknowledged them in time.",
     "PBIO_OVERWRITES_ITSELF": "A query overwrites files that it reads.",
     "PBIO_NOT_EMPTY": "A folder for a new channel space, a new table or an overwrite holds other files.",
@@ -116,7 +116,7 @@ CODES: dict[str, str] = {
     "PBIO_UNFILLED": "No record fills a column, a name has no match, or no record needs a program.",
     "PBIO_UNKNOWN_OPTION": "The option does not exist.",
     "PBIO_UNSUPPORTED_OPERATION": "A statement or a function of Spark does not work on this table; nothing changed.",
-    "PBIO_USE_A_CHANNEL": "A stream cannot write to a plain folder, where a retried batch would appear twice.",
+    "PBIO_USE_A_CHANNEL": "A stream cannot write to a folder of this file system: a batch might appear twice.",
 }
 """The code of every error of this package, with one line of meaning. A test finds missing codes."""
 

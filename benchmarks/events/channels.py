@@ -297,9 +297,13 @@ def spark_throughput(spark: SparkSession, folder: Path) -> Iterator[Row]:
     def into(channel: str) -> float:
         return run(files(), f"{folder}/rows", "pbio", space.root, channel=channel, producerColumn="producer")
 
-    written = [(into("rows"), run(files(), f"{folder}/rows", "parquet", f"{folder}/sink {n}")) for n in range(3)]
-    ours, theirs = map(min, zip(*written, strict=True))
+    def sink(name: str) -> float:
+        return run(files(), f"{folder}/rows", name, f"{folder}/sink {next(runs)}")
+
+    written = [(into("rows"), sink("pbio"), sink("parquet")) for _ in range(4)]
+    ours, of_files, theirs = map(min, zip(*written, strict=True))
     yield Row("a stream into a channel", "parquet sink", ours, theirs, ROWS, "rows")
+    yield Row("a stream into a folder", "parquet sink", of_files, theirs, ROWS, "rows", 0.9)
     into("once")
     channel = spark.readStream.format("pbio").option("channel", "once").option("startingOffsets", "earliest")
 

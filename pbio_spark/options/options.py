@@ -71,8 +71,7 @@ class Options:
         values.text,
         None,
         *DECODES,
-        Scope.WRITE,
-        Scope.TO,
+        *ENCODES,
         doc="A format store (the folder that holds `_formats`, or a topic, `kafka://host:port/topic`) for records "
         "whose formats the files lack; `to_pbio` stores its format there.",
     )
@@ -87,8 +86,7 @@ class Options:
         values.prefix,
         dict,
         *DECODES,
-        Scope.WRITE,
-        Scope.TO,
+        *ENCODES,
         doc="A prefix, not one option: `kafka.security.protocol`, `kafka.sasl.jaas.config` and all other settings "
         "of Kafka's clients, for a `formatStore` in a topic, with the names of Spark's own Kafka source.",
     )
@@ -103,8 +101,7 @@ class Options:
         values.names,
         (),
         *DECODES,
-        Scope.WRITE,
-        Scope.TO,
+        *ENCODES,
         doc="The names of the formats to read; other records are left out. Write bytes that are not UTF-8 as "
         "messages show them, `\\xf6`. For writing, the name of the format; without it, files that are added to a "
         "folder take the name of its records, if all have the same name, and others are called `record`.",
@@ -314,8 +311,7 @@ class Options:
         values.format_bodies,
         (),
         *DECODES,
-        Scope.WRITE,
-        Scope.TO,
+        *ENCODES,
         doc="Formats that `readerFormat`, `writeFormat` and `transforms` name by their IDs, if no file or store has "
         "them. The Python functions set it for each `Format` in these options.",
     )
@@ -448,8 +444,8 @@ class Options:
         *READS,
         *WRITES,
         doc="Whether it is an error if events are no longer kept, or if their channel was dropped before they were "
-        "read; for writing, if another batch was published under the same number. Otherwise a reader continues "
-        "after the lost events, and a writer takes its batch as published.",
+        "read; for writing to a channel, and for a stream into a folder, if another batch was written under the same "
+        "number. Otherwise a reader continues after the lost events, and a writer takes its batch as written.",
     )
     subscriber: str | None = option(
         values.text,
@@ -531,9 +527,9 @@ class Options:
     pointer_size: str | None = option(
         values.one_of("4", "8"), None, *ENCODES, doc="The size of pointers in bytes, instead of the machine's."
     )
-    max_records_per_file: int | None = option(values.positive, None, Scope.WRITE, doc="The most records in one file.")
+    max_records_per_file: int | None = option(values.positive, None, *WRITES, doc="The most records in one file.")
     partition_columns: tuple[str, ...] = option(
-        values.names, (), Scope.WRITE, doc="Columns that become `k=v` folders instead of fields."
+        values.names, (), *WRITES, doc="Columns that become `k=v` folders instead of fields."
     )
     partition_overwrite_mode: Literal["static", "dynamic"] | None = option(
         values.one_of("static", "dynamic"),
@@ -545,28 +541,27 @@ class Options:
     index: Literal["sidecar", "ffs", "none"] = option(
         values.one_of("sidecar", "ffs", "none"),
         "sidecar",
-        Scope.WRITE,
+        *WRITES,
         doc="How readers find the places to split a large file: through a small file next to it, through FFS's "
         "index blocks, or not at all.",
     )
     compression: Literal["none", "uncompressed", "zstd", "lz4", "gzip", "bzip2"] | None = option(
         values.one_of("none", "uncompressed", "zstd", "lz4", "gzip", "bzip2"),
         None,
-        Scope.WRITE,
+        *WRITES,
         doc="The codec of written files; see [compression](../spark/compression.md). By default Spark does not "
         "compress, and `open_writer` goes by the suffix of its file. Readers need no option.",
     )
     checksums: bool = option(
         values.boolean,
         False,
-        Scope.WRITE,
+        *WRITES,
         doc="Whether the small file next to each file has checksums, which batch reads and `pbio verify` compare.",
     )
     write_format: str | Record | None = option(
         values.written_format,
         None,
-        Scope.WRITE,
-        Scope.TO,
+        *ENCODES,
         doc="The exact format to write in: that of a file, with its layout and ID, so programs that read that file "
         "can read the new one. Columns must be its fields; values that a field cannot hold are errors.",
     )

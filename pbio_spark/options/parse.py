@@ -37,8 +37,12 @@ HADOOP = "hadoopsecrets"
 OVERWRITE_FILTERS = "adapter.overwrite"
 """The option in which the adapter says, as JSON, which partitions an overwrite of a table replaces."""
 
+STREAM_BATCH = "adapter.stream"
+"""The option by which the adapter marks the write of a stream's batch."""
+
 TOLERATED = frozenset(
-    {HADOOP, OVERWRITE_FILTERS, "adapter.settled", "path", "paths", "checkpointlocation", "queryname", "outputmode"}
+    {HADOOP, OVERWRITE_FILTERS, STREAM_BATCH, "adapter.settled"}
+    | {"path", "paths", "checkpointlocation", "queryname", "outputmode"}
     | {"serialization.format", "location", "provider", "owner", "comment", "external", "collation"}
 )
 """Options that Spark itself or the adapter adds, in the second line when it creates a table."""
@@ -100,7 +104,7 @@ def parse_options(given: Mapping[str, str], *scopes: Scope) -> Options:
     _check_nulls(parsed)
     _check_store(parsed)
     if set(scopes) <= {*READS, *WRITES}:
-        _check_place(parsed, is_read=set(scopes) <= set(READS))
+        _check_place(parsed, scopes)
     _check_needed(parsed)
     if "c_header" in parsed:
         from pbio_spark.options.raw_files import with_raw_files
@@ -218,7 +222,7 @@ def _bad_value(name: str, value: str, what: str, error: Exception) -> PbioError:
     return PbioError("PBIO_BAD_OPTION", reason, hint=hint)
 
 
-def _check_place(parsed: Mapping[str, object], *, is_read: bool) -> None:
+def _check_place(parsed: Mapping[str, object], scopes: Collection[Scope]) -> None:
     """Refuse several ways of naming channels, and options of channels mixed with those of files."""
     ways = [name for name in ("channel", "channels", "channel_pattern") if parsed.get(name)]
     starts = [name for name in ("starting_offsets", "starting_timestamp") if name in parsed]
@@ -229,9 +233,11 @@ def _check_place(parsed: Mapping[str, object], *, is_read: bool) -> None:
                 f"options {' and '.join(map(option_name, given))} exclude each other",
                 hint="leave one of them out",
             )
+    is_read = set(scopes) <= set(READS)
+    of_sink = {"fail_on_data_loss"} if Scope.WRITE_STREAM in scopes else set()
     is_channels = bool(ways or parsed.get("channel_column"))
     for name in parsed:
-        if name in (OF_FILES if is_channels else OF_CHANNELS):
+        if name in (OF_FILES if is_channels else OF_CHANNELS - of_sink):
             hint = "name the channels to read with channel, channels or channelPattern"
             if not is_read:
                 hint = "name the channel to publish to with channel, or for each row with channelColumn"

@@ -11,6 +11,7 @@ reader           reading files, channels or BP5 folders as a batch
 overwrite_guard  the files that a query reads, so that it cannot overwrite them
 stream           reading files, channels or BP5 folders as a stream
 writer           writing a folder
+stream_writer    writing a stream to a folder
 channel_writer   writing channels
 bp5              the data source "bp5", for ADIOS2's BP5 folders
 arrow            Spark's schemas -> Arrow's

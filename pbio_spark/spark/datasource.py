@@ -9,9 +9,8 @@ import json
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Scope
-from pbio_spark.options.parse import OVERWRITE_FILTERS, check_known, parse_options, paths_of
+from pbio_spark.options.parse import OVERWRITE_FILTERS, STREAM_BATCH, check_known, parse_options, paths_of
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.table import TableSource
 
@@ -20,6 +19,7 @@ if TYPE_CHECKING:
 
     from pbio_spark.options.options import Options
     from pbio_spark.spark.channel_writer import ChannelStreamWriter, ChannelWriter
+    from pbio_spark.spark.stream_writer import FolderStreamWriter, RelayedStreamWriter
     from pbio_spark.spark.writer import PbioWriter
     from pbio_spark.tables.base import Table
 
@@ -49,12 +49,17 @@ class PbioDataSource(TableSource):
     def check_options(self, scope: Scope) -> None:
         check_known(self.options, scope)
 
-    def writer(self, schema: StructType, overwrite: bool) -> PbioWriter | ChannelWriter:
+    def writer(self, schema: StructType, overwrite: bool) -> PbioWriter | ChannelWriter | RelayedStreamWriter:
         from pbio_spark.spark.adapter.filters import filters_to_predicate
         from pbio_spark.spark.arrow import spark_to_arrow
         from pbio_spark.spark.writer import PbioWriter
 
         (path,) = paths_of(self.options)
+        if STREAM_BATCH in self.options:
+            from pbio_spark.spark.stream_writer import RelayedStreamWriter
+
+            options = parse_options(self.options, Scope.WRITE_STREAM)
+            return RelayedStreamWriter(path, options, spark_to_arrow(schema), overwrite)
         options = parse_options(self.options, Scope.WRITE)
         if options.writes_channels:
             from pbio_spark.spark.channel_writer import ChannelWriter
@@ -64,22 +69,15 @@ class PbioDataSource(TableSource):
         replaced = None if filters is None else filters_to_predicate(json.loads(filters), columns)
         return PbioWriter(path, options, columns, overwrite, replaced)
 
-    def streamWriter(self, schema: StructType, overwrite: bool) -> ChannelStreamWriter:  # noqa: N802 - Spark's name
+    def streamWriter(self, schema: StructType, overwrite: bool) -> ChannelStreamWriter | FolderStreamWriter:  # noqa: N802
         from pbio_spark.spark.arrow import spark_to_arrow
 
         (path,) = paths_of(self.options)
         options = parse_options(self.options, Scope.WRITE_STREAM)
-        if not options.writes_channels:
-            from pbio_spark.tables.write.job import refuse_space
+        if options.writes_channels:
+            from pbio_spark.spark.channel_writer import ChannelStreamWriter
 
-            refuse_space(path)
-            raise PbioError(
-                "PBIO_USE_A_CHANNEL",
-                "cannot write a stream to a plain folder, where a retried batch would appear twice",
-                file=path,
-                hint="write to a channel space with the option channel or channelColumn: its log keeps each batch "
-                "once; `pbio space init` makes one",
-            )
-        from pbio_spark.spark.channel_writer import ChannelStreamWriter
+            return ChannelStreamWriter(path, options, spark_to_arrow(schema), overwrite)
+        from pbio_spark.spark.stream_writer import FolderStreamWriter
 
-        return ChannelStreamWriter(path, options, spark_to_arrow(schema), overwrite)
+        return FolderStreamWriter(path, options, spark_to_arrow(schema), overwrite)

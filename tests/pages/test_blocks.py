@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from pbio_spark import read_arrow
+from pbio_spark.spark.compat import VERSION
 from tests.pages.test_docs import DOCS, PROSE
 from tests.test_layers import ROOT
 
@@ -68,11 +69,18 @@ def test_the_command_for_the_jar_is_the_example_of_its_help() -> None:
     assert code("spark/pushdown.md", "sh") in code("reference/cli.md", "sh")
 
 
-def test_streams(spark, tmp_path) -> None:
-    spark.sql("SELECT 1L n, 'kPa' unit").write.format("pbio").mode("append").save(str(tmp_path))
-    exec(code("spark/streams.md", "python").replace("/data/logs", str(tmp_path)), {"spark": spark})
-    assert [tuple(row) for row in spark.table("readings").collect()] == [(1, "kPa")]
-    spark.catalog.dropTempView("readings")
+def test_streams(on, tmp_path, capsys) -> None:
+    for folder, n in (("logs", "1L"), ("senders", "2L"), ("senders/.late", "'three'")):
+        on.sql(f"SELECT {n} n, 'kPa' unit").write.format("pbio").mode("append").save(str(tmp_path / folder))
+    next((tmp_path / "senders/.late").glob("*.ffs")).rename(tmp_path / "senders/late.ffs")
+    page = code("spark/streams.md", "python").replace("/data/", f"{tmp_path}/")
+    exec(page, names := {"spark": on})
+    assert [tuple(row) for row in on.table("readings").collect()] == [(1, "kPa")]
+    on.catalog.dropTempView("readings")
+    assert read_arrow(tmp_path / "copy" / "unit=kPa").to_pylist() == [{"n": 1}]
+    assert names["copy"].lastProgress.sink.description == f"pbio[{tmp_path}/copy]"
+    assert names["replayed"].collect() == [("three", "kPa")]
+    assert f"# {capsys.readouterr().out}" in page or VERSION < (4, 2)
 
 
 def test_troubleshooting(spark, tmp_path) -> None:

@@ -9,7 +9,7 @@ from pyspark.sql.functions import col, struct
 
 import pbio_spark as pb
 from pbio_spark.spark.compat import VERSION
-from tests.adapter import plan_of
+from tests.adapter import adapter, plan_of
 from tests.bp5.made import make
 from tests.pushdown.test_scan import save
 
@@ -83,11 +83,31 @@ def test_a_stream_is_exactly_once_when_a_batch_is_repeated(spark, tmp_path, sour
     assert [event.values["n"] for event in space.channel("made").subscribe(start="earliest").events()] == [0, 1, 2]
 
 
-def test_a_limit_shows_the_lag_or_is_refused(spark, tmp_path):
+@pytest.mark.parametrize("is_on", [True, False])
+def test_a_stream_into_a_folder_is_exactly_once_when_a_batch_is_repeated(spark, tmp_path, is_on):
+    (folder := tmp_path / "in").mkdir()
+    with adapter(spark, is_on):
+        stream = spark.readStream.format("pbio").schema("n LONG").load(str(folder)).selectExpr("n", "n % 2 k")
+        writer = stream.writeStream.format("pbio").option("checkpointLocation", str(tmp_path / "state"))
+        writer = writer.partitionBy("k") if is_on else writer.option("partitionColumns", "k")
+        for n in (0, 2):
+            save(folder / f"{n}.ffs", {"n": "long"}, [(n,), (n + 1,)])
+            query = writer.start(str(tmp_path / "out"))
+            while not any(batch.batchId == n // 2 and batch.numInputRows for batch in query.recentProgress):
+                query.processAllAvailable()
+            query.stop()
+            for path in (tmp_path / "state" / "commits").iterdir():
+                path.unlink()
+    assert sorted(pb.read_arrow(tmp_path / "out" / "k=1")["n"].to_pylist()) == [1, 3]
+    assert sorted(pb.read_arrow(tmp_path / "out")["n"].to_pylist()) == [0, 1, 2, 3]
+    assert (query.lastProgress.sources[0].description == f"pbio[{folder}]") == is_on
+
+
+def test_a_limit_shows_the_lag_or_is_refused(on, tmp_path):
     space = pb.ChannelSpace.create(str(tmp_path / "space"))
     space.create_channel("c", pb.parse_record({"r": {"n": "long"}})).submit([{"n": 0}, {"n": 1}])
     options = {"channel": "c", "startingOffsets": "earliest", "maxRecordsPerTrigger": 1}
-    stream = spark.readStream.format("pbio").schema("n LONG").load(space.root, **options)
+    stream = on.readStream.format("pbio").schema("n LONG").load(space.root, **options)
     writer = stream.writeStream.format("noop").trigger(availableNow=True)
     query = writer.start(checkpointLocation=str(tmp_path / "state"))
     if VERSION < (4, 2):
@@ -96,4 +116,7 @@ def test_a_limit_shows_the_lag_or_is_refused(spark, tmp_path):
         return
     query.awaitTermination()
     first, last = (json.loads(batch.json)["sources"][0] for batch in query.recentProgress)
+    assert first["latestOffset"].pop("unread")["records"] == 1
     assert first["endOffset"] != first["latestOffset"] == last["endOffset"] == last["latestOffset"]
+    assert [batch["metrics"]["recordsBehindLatest"] for batch in (first, last)] == ["1", "0"]
+    assert last["description"] == f"pbio[{space.root}, channel=c]"

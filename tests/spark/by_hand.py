@@ -14,6 +14,7 @@ from pyspark.sql.pandas.types import from_arrow_schema
 
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.spark.channel_writer import ChannelStreamWriter, ChannelWriter, TaskEvents
+from pbio_spark.spark.stream_writer import FolderStreamWriter
 from pbio_spark.spark.writer import PbioWriter
 from tests.spark.local import source
 
@@ -56,7 +57,7 @@ def run_task(made: Writer, partition: int, *batches: pa.RecordBatch) -> TaskEven
 
 
 def task(made: Writer, partition: int, batches: Iterable[pa.RecordBatch], conf: Mapping[str, str]) -> Any:
-    query = QUERY if isinstance(made, ChannelStreamWriter) else None
+    query = conf.get("query", QUERY) if isinstance(made, ChannelStreamWriter | FolderStreamWriter) else None
     TaskContext._taskContext = Context(partition, query, conf)  # type: ignore[assignment]
     try:
         message = pickle.loads(pickle.dumps(made)).write(iter(batches))
@@ -79,6 +80,22 @@ def write_stream(where: Where, batch_id: int, *partitions: pa.RecordBatch, **opt
     made = stream_writer(where, schema, **options)
     messages = [run_task(made, number, rows) for number, rows in enumerate(partitions)]
     stream_writer(where, schema, **options).commit(messages, batch_id)
+
+
+def stage(folder: Path | str, batch_id: int, *partitions: pa.RecordBatch, query: str = QUERY, **options: Any) -> Any:
+    """Run the tasks of a micro-batch into a folder; returns the function that commits it, as Spark does."""
+    made = stream_writer(folder, partitions[0].schema, **options)
+    conf = {"streaming.sql.batchId": str(batch_id), "query": query}
+    messages = [task(made, number, [rows], conf) for number, rows in enumerate(partitions)]
+
+    def commit() -> None:
+        try:
+            stream_writer(folder, partitions[0].schema, **options).commit(messages, batch_id)
+        except Exception:
+            made.abort(messages, batch_id)
+            raise
+
+    return commit
 
 
 def save(

@@ -64,6 +64,10 @@ REFUSALS = {
         "Spark 4.0 would drop the table before it is known whether the query reads it",
         "to change its format, save the rows as another table; or drop the table first",
     ),
+    "OutputMode": (
+        "a stream can only append rows to a folder: files do not change",
+        'use outputMode("append"), with withWatermark for an aggregation, or overwrite the folder in foreachBatch',
+    ),
     "FileMetadata": (
         "_metadata and input_file_name() describe only the record files of a batch query",
         "in streams, channels and BP5, name a column for the origin of each row with the option metadataColumn",

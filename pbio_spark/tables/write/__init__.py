@@ -1,6 +1,8 @@
 """Batches -> a folder of files.
 
 job           tasks -> one commit: complete files or none
+staging       the files that tasks wrote, and their move into the folder
+sink          the batches of a stream, each once
 write_format  the format to write: made from the columns, or an existing one
 folders       columns -> `k=v` folders
 file          one file

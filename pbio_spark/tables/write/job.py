@@ -24,7 +24,7 @@ from pbio_spark.options.options import Options
 from pbio_spark.pushdown.predicates import TRUE, Predicate
 from pbio_spark.reading.ranges import RangeMaker, limited, ranges_kernel
 from pbio_spark.storage.errors import into_what_is_there, translated
-from pbio_spark.storage.files import make_folder, move_file, opened, remove_folder
+from pbio_spark.storage.files import make_folder, opened, remove_folder
 from pbio_spark.storage.listing import find_entry, space_above
 from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.tables.write.file import OutputFile, WrittenFile
@@ -36,6 +36,7 @@ from pbio_spark.tables.write.overwrite import (
     refuse_row_condition,
     replaced_files,
 )
+from pbio_spark.tables.write.staging import StagedFile, place_files
 from pbio_spark.tables.write.write_format import (
     files_there,
     format_to_write,
@@ -45,7 +46,7 @@ from pbio_spark.tables.write.write_format import (
     several_there,
 )
 from pbio_spark.wire.hints.ranges import Ranges
-from pbio_spark.wire.hints.sidecar import FileIndex, write_sidecar
+from pbio_spark.wire.hints.sidecar import FileIndex
 from pbio_spark.wire.writer import codec_to_write
 
 if TYPE_CHECKING:
@@ -66,25 +67,19 @@ class TaskOutput:
     """The result of one task.
 
     Attributes:
-        files: with their paths below the staging folder, which are also their places in the target.
         overwrites: `partitionOverwriteMode` of the session, which only tasks get.
         read: what the query itself reads in the folder, as `real_path`.
     """
 
-    files: tuple[WrittenFile, ...]
+    files: tuple[StagedFile, ...]
     overwrites: str | None = None
     read: tuple[str, ...] = ()
 
 
-def refuse_space(path: str) -> None:
-    """Raise PBIO_CHANNEL_SPACE if files would be written to or inside a channel space."""
-    fs, root = locate(path)
-    _refuse_spaces(fs, root)
-
-
-def _refuse_spaces(fs: AbstractFileSystem, *folders: str) -> None:
+def refuse_spaces(fs: AbstractFileSystem, root: str, files: Iterable[StagedFile] = ()) -> None:
+    """Raise PBIO_CHANNEL_SPACE if a folder, or the place of a file below it, is inside a channel space."""
     fs.invalidate_cache()
-    space = space_above(fs, *folders)
+    space = space_above(fs, root, *dict.fromkeys(f"{root}/{file.path}".rpartition("/")[0] for file in files))
     if space is not None:
         raise PbioError(
             "PBIO_CHANNEL_SPACE",
@@ -95,16 +90,32 @@ def _refuse_spaces(fs: AbstractFileSystem, *folders: str) -> None:
         )
 
 
+def warn_of_masks(path: str) -> None:
+    log.warning(
+        "%s: some rows have nulls, so their files mark them in hidden fields, and readers in C see zeros; "
+        "choose with the option nulls: mask, pointer (which C sees) or refuse",
+        path,
+    )
+
+
 class WriteJob:
     """Writes record batches of one schema to a folder. Created on the driver; a copy writes in each task."""
 
     def __init__(
-        self, path: str, options: Options, schema: pa.Schema, overwrite: bool, replaced: Predicate | None = None
+        self,
+        path: str,
+        options: Options,
+        schema: pa.Schema,
+        overwrite: bool,
+        replaced: Predicate | None = None,
+        *,
+        is_checked: bool = False,
     ) -> None:
         """
         Args:
             replaced: on partition columns, selects the folders that an overwrite replaces, unless the option
                 `partitionOverwriteMode` is dynamic. With None, the session's setting counts too.
+            is_checked: whether such records are known to fit the folder, which is not looked at then.
 
         Raises:
             PbioError: PBIO_CHANNEL_SPACE; what `format_to_write`, `name_there` and both of `refuse_other_types` raise;
@@ -121,31 +132,10 @@ class WriteJob:
         self.folders = FolderColumns.of(schema, options.partition_columns)
         self.replaced = replaced
         refuse_row_condition(replaced or TRUE, self.folders)
-        refuse_space(path)
-        fs, root = locate(path)
-        place = find_entry(fs, root)
-        there: Sequence[Format] = ()
-        self._is_new = place is None
-        if place is None and is_local(fs) and os.path.islink(root):
-            raise PbioError(
-                "PBIO_PATH_NOT_FOUND",
-                "the path is a broken link",
-                file=path,
-                hint="remove the link, or make the folder that it leads to",
-            )
-        if place is not None and place.kind != "folder":
-            reason = "the path is a file, but must be a folder"
-            raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=path, hint="choose another path, or remove the file")
-        if overwrite and options.partition_overwrite_mode != "dynamic" and replaced in (None, TRUE):
-            replaced_files(fs, root)
-        else:
-            refuse_other_columns(fs, root, self.folders.names)
-            files = files_there(path)
-            if not overwrite:
-                self.folders.refuse_other_types(files, path)
-            there = formats_of(files, options) if options.write_format is None else ()
-            if not options.format_name and (own := name_there(path, there)):
-                options = replace(options, format_name=(own,))
+        self._is_new = False
+        there = () if is_checked else self._check_folder()
+        if not options.format_name and (own := name_there(path, there)):
+            options = replace(options, format_name=(own,))
         self.format = format_to_write(options, self.folders.rest, path)
         if not overwrite and not self.format.history:
             refuse_other_types(path, self.format, there)
@@ -155,6 +145,29 @@ class WriteJob:
         self.ranges = ranges_kernel() if options.index == "sidecar" else None
         self.id = uuid.uuid4().hex
         self.staging = f"_staging-{self.id}"
+        self.prefix = "part"
+
+    def _check_folder(self) -> Sequence[Format]:
+        """Refuse a folder that cannot take the files; returns the formats that theirs must go with."""
+        path, options = self.path, self.options
+        fs, root = locate(path)
+        refuse_spaces(fs, root)
+        place = find_entry(fs, root)
+        self._is_new = place is None
+        if place is None and is_local(fs) and os.path.islink(root):
+            hint = "remove the link, or make the folder that it leads to"
+            raise PbioError("PBIO_PATH_NOT_FOUND", "the path is a broken link", file=path, hint=hint)
+        if place is not None and place.kind != "folder":
+            reason = "the path is a file, but must be a folder"
+            raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=path, hint="choose another path, or remove the file")
+        if self.overwrite and options.partition_overwrite_mode != "dynamic" and self.replaced in (None, TRUE):
+            replaced_files(fs, root)
+            return ()
+        refuse_other_columns(fs, root, self.folders.names)
+        files = files_there(path)
+        if not self.overwrite:
+            self.folders.refuse_other_types(files, path)
+        return formats_of(files, options) if options.write_format is None else ()
 
     def _encoder(self, form: Format) -> Encoder:
         return format_to_encoder(
@@ -171,7 +184,7 @@ class WriteJob:
             return None
         return self._encoder(format_to_write(self._for_masks, self.folders.rest, self.path))
 
-    def write(self, batches: Iterable[pa.RecordBatch], partition: int, attempt: int) -> tuple[WrittenFile, ...]:
+    def write(self, batches: Iterable[pa.RecordBatch], partition: int, attempt: int) -> tuple[StagedFile, ...]:
         """Write the rows of one attempt of a task to the staging folder."""
         task = _Task(self, partition, attempt)
         try:
@@ -189,43 +202,19 @@ class WriteJob:
         fs, root = locate(self.path)
         with translated(root, fs):
             self._commit(fs, root, outputs)
-        if any(file.format != self.format for output in outputs for file in output.files):
-            log.warning(
-                "%s: some rows have nulls, so their files mark them in hidden fields, and readers in C see zeros; "
-                "choose with the option nulls: mask, pointer (which C sees) or refuse",
-                self.path,
-            )
+        if any(file.is_masked for output in outputs for file in output.files):
+            warn_of_masks(self.path)
 
     def _commit(self, fs: AbstractFileSystem, root: str, outputs: Sequence[TaskOutput]) -> None:
         written = [file for output in outputs for file in output.files]
-        _refuse_spaces(fs, root, *dict.fromkeys(f"{root}/{file.path}".rpartition("/")[0] for file in written))
+        refuse_spaces(fs, root, written)
         replaced = self._replaced(fs, root, outputs) if self.overwrite else []
         make_folder(fs, root)
         if not written:
-            written = [self._empty(fs, root)]
+            written = [self.write_empty()]
         with suppress(FileNotFoundError):
             fs.rm_file(f"{root}/_SUCCESS")
-        for file in written:
-            target = f"{root}/{file.path}"
-            make_folder(fs, target.rpartition("/")[0])
-            move_file(fs, f"{root}/{self.staging}/{file.path}", target)
-            if (file.points or file.sums or file.size >= OUTLINED) and self.options.index == "sidecar":
-                placed = find_entry(fs, target)
-                counts = (file.records, *(0 for _ in self.format.history))
-                modified = placed.version.modified if placed is not None else 0
-                file_index = FileIndex(
-                    file.size,
-                    modified,
-                    (file.format, *self.format.history),
-                    counts,
-                    file.points,
-                    True,
-                    sums=file.sums,
-                    ranges=self._ranges(file),
-                    frames=file.frames,
-                )
-                with opened(full_path(fs, target), file.frames) as source:
-                    write_sidecar(fs, target, file_index.with_samples(source))
+        place_files(fs, f"{root}/{self.staging}", root, written)
         kept = {f"{root}/{file.path}" for file in written}
         for path in replaced:
             if path not in kept:
@@ -279,13 +268,28 @@ class WriteJob:
             return None
         return matching_folders(self.path, self.replaced, self.folders)
 
-    def _empty(self, fs: AbstractFileSystem, root: str) -> WrittenFile:
-        """A file without records, so that a folder without rows has a schema.
+    def write_empty(self) -> StagedFile:
+        """Stage a file without records, so that a folder without rows has a schema.
 
         It is in the folder of rows with null partition columns, since all files must be partitioned alike.
         """
-        path = f"{self.folders.of_nulls()}part-00000-{self.id[:8]}{self.suffix}"
-        return self.output(fs, f"{root}/{self.staging}", path, self.format).close()
+        fs, root = locate(self.path)
+        path = f"{self.folders.of_nulls()}{self.prefix}-00000-{self.id[:8]}{self.suffix}"
+        return self.finish(self.output(fs, f"{root}/{self.staging}", path, self.format))
+
+    def finish(self, output: OutputFile) -> StagedFile:
+        """Close a file of this job."""
+        file = output.close()
+        staged = StagedFile(file.path, file.records, file.format != self.format)
+        if self.options.index != "sidecar" or not (file.points or file.sums or file.size >= OUTLINED):
+            return staged
+        formats, counts = (file.format, *self.format.history), (file.records, *(0 for _ in self.format.history))
+        index = FileIndex(
+            file.size, 0, formats, counts, file.points, True, (), file.sums, self._ranges(file), file.frames
+        )
+        fs, root = locate(self.path)
+        with opened(full_path(fs, f"{root}/{self.staging}/{file.path}"), file.frames) as source:
+            return replace(staged, index=index.with_samples(source))
 
     def _ranges(self, file: WrittenFile) -> tuple[Ranges, ...]:
         """The ranges for the file index of a file, empty for formats without records."""
@@ -309,13 +313,13 @@ class _Task:
         self._job = job
         self._encoder = job.encoder
         self._partition = partition
-        self._name = f"part-{partition:05}-{job.id[:8]}-{attempt}"
+        self._name = f"{job.prefix}-{partition:05}-{job.id[:8]}-{attempt}"
         self._rows = 0
         self._room = RecordBuffer()
         self._fs, root = locate(job.path)
         self._staging = f"{root}/{job.staging}"
         self._open: dict[str, OutputFile] = {}
-        self._done: list[WrittenFile] = []
+        self._done: list[StagedFile] = []
         self._made = 0
 
     def add(self, batch: pa.RecordBatch) -> None:
@@ -338,7 +342,7 @@ class _Task:
                 file.add(self._room.encoded())
                 start += part.num_rows
                 if file.records == most:
-                    self._done.append(self._open.pop(folder).close())
+                    self._done.append(self._job.finish(self._open.pop(folder)))
 
     def _encode(self, rows: pa.RecordBatch) -> None:
         """Fill the buffer. From the first batch with a null on, rows go to new files, in the format with masks."""
@@ -352,7 +356,7 @@ class _Task:
                 raise
             self._encoder = masked
             while self._open:
-                self._done.append(self._open.popitem()[1].close())
+                self._done.append(self._job.finish(self._open.popitem()[1]))
             self._encode(rows)
 
     def _file(self, folder: str) -> OutputFile:
@@ -360,15 +364,15 @@ class _Task:
         file = self._open.pop(folder, None)
         if file is None:
             if len(self._open) == OPEN_FILES:
-                self._done.append(self._open.pop(next(iter(self._open))).close())
+                self._done.append(self._job.finish(self._open.pop(next(iter(self._open)))))
             path = f"{folder}{self._name}-{self._made:04}{self._job.suffix}"
             file = self._job.output(self._fs, self._staging, path, self._encoder.plan.format)
             self._made += 1
         self._open[folder] = file
         return file
 
-    def close(self) -> tuple[WrittenFile, ...]:
-        return (*self._done, *(file.close() for file in self._open.values()))
+    def close(self) -> tuple[StagedFile, ...]:
+        return (*self._done, *map(self._job.finish, self._open.values()))
 
     def discard(self) -> None:
         for file in self._open.values():

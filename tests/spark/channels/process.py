@@ -30,7 +30,7 @@ def write(root: str, producer: str, source: str, checkpoint: str) -> None:
 
     The events have no sequence numbers: what keeps a batch from being there twice is that its commit names it.
     """
-    rows = _session().readStream.schema("n bigint").option("maxFilesPerTrigger", 1).json(source)
+    rows = small_session().readStream.schema("n bigint").option("maxFilesPerTrigger", 1).json(source)
     writer = rows.writeStream.format("pbio").option("channel", "events").option("producer", producer)
     query = writer.option("checkpointLocation", checkpoint).trigger(availableNow=True).start(root)
     query.awaitTermination()
@@ -49,14 +49,14 @@ def read(root: str, kept: str, checkpoint: str) -> None:
         hidden.write_text(lines)
         hidden.rename(path)
 
-    stream = _session().readStream.format("pbio").option("channel", "events").option("startingOffsets", "earliest")
+    stream = small_session().readStream.format("pbio").option("channel", "events").option("startingOffsets", "earliest")
     limit = {"maxRecordsPerTrigger": 100} if VERSION >= (4, 2) else {}
     rows = stream.load(root, metadataColumn="at", **limit)
     query = rows.writeStream.foreachBatch(keep).option("checkpointLocation", checkpoint).start()
     query.awaitTermination()
 
 
-def _session() -> SparkSession:
+def small_session() -> SparkSession:
     session = (
         SparkSession.builder.master("local[1]")
         .config("spark.ui.enabled", "false")

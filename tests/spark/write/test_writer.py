@@ -347,15 +347,6 @@ def check_that_a_space_is_kept(root: str) -> None:
     PbioWriter(root, Options(), SCHEMA, overwrite=False)
 
 
-def test_streams_are_sent_to_channels(spark: SparkSession, tmp_path: Path) -> None:
-    stream = spark.readStream.format("rate").load()
-    query = (
-        stream.writeStream.format("pbio").option("checkpointLocation", str(tmp_path / "c")).start(str(tmp_path / "o"))
-    )
-    with pytest.raises(PySparkException, match="PBIO_USE_A_CHANNEL"):
-        query.awaitTermination(60)
-
-
 def test_other_file_systems() -> None:
     writer = PbioWriter("memory://written", Options(), pa.schema([("n", pa.int32())]), overwrite=False)
     writer.commit([])

@@ -6,6 +6,8 @@ final class Caller {
 
     static boolean isWriter() { return direct().endsWith(".DataFrameWriter"); }
 
+    static boolean isStreamWriter() { return isWithin("DataStreamWriter", "startInternal"); }
+
     static boolean replacesTable() { return isWithin("ReplaceTableAsSelectExec", "run"); }
 
     static boolean savesAsTable() { return isWithin("DataFrameWriter", "saveAsTable"); }

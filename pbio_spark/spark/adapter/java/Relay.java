@@ -8,9 +8,12 @@ import org.apache.spark.sql.SaveMode;
 import org.apache.spark.sql.connector.catalog.Table;
 import org.apache.spark.sql.connector.catalog.TableProvider;
 import org.apache.spark.sql.connector.expressions.Transform;
+import org.apache.spark.sql.execution.streaming.Sink;
 import org.apache.spark.sql.sources.BaseRelation;
 import org.apache.spark.sql.sources.CreatableRelationProvider;
 import org.apache.spark.sql.sources.DataSourceRegister;
+import org.apache.spark.sql.sources.StreamSinkProvider;
+import org.apache.spark.sql.streaming.OutputMode;
 import org.apache.spark.sql.types.StructType;
 import org.apache.spark.sql.util.CaseInsensitiveStringMap;
 import scala.jdk.javaapi.CollectionConverters;
@@ -20,7 +23,8 @@ import scala.jdk.javaapi.CollectionConverters;
  *
  * The adapter knows nothing of PBIO. Janino compiles it, so it has neither lambdas nor generics.
  */
-public abstract class Relay implements TableProvider, DataSourceRegister, CreatableRelationProvider {
+public abstract class Relay implements TableProvider, DataSourceRegister, CreatableRelationProvider,
+        StreamSinkProvider {
     public static class Pbio extends Relay {
         public String shortName() { return "pbio"; }
     }
@@ -63,6 +67,8 @@ public abstract class Relay implements TableProvider, DataSourceRegister, Creata
         }
         RelayTable table = new RelayTable(shortName(), schema, partitioning, properties);
         if (Caller.isWriter()) table.prepareForSave(properties.containsKey(Save.MODE_IS_SETTLED));
+        table.isV1Sink = Caller.isStreamWriter() && FolderSink.takes(properties);
+        table.description = NamedStream.describe(shortName(), properties);
         if (inferredWith != null) table.sources.put(inferredWith, inferring);
         return table;
     }
@@ -72,5 +78,12 @@ public abstract class Relay implements TableProvider, DataSourceRegister, Creata
     public BaseRelation createRelation(
             SQLContext context, SaveMode mode, scala.collection.immutable.Map options, Dataset rows) {
         return Save.run(shortName(), mode, CollectionConverters.asJava((scala.collection.Map) options), rows);
+    }
+
+    public Sink createSink(
+            SQLContext context, scala.collection.immutable.Map options, scala.collection.immutable.Seq partitioning,
+            OutputMode mode) {
+        String[] columns = (String[]) Plans.toList(partitioning).toArray(new String[0]);
+        return new FolderSink(shortName(), CollectionConverters.asJava((scala.collection.Map) options), columns, mode);
     }
 }

@@ -38,11 +38,18 @@ class RelayTable implements SupportsRead, SupportsWrite, SupportsMetadataColumns
     /** Whether it serves `save`, or a statement that replaces a table. */
     boolean isSaved;
 
+    /** Whether Spark is to ask the provider for a `FolderSink`. */
+    boolean isV1Sink;
+
+    /** For the progress of a stream that writes to it. */
+    String description;
+
     RelayTable(String name, StructType schema, Transform[] declared, Map properties) {
         this.name = name;
         this.schema = schema;
         if (declared.length > 0) partitioning = declared;
         options = optionsOf(properties);
+        description = NamedStream.describe(name, options);
     }
 
     /** Of the properties of a table, only its path and its OPTIONS are for the source. */
@@ -78,6 +85,8 @@ class RelayTable implements SupportsRead, SupportsWrite, SupportsMetadataColumns
 
     public String name() { return name; }
 
+    public String toString() { return description; }
+
     public StructType schema() { return schema; }
 
     public MetadataColumn[] metadataColumns() { return new MetadataColumn[] {new FileMetadata()}; }
@@ -87,6 +96,7 @@ class RelayTable implements SupportsRead, SupportsWrite, SupportsMetadataColumns
         capabilities.add(TableCapability.OVERWRITE_BY_FILTER);
         capabilities.add(TableCapability.OVERWRITE_DYNAMIC);
         if (isV1Write) capabilities.remove(TableCapability.BATCH_WRITE);
+        if (isV1Sink) capabilities.remove(TableCapability.STREAMING_WRITE);
         return capabilities;
     }
 

@@ -77,9 +77,6 @@ def test_a_plain_folder_has_no_channels(tmp_path: Path, space: ChannelSpace) -> 
     folder = tmp_path / "plain"
     with refusal("PBIO_NO_SPACE"):
         writer(folder, rows(0).schema, channel="stocks")
-    with refusal("PBIO_USE_A_CHANNEL") as caught:
-        stream_writer(folder, rows(0).schema)
-    assert "channel" in str(caught.value)
     with refusal("PBIO_CHANNEL_SPACE"):
         stream_writer(space, rows(0).schema)
     assert not folder.exists()

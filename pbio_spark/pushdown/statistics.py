@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from bisect import bisect_left
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import reduce
 from typing import Any, TypeAlias
@@ -33,7 +34,44 @@ class Statistics:
     has_nan: Bools | bool = False
 
 
-def may_hold(predicate: Predicate, statistics_of: Callable[[Path], Statistics | None], blocks: int) -> Bools:
+@dataclass(frozen=True, slots=True)
+class TextStatistics:
+    """The least and the most of the first `width` bytes of the strings in each block; the least is greater if none."""
+
+    least: Sequence[bytes]
+    most: Sequence[bytes]
+    width: int
+
+    def may_hold(self, condition: Condition) -> Bools:
+        """
+        >>> TextStatistics([b"a", b"ca"], [b"b", b"cb"], 2).may_hold(Condition((), ">", ("cb",))).tolist()
+        [False, True]
+        """
+        op, width = condition.op, self.width
+        values = sorted(value.encode() if isinstance(value, str) else value for value in condition.values)
+
+        def holds(least: bytes, most: bytes) -> bool:
+            is_cut, value = len(most) == width, values[0]
+            match op:
+                case "in":
+                    at = bisect_left(values, least)
+                    return at < len(values) and values[at][:width] <= most
+                case "not in":
+                    return is_cut or least != most or least not in values
+                case "<" | "<=":
+                    return least < value or (op == "<=" and least == value)
+                case ">" | ">=":
+                    return most > value[:width] or (most == value[:width] and (is_cut or op == ">="))
+                case "starts with":
+                    return least[: len(value)] <= value and most >= value[:width]
+            return not (least.startswith(value) and most.startswith(value))
+
+        return np.array(list(map(holds, self.least, self.most)), np.bool_)
+
+
+def may_hold(
+    predicate: Predicate, statistics_of: Callable[[Path], Statistics | TextStatistics | None], blocks: int
+) -> Bools:
     """For each block, whether one of its rows may meet a bound predicate.
 
     >>> loads = Statistics(np.array([0.0, 2.0, 0.0]), np.array([1.0, 3.0, 1.0]), np.array([False, False, True]))
@@ -48,6 +86,8 @@ def may_hold(predicate: Predicate, statistics_of: Callable[[Path], Statistics | 
     known = statistics_of(predicate.path)
     if known is None or "null" in predicate.op:
         return np.ones(blocks, np.bool_)
+    if isinstance(known, TextStatistics):
+        return known.may_hold(predicate)
     least, most = (one.astype(np.float64) if one.dtype.kind == "f" else one for one in (known.least, known.most))
     op, numbers = predicate.op, [value for value in predicate.values if not math.isnan(value)]
     is_nan = len(numbers) < len(predicate.values)

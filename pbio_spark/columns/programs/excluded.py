@@ -31,8 +31,8 @@ from pbio_spark.formats.arrow.mapping import ColumnSpec, FieldRule, Mapped, map_
 from pbio_spark.formats.arrow.names import Names, Path, struct_to_counts, walk_path
 from pbio_spark.pushdown.predicates import FALSE, TRUE, Condition, Predicate, all_of, conditions, rewritten
 from pbio_spark.pushdown.pruning import assuming
-from pbio_spark.pushdown.statistics import Statistics, bound_to_predicate, may_hold
-from pbio_spark.wire.hints.ranges import Ranges
+from pbio_spark.pushdown.statistics import Statistics, TextStatistics, bound_to_predicate, may_hold
+from pbio_spark.wire.hints.ranges import TEXT, Ranges
 
 _EXACT = {4: 2**24, 8: 2**53}
 _WHOLE = (Kind.INTEGER, Kind.UNSIGNED)
@@ -98,7 +98,10 @@ class BlockFilter:
             known = ranges.of(path)
             return known and Statistics(*known, with_nan and ranges.has_nan(path))
 
-        def tested(condition: Condition) -> Statistics | None:
+        def tested(condition: Condition) -> Statistics | TextStatistics | None:
+            if condition.values and isinstance(condition.values[0], str | bytes):
+                texts = ranges.of_text(condition.path)
+                return texts and TextStatistics(*texts, TEXT)
             known = statistics(condition.path)
             if known is None or not isinstance(condition, ScaledCondition):
                 return known
@@ -109,7 +112,7 @@ class BlockFilter:
             out &= seen.fits(ranges)
         # One stored field may be tested as several columns.
         numbered = {condition: (str(number),) for number, condition in enumerate(conditions(self.predicate))}
-        known: dict[Path, Statistics | None] = {path: tested(condition) for condition, path in numbered.items()}
+        known: dict[Path, Statistics | TextStatistics | None] = {path: tested(test) for test, path in numbered.items()}
         predicate = rewritten(self.predicate, lambda condition: replace(condition, path=numbered[condition]))
         return out | ~may_hold(predicate, known.get, ranges.blocks)
 
@@ -156,7 +159,8 @@ def stored_predicate(predicate: Predicate, form: Format, route: RecordRoute, spe
             if value is not None and (is_masked or (route.transforms and len(nodes) > 1)):
                 return TRUE  # the structure around it may be null
             return assuming(condition, {condition.path: pa.scalar(value, last.arrow if value is not None else None)})
-        if last is None or not _is_as_stored(last, spec):
+        is_text = last is not None and _is_stored_text(last, spec) and "null" not in condition.op
+        if last is None or not (is_text or _is_as_stored(last, spec)):
             return TRUE
         if "null" in condition.op:
             return FALSE if condition.op == "is null" and not (is_masked or route.transforms) else TRUE
@@ -192,6 +196,12 @@ def _is_as_stored(node: Mapped, spec: ColumnSpec) -> bool:
     if isinstance(conversion, str) or conversion.store in ("bool", "binary"):
         return False
     return conversion.scale == getattr(node.arrow, "scale", 0)
+
+
+def _is_stored_text(node: Mapped, spec: ColumnSpec) -> bool:
+    """Whether a column has the bytes of a string."""
+    is_text = pa.types.is_string(node.arrow) and spec.presentation.encoding != "ISO-8859-1"
+    return node.rule is FieldRule.STRING and (is_text or pa.types.is_binary(node.arrow))
 
 
 def _reads(program: TypedProgram, name: str) -> Iterator[tuple[Path, Basic]]:

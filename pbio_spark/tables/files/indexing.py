@@ -83,13 +83,15 @@ def index_files(
         all_formats: whether every format of a file matters; otherwise, a file that needs no splitting is not walked.
         unread: files whose rows are not wanted. Their formats still count, so that a predicate changes neither columns
             nor routes; but a sidecar is taken without opening the file, and errors are tolerated. Without `all_formats`
-            they are not looked at.
+            they are looked at only if the other files have transforms, by which an older version may give a column its
+            meaning.
 
     Raises PBIO_NOT_FFS and the other errors of a file as far as it is read, unless `mode` or `ignoreCorruptFiles`
     tolerates them; PBIO_PATH_NOT_FOUND unless `ignoreMissingFiles` does.
     """
     store = store_of(options)
     files = [replace(file, frames=None) if file.frames else file for file in files]
+    by_path: dict[str, FileIndex] = {}
     walked: set[str] = set()
     budget = options.scan_limit
     for file in sorted(files, key=lambda file: file.size):
@@ -100,8 +102,6 @@ def index_files(
                 walked.add(file.path)
 
     def file_index(file: ListedFile) -> FileIndex:
-        if file.path in unread and not all_formats and file.raw is None:
-            return FileIndex(file.size, file.modified, (), (), (), False)
         try:
             indexed, error = _file_index(file, file.path in walked, options, store, is_read=file.path not in unread)
         except FileNotFoundError:
@@ -126,8 +126,15 @@ def index_files(
         log.warning("%s", error)
         return indexed
 
-    is_remote = any("://" in file.path for file in files)
-    file_indexes = at_once(file_index, files, REQUESTS if is_remote else min(THREADS, os.cpu_count() or 1))
+    def index(wanted: Iterable[ListedFile]) -> None:
+        left = [file for file in wanted if file.path not in by_path]
+        most = REQUESTS if any("://" in file.path for file in left) else min(THREADS, os.cpu_count() or 1)
+        by_path.update(zip((file.path for file in left), at_once(file_index, left, most), strict=True))
+
+    index(file for file in files if all_formats or file.raw is not None or file.path not in unread)
+    if unread and any(form.transforms for form in indexes_to_formats(by_path.values())):
+        index(files)
+    file_indexes = [by_path.get(file.path) or FileIndex(file.size, file.modified, (), (), (), False) for file in files]
     _refuse_truncated(files, file_indexes, options)
     return file_indexes
 
@@ -258,7 +265,7 @@ def index_file(
     points: list[SplitPoint] = list(points_of or ())
     error: PbioError | None = None
     chunker = Chunker(source, file.path, (), store, CHUNKS, resumption=Resumption(search=resync))
-    finder = RangeFinder()
+    finder = RangeFinder(with_texts=True)
     try:
         for chunk in chunker.chunks(0, file.size if stop is None else min(stop, file.size), 0):
             error = chunk.error or error

@@ -1,4 +1,4 @@
-"""`Ranges`: the least and the greatest value of number fields in each block of a file, so that readers can skip blocks.
+"""`Ranges`: the least and the greatest value of fields in each block of a file, so that readers can skip blocks.
 
 A block is the part of a file between two points of its index. Ranges are a hint, like the rest of a file index;
 docs/decisions/statistics.md says how they are checked.
@@ -20,6 +20,8 @@ EMPTY = (2**63 - 1, -(2**63))
 """Least and most of no values, as keys."""
 MOST_VALUES = 1 << 16
 """How many pairs of values the ranges of a file may have."""
+TEXT = 32
+"""How many of the first bytes of a string count."""
 _WORD = np.dtype("<i8")
 _SIGN = np.int64(-(2**63))
 
@@ -35,6 +37,9 @@ class Ranges:
         least, most: int64[fields, blocks] of keys (see `keys_to_values`). NaN does not count; a null counts as zero, as
             programs see it.
         nans: bool[fields, blocks]: whether there is a NaN; empty if that is not known.
+        text_paths: as `paths`, of strings.
+        first, last: uint8[strings, blocks, TEXT]: the least and the greatest of their first bytes, filled up with NULs.
+            A null counts as empty.
 
     All are bytes, little-endian, so that ranges can be compared and sent.
     """
@@ -45,6 +50,9 @@ class Ranges:
     least: bytes = b""
     most: bytes = b""
     nans: bytes = b""
+    text_paths: tuple[Path, ...] = ()
+    first: bytes = b""
+    last: bytes = b""
 
     @property
     def blocks(self) -> int:
@@ -67,6 +75,15 @@ class Ranges:
         least, most = (np.frombuffer(keys, _WORD)[row] for keys in (self.least, self.most))
         return keys_to_values(least, self.kinds[at]), keys_to_values(most, self.kinds[at])
 
+    def of_text(self, path: Path) -> tuple[list[bytes], list[bytes]] | None:
+        """The same of the first `TEXT` bytes of a string."""
+        if path not in self.text_paths:
+            return None
+        at = self.text_paths.index(path)
+        row = slice(at * self.blocks, (at + 1) * self.blocks)
+        first, last = (np.frombuffer(texts, f"S{TEXT}")[row].tolist() for texts in (self.first, self.last))
+        return first, last
+
     def has_nan(self, path: Path) -> npt.NDArray[np.bool_]:
         """In which blocks a known field may be NaN."""
         at = self.paths.index(path)
@@ -87,6 +104,12 @@ class Ranges:
                     yield f"the {name} {'.'.join(path)}", block
             for block in np.flatnonzero(other.has_nan(path) & ~self.has_nan(path)).tolist() if theirs else ():
                 yield f"the NaN in {'.'.join(path)}", block
+        for path in self.text_paths:
+            unknown = ([None] * self.blocks,) * 2
+            sides = zip(("least", "greatest"), self.of_text(path) or (), other.of_text(path) or unknown, strict=True)
+            for name, stated, actual in sides:
+                wrong = (block for block in range(self.blocks) if stated[block] != actual[block])
+                yield from ((f"the {name} {'.'.join(path)}", block) for block in wrong)
 
 
 def runs_of(blocks: npt.NDArray[np.bool_]) -> list[tuple[int, int]]:
@@ -120,8 +143,11 @@ def keys_to_values(keys: npt.NDArray[np.int64], kind: str) -> npt.NDArray[Any]:
 
 
 def ranges_to_json(ranges: Ranges) -> dict[str, Any]:
-    """Ranges as JSON values."""
+    """Ranges as JSON values. Those of strings are under a key of their own, which earlier releases pass over."""
+    first, last = b64encode(ranges.first).decode(), b64encode(ranges.last).decode()
+    texts = {"fields": list(map(list, ranges.text_paths)), "least": first, "most": last}
     return {
+        **({"strings": texts} if ranges.text_paths else {}),
         "counts": b64encode(ranges.counts).decode(),
         "fields": [[kind, *path] for kind, path in zip(ranges.kinds, ranges.paths, strict=True)],
         "least": b64encode(ranges.least).decode(),
@@ -137,6 +163,9 @@ def ranges_from_json(said: Any, blocks: int) -> Ranges | None:
         values = (b64decode(said[name], validate=True) for name in ("counts", "least", "most"))
         counts, least, most = values
         nans = b64decode(said.get("nans", ""), validate=True)
+        texts = said.get("strings", {"fields": (), "least": "", "most": ""})
+        text_paths = tuple(tuple(map(str, path)) for path in texts["fields"])
+        first, last = (b64decode(texts[name], validate=True) for name in ("least", "most"))
     except (ValueError, LookupError, TypeError):
         return None
     size = _WORD.itemsize * blocks
@@ -144,4 +173,7 @@ def ranges_from_json(said: Any, blocks: int) -> Ranges | None:
         return None
     if len(nans) not in (0, blocks * len(fields)) or not all(kind in ("i", "u", "f") and path for kind, path in fields):
         return None
-    return Ranges(counts, tuple(path for _, path in fields), "".join(kind for kind, _ in fields), least, most, nans)
+    if not len(first) == len(last) == TEXT * blocks * len(text_paths):
+        return None
+    paths, kinds = tuple(path for _, path in fields), "".join(kind for kind, _ in fields)
+    return Ranges(counts, paths, kinds, least, most, nans, text_paths, first, last)

@@ -76,6 +76,8 @@ UPGRADE_BLOCK = StoredFormat("block of an upgrade", 1, "PBIO_BAD_OPT_INFO")
 SIDECAR = StoredFormat("sidecar index", 3, "PBIO_BAD_INDEX")
 """Version 1 has no digest of itself and no samples of its file. Version 3 adds frames, and is only for compressed
 files."""
+SUMMARY = StoredFormat("summary of a folder", 1, "PBIO_BAD_INDEX")
+"""It is MessagePack. One of a later version is ignored."""
 SPACE = StoredFormat("channel space", 1, "PBIO_BAD_LOG")
 COMMIT = StoredFormat("commit", 5, "PBIO_BAD_LOG")
 """Version 1 lacks the digest of the previous commit; before version 3, derivations have no state. Only a commit

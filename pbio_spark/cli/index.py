@@ -21,7 +21,8 @@ def index(
     """Write a sidecar index beside each file, so that Spark can split a large file without walking it first, and
     leave out blocks in which no record passes a filter.
 
-    The sidecar index of `a.ffs` is the hidden file `.a.ffs.outline`. It is valid until the file changes.
+    The sidecar index of `a.ffs` is the hidden file `.a.ffs.outline`. It is valid until the file changes. A
+    folder also gets a summary of them, by which a query is planned without opening its files.
 
     \b
     Example:
@@ -29,14 +30,16 @@ def index(
     """
     from pbio_spark.options.options import Options
     from pbio_spark.storage.compressed import decompressed, frames_of
+    from pbio_spark.storage.errors import translated
     from pbio_spark.storage.files import opened_as_stored
-    from pbio_spark.storage.locations import locate
+    from pbio_spark.storage.locations import full_path, locate
     from pbio_spark.tables.files.indexing import index_file
     from pbio_spark.tables.files.listing import ListedFile, list_files
     from pbio_spark.wire.hints.sidecar import FileIndex, write_sidecar
+    from pbio_spark.wire.hints.summary import Summarized, add_to_summary
 
     def file_index_of(file: ListedFile) -> FileIndex:
-        with opened_as_stored(file.path) as stored:
+        with opened_as_stored(file.path, [range(file.size)] if file.size else ()) as stored:
             name = printable(PurePath(file.path).name)
             source = decompressed(bar.wrap_file(stored, total=file.size, description=name), file.path)
             file_index, error = index_file(replace(file, frames=frames_of(source)), source, ranged=True)
@@ -44,7 +47,7 @@ def index(
                 raise error
             return file_index.with_sums(source) if checksums else file_index
 
-    failed = False
+    failed, indexed = False, list[Summarized]()
     with progress_bar() as bar:
         for file in list_files(files, Options(recursive_file_lookup=True)):
             try:
@@ -53,8 +56,15 @@ def index(
                 report(error)
                 failed = True
                 continue
-            write_sidecar(*locate(file.path), file_index)
+            with translated(file.path):
+                sidecar = write_sidecar(*locate(file.path), file_index)
+            indexed.append(Summarized(file.path, file.version.stamp, sidecar, file_index))
             records, places = sum(file_index.counts), len(file_index.points)
             print(f"{printable(file.path)}: formats: {len(file_index.formats)}, records: {records}, places: {places}")
+    for fs, root in map(locate, files):
+        start = f"{full_path(fs, root)}/"
+        below = [file._replace(path=file.path[len(start) :]) for file in indexed if file.path.startswith(start)]
+        if below:
+            add_to_summary(fs, root, below, is_kept=lambda path: False)
     if failed:
         raise typer.Exit(1)

@@ -17,6 +17,7 @@ from pbio_spark.storage.download import Download
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.locations import AZURE, BUCKETS, full_path, is_local, locate, protocols
 from pbio_spark.storage.upload import Upload
+from pbio_spark.storage.version import FileVersion
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -161,6 +162,15 @@ def move_file(fs: AbstractFileSystem, source: str, target: str) -> None:
         fs.rm_file(source)
     else:
         fs.mv(source, target)
+
+
+def write_hint(fs: AbstractFileSystem, path: str, data: bytes) -> FileVersion | None:
+    """Write a file that appears whole, but need not survive a crash. Returns its version, if the store says."""
+    if (bucket := bucket_of(fs)) is not None:
+        return bucket.write(path, data)
+    fs.pipe_file(f"{path}.tmp", data)
+    move_file(fs, f"{path}.tmp", path)
+    return None
 
 
 def remove_files(fs: AbstractFileSystem, paths: Sequence[str]) -> None:

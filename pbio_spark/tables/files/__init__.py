@@ -4,6 +4,7 @@ table          `FileTable`
 listing        paths -> files
 partitions     `k=v` folders -> columns
 indexing       files -> what is known without decoding: formats, places to split
+summaries      the same from the summaries of folders
 raw            the same for files of raw records
 planning       files -> splits and schema
 skipping       blocks that a filter excludes, by file indexes

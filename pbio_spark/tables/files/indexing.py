@@ -1,10 +1,9 @@
 """Files -> file indexes: what is known without decoding a record, found as cheaply as each file allows.
 
-The sources of a file index, in order: the sidecar of the file, the cached file index of an unchanged file, a walk over
-its items, and, where that would cost too much, only the formats at its head. A file with FFS's own index is walked by
-the heads of its items, whatever its size. A sidecar is compared with the file where it matters, and an index is not
-relied
-upon: neither can hide a record or make one up.
+The sources of a file index, in order: the summary of its folder, the sidecar of the file, the cached file index of an
+unchanged file, a walk over its items, and, where that would cost too much, only the formats at its head. A file with
+FFS's own index is walked by the heads of its items, whatever its size. A sidecar is compared with the file where it
+matters, and an index is not relied upon: neither can hide a record or make one up.
 """
 
 from __future__ import annotations
@@ -41,6 +40,7 @@ from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.base import PARTITION_BYTES
 from pbio_spark.tables.files.listing import ListedFile, list_files
 from pbio_spark.tables.files.raw import raw_file_index
+from pbio_spark.tables.files.summaries import summarized_indexes
 from pbio_spark.tables.query.request import store_of
 from pbio_spark.versions import LaterVersionError
 from pbio_spark.wire import IndexCheck, ItemKind, Scanner, TruncatedError
@@ -91,10 +91,10 @@ def index_files(
     """
     store = store_of(options)
     files = [replace(file, frames=None) if file.frames else file for file in files]
-    by_path: dict[str, FileIndex] = {}
+    by_path = summarized_indexes(files)
     walked: set[str] = set()
     budget = options.scan_limit
-    for file in sorted(files, key=lambda file: file.size):
+    for file in sorted((file for file in files if file.path not in by_path), key=lambda file: file.size):
         if all_formats or file.size > (options.max_partition_bytes or PARTITION_BYTES):
             # A sidecar saves the walk, but it may turn out to be outdated.
             budget -= 0 if file.has_sidecar else file.size

@@ -11,7 +11,7 @@ import logging
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Protocol
@@ -27,6 +27,7 @@ from pbio_spark.storage.pool import at_once
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire.container import refuse_bp_folder
 from pbio_spark.wire.hints.sidecar import find_sidecar, sidecar_path
+from pbio_spark.wire.hints.summary import FOLDER as SUMMARY_FOLDER
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -49,6 +50,8 @@ class ListedFile:
         has_sidecar: whether it has a sidecar, which may be outdated.
         frames: if it is compressed and they have been found.
         raw: what it holds, if it is a file of raw records.
+        sidecar: the stamp of its sidecar.
+        summaries: the folders above it whose summaries may have it.
     """
 
     path: str
@@ -57,6 +60,8 @@ class ListedFile:
     has_sidecar: bool = False
     frames: FrameIndex | None = None
     raw: RawLayout | None = None
+    sidecar: str = field(default="", compare=False)
+    summaries: tuple[str, ...] = field(default=(), compare=False)
 
     @property
     def size(self) -> int:
@@ -240,17 +245,28 @@ class _Lister:
 
     def _root(self, root: PathEntry) -> list[ListedFile]:
         if root.kind == "folder":
-            return list(self._folder(root, (), ()))
+            return list(self._folder(root, (), (), self._summaries_above(root.path)))
         if root.kind == "other":
             reason, hint = "not a file, but a pipe, a socket or a device", "copy its content to a file first"
             raise PbioError("PBIO_NOT_FFS", reason, file=full_path(self.fs, root.path), hint=hint)
         if not self._may_be_read(root):
             return []
-        file = self._file(root, (), find_sidecar(self.fs, root.path, self.tree.file) is not None)
+        folder = root.path.rpartition("/")[0]
+        summaries = (full_path(self.fs, folder), *self._summaries_above(folder)) if len(self.roots) > 1 else ()
+        file = self._file(root, (), find_sidecar(self.fs, root.path, self.tree.file), summaries)
         return [] if file is None else [file]
 
+    def _summaries_above(self, folder: str) -> tuple[str, ...]:
+        """The folder of the table that a `k=v` folder is a part of."""
+        table = re.sub(r"(/[^/]*=[^/]*)+$", "", folder)
+        return () if table == folder else (full_path(self.fs, table),)
+
     def _folder(
-        self, folder: PathEntry, partition: tuple[tuple[str, str | None], ...], above: tuple[str, ...]
+        self,
+        folder: PathEntry,
+        partition: tuple[tuple[str, str | None], ...],
+        above: tuple[str, ...],
+        summaries: tuple[str, ...],
     ) -> Iterator[ListedFile]:
         """The files in a folder; `above` are the identities of the folders that lead to it."""
         if folder.version.identity and folder.version.identity in above:
@@ -268,6 +284,8 @@ class _Lister:
             refuse_bp_folder(folder.path, entries)
         if SPACE in entries:
             raise _space_to_error(full_path(self.fs, folder.path))
+        if SUMMARY_FOLDER in entries:
+            summaries = (full_path(self.fs, folder.path), *summaries)
         shown = [(entry.name, entry) for name, entry in sorted(entries.items()) if not is_hidden(name)]
         enters_all = self.options.recursive_file_lookup or self.mark is not None
         below = [name for name, entry in shown if entry.kind == "folder" and (enters_all or "=" in name)]
@@ -276,17 +294,17 @@ class _Lister:
             if entry.kind == "other":
                 log.warning("%s is a pipe, a socket or a device: left out", entry.path)
             elif entry.kind == "file":
-                if (
-                    self._may_be_read(entry)
-                    and (file := self._file(entry, partition, sidecar_path(name) in entries)) is not None
+                sidecar = entries.get(sidecar_path(name))
+                if self._may_be_read(entry) and (
+                    file := self._file(entry, partition, None if sidecar is None else sidecar.version.stamp, summaries)
                 ):
                     yield file
             elif self.options.recursive_file_lookup:
-                yield from self._folder(entry, (), above)
+                yield from self._folder(entry, (), above, summaries)
             elif "=" in name and not (self.mark is not None and name.lower().endswith(RUNS)):
-                yield from self._folder(entry, (*partition, _pair(name)), above)
+                yield from self._folder(entry, (*partition, _pair(name)), above, summaries)
             elif self.mark is not None and self.tree.file(f"{entry.path}/{self.mark}") is not None:
-                yield from self._folder(entry, partition, above)
+                yield from self._folder(entry, partition, above, summaries)
 
     def _may_be_read(self, file: PathEntry) -> bool:
         """Among marked folders, a file with the suffix of one is listed too, for its reader to say what it is."""
@@ -298,12 +316,16 @@ class _Lister:
         """A folder that counts as a file, unless the options leave it out."""
         assert self.mark is not None
         size = sum(entry.version.size for entry in entries.values() if entry.kind == "file")
-        file = self._file(replace(folder, version=replace(entries[self.mark].version, size=size)), partition, False)
+        file = self._file(replace(folder, version=replace(entries[self.mark].version, size=size)), partition)
         if file is not None:
             yield file
 
     def _file(
-        self, entry: PathEntry, partition: tuple[tuple[str, str | None], ...], has_sidecar: bool
+        self,
+        entry: PathEntry,
+        partition: tuple[tuple[str, str | None], ...],
+        sidecar: str | None = None,
+        summaries: tuple[str, ...] = (),
     ) -> ListedFile | None:
         """The file, unless the options leave it out."""
         before, after, modified = self.options.modified_before, self.options.modified_after, entry.version.modified
@@ -316,7 +338,7 @@ class _Lister:
         if (before is not None and modified >= before) or (after is not None and modified <= after):
             return None
         path = full_path(self.fs, entry.path)
-        return ListedFile(path, entry.version, partition, has_sidecar)
+        return ListedFile(path, entry.version, partition, sidecar is not None, None, None, sidecar or "", summaries)
 
 
 def _walk(tree: Tree, glob: str) -> list[PathEntry]:

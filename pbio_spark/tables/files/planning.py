@@ -121,17 +121,18 @@ def _kept_splits(
 ) -> Iterator[Split]:
     if plan is None or not options.skip_blocks:
         return _splits(files, file_indexes, options)
-    splits = _splits(files, file_indexes, options, None if plan.needs_records else plan)
-    pruner = Pruner(plan)
-    known = {
-        file.path: (file_index, excluded)
-        for file, file_index in zip(files, file_indexes, strict=True)
-        if file_index.ranges and (excluded := pruner.excluded_blocks(file_index)).any()
-    }
-    with_skipped = [
-        with_skips(split, *known[split.file.path]) if split.file.path in known and split.counted is None else split
-        for split in splits
-    ]
+    excluded = Pruner(plan).excluded_blocks(file_indexes)
+    counting = None if plan.needs_records else plan
+    with_skipped: list[Split] = []
+    for number, (file, file_index) in enumerate(zip(files, file_indexes, strict=True)):
+        blocks = excluded.get(number)
+        if blocks is not None and all(blocks) and not file_index.sums:  # a task only checks that it is still as listed
+            records = sum(file_index.counts)
+            whole = Skip(0, file.size, len(blocks), records, records)
+            with_skipped.append(Split(file, 0, file.size, 0, skips=(whole,), counted=0))
+            continue
+        for split in _splits((file,), (file_index,), options, counting):
+            with_skipped.append(with_skips(split, file_index, blocks) if blocks and split.counted is None else split)
     log_skips(with_skipped)
     return joined(with_skipped, options.max_partition_bytes or PARTITION_BYTES)
 

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import logging
 import os
-from collections.abc import Iterable, Iterator
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, partial
 from typing import TYPE_CHECKING, BinaryIO
@@ -17,13 +18,14 @@ import numpy as np
 import numpy.typing as npt
 
 from morph import Rejection
+from pbio_spark.formats import Format
 from pbio_spark.reading.plan import ReadPlan, plan_to_block_filter
 from pbio_spark.reading.raw import RawLayout
 from pbio_spark.storage.listing import find_file
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.listing import ListedFile
-from pbio_spark.wire.hints.ranges import runs_of
+from pbio_spark.wire.hints.ranges import Ranges, concatenated, runs_of
 from pbio_spark.wire.hints.sidecar import FileIndex, SplitPoint, sample_of
 from pbio_spark.wire.resync import numbered
 
@@ -59,12 +61,29 @@ class Pruner:
         request = plan.selection.request
         self._selects = bool(plan.stored) or (request is not None and not request.context.ordered)
 
-    def excluded_blocks(self, file_index: FileIndex) -> npt.NDArray[np.bool_]:
-        """The blocks of a file that yield no rows, as far as a file index can tell."""
-        out = np.ones(len(file_index.points) + 1, np.bool_)
-        if not self._selects or not _is_trusted(file_index):
-            return ~out
-        for form, ranges in zip(file_index.formats, file_index.ranges, strict=True):
+    def excluded_blocks(self, file_indexes: Sequence[FileIndex]) -> dict[int, list[bool]]:
+        """The blocks that yield no rows, by the numbers of the file indexes that have any.
+
+        Files of the same formats are tested together.
+        """
+        alike: defaultdict[object, list[int]] = defaultdict(list)
+        for number, file_index in enumerate(file_indexes if self._selects else ()):
+            if _is_trusted(file_index):
+                fields = ((own.paths, own.text_paths, bool(own.nans)) for own in file_index.ranges)
+                alike[(file_index.formats, *fields)].append(number)
+        excluded = {}
+        for numbers in alike.values():
+            ranges = zip(*(file_indexes[number].ranges for number in numbers), strict=True)
+            out, end = self._excluded(file_indexes[numbers[0]].formats, list(map(concatenated, ranges))).tolist(), 0
+            for number in numbers:
+                start, end = end, end + len(file_indexes[number].points) + 1
+                if any(own := out[start:end]):
+                    excluded[number] = own
+        return excluded
+
+    def _excluded(self, formats: Sequence[Format], of_formats: Sequence[Ranges]) -> npt.NDArray[np.bool_]:
+        out = np.ones(of_formats[0].blocks, np.bool_)
+        for form, ranges in zip(formats, of_formats, strict=True):
             has_some = ranges.records > 0
             if self._selection.only_name not in (None, form.name):
                 out &= ~has_some  # the presence of such records is an error
@@ -102,11 +121,11 @@ def _is_trusted(file_index: FileIndex) -> bool:
     return bool(is_known) and all(point.ordinal is not None for point in file_index.points)
 
 
-def with_skips(split: Split, file_index: FileIndex, excluded: npt.NDArray[np.bool_]) -> Split:
+def with_skips(split: Split, file_index: FileIndex, excluded: Sequence[bool]) -> Split:
     """A split that skips its excluded blocks."""
     places = (SplitPoint(0, 0), *file_index.points, SplitPoint(file_index.size, sum(file_index.counts)))
     inside = np.array([split.start <= place.offset < split.end for place in places[:-1]])
-    skips = tuple(_skip(places[first], places[stop], stop - first) for first, stop in runs_of(excluded & inside))
+    skips = tuple(_skip(places[first], places[stop], stop - first) for first, stop in runs_of(inside & excluded))
     if not skips:
         return split
     edges = {0, file_index.size, *(edge for skip in skips for edge in (skip.start, skip.end))}
@@ -122,32 +141,22 @@ def _skip(start: SplitPoint, end: SplitPoint, blocks: int) -> Skip:
 
 
 def joined(splits: Iterable[Split], most: int) -> Iterator[Split]:
-    """Joins neighbouring splits of a file that skip, as long as at most `most` bytes are read.
-
-    Of a file with nothing to read, a task only checks that it is still as listed.
-    """
+    """Joins neighbouring splits of a file that skip, as long as at most `most` bytes are read."""
     waiting: Split | None = None
     for split in splits:
         if waiting is not None and _is_next(waiting, split, most):
             waiting = _with_next(waiting, split)
             continue
         if waiting is not None:
-            yield _count_if_excluded(waiting)
+            yield waiting
         waiting = split
     if waiting is not None:
-        yield _count_if_excluded(waiting)
+        yield waiting
 
 
 def _is_next(split: Split, after: Split, most: int) -> bool:
     is_small = split.bytes + after.bytes <= most or 0 in (split.bytes, after.bytes)
     return is_small and split.file == after.file and split.end == after.start and bool(split.skips or after.skips)
-
-
-def _count_if_excluded(split: Split) -> Split:
-    # If a task reads a part of a file, it compares skipped parts with the index, and may read all of it.
-    is_whole = split.start == 0 and split.end == split.file.size
-    is_excluded = is_whole and bool(split.skips) and split.bytes == 0 and not split.blocks
-    return replace(split, counted=0, formats=(), anchors=(), samples=()) if is_excluded else split
 
 
 def _with_next(split: Split, after: Split) -> Split:

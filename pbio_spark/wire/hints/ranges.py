@@ -7,8 +7,8 @@ docs/decisions/statistics.md says how they are checked.
 from __future__ import annotations
 
 from base64 import b64decode, b64encode
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -62,6 +62,17 @@ class Ranges:
     def records(self) -> npt.NDArray[np.int64]:
         """How many records each block has."""
         return np.frombuffer(self.counts, _WORD)
+
+    def has_blocks(self, blocks: int) -> bool:
+        """Whether all its parts are of so many blocks."""
+        size, fields = _WORD.itemsize * blocks, len(self.paths)
+        return (
+            len(self.counts) == size
+            and len(self.least) == len(self.most) == size * fields
+            and len(self.nans) in (0, blocks * fields)
+            and len(self.kinds) == fields
+            and len(self.first) == len(self.last) == TEXT * blocks * len(self.text_paths)
+        )
 
     def of(self, path: Path) -> tuple[npt.NDArray[Any], npt.NDArray[Any]] | None:
         """Least and most of a field in each block, as int64, uint64 or float64; None if they are not known.
@@ -168,12 +179,36 @@ def ranges_from_json(said: Any, blocks: int) -> Ranges | None:
         first, last = (b64decode(texts[name], validate=True) for name in ("least", "most"))
     except (ValueError, LookupError, TypeError):
         return None
-    size = _WORD.itemsize * blocks
-    if len(counts) != size or len(least) != size * len(fields) or len(most) != len(least):
-        return None
-    if len(nans) not in (0, blocks * len(fields)) or not all(kind in ("i", "u", "f") and path for kind, path in fields):
-        return None
-    if not len(first) == len(last) == TEXT * blocks * len(text_paths):
-        return None
     paths, kinds = tuple(path for _, path in fields), "".join(kind for kind, _ in fields)
-    return Ranges(counts, paths, kinds, least, most, nans, text_paths, first, last)
+    ranges = Ranges(counts, paths, kinds, least, most, nans, text_paths, first, last)
+    is_sound = ranges.has_blocks(blocks) and all(kind in ("i", "u", "f") and path for kind, path in fields)
+    return ranges if is_sound else None
+
+
+def concatenated(ranges: Sequence[Ranges]) -> Ranges:
+    """The blocks of several ranges of the same fields, as those of one file.
+
+    >>> concatenated([Ranges(bytes(8), (("n",),), "i", bytes(8), bytes(8), b"\\0")] * 3).blocks
+    3
+    """
+    if len(ranges) == 1:
+        return ranges[0]
+    model = ranges[0]
+
+    def join(parts: list[bytes], fields: int) -> bytes:
+        if not fields:
+            return b""
+        if len(set(map(len, parts))) == 1:  # many times as fast
+            return np.frombuffer(b"".join(parts), np.uint8).reshape(len(parts), fields, -1).swapaxes(0, 1).tobytes()
+        return np.hstack([np.frombuffer(part, np.uint8).reshape(fields, -1) for part in parts]).tobytes()
+
+    numbers, texts = len(model.paths), len(model.text_paths)
+    return replace(
+        model,
+        counts=b"".join(own.counts for own in ranges),
+        least=join([own.least for own in ranges], numbers),
+        most=join([own.most for own in ranges], numbers),
+        nans=join([own.nans for own in ranges], numbers) if all(own.nans for own in ranges) else b"",
+        first=join([own.first for own in ranges], texts),
+        last=join([own.last for own in ranges], texts),
+    )

@@ -23,10 +23,9 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.compressed import FRAME, Decompressed, FrameIndex
 from pbio_spark.storage.errors import PASSING
-from pbio_spark.storage.files import move_file, opened_in
+from pbio_spark.storage.files import opened_in, write_hint
 from pbio_spark.storage.listing import PathEntry, find_file
 from pbio_spark.storage.locations import full_path, is_local
 from pbio_spark.storage.version import FileVersion
@@ -323,10 +322,5 @@ def find_sidecar(
 
 def write_sidecar(fs: AbstractFileSystem, path: str, file_index: FileIndex) -> str:
     """Write the sidecar of a file, whole or not at all. Returns its stamp."""
-    target, data = sidecar_path(path), file_index_to_json(file_index).encode()
-    if (bucket := bucket_of(fs)) is None:
-        fs.pipe_file(f"{target}.tmp", data)
-        move_file(fs, f"{target}.tmp", target)
-    elif (version := bucket.write(target, data)) is not None:
-        return version.stamp
-    return find_sidecar(fs, path) or ""
+    version = write_hint(fs, sidecar_path(path), file_index_to_json(file_index).encode())
+    return (find_sidecar(fs, path) or "") if version is None else version.stamp

@@ -64,6 +64,8 @@ def measure(row: Row, measured: float) -> str:
     """A rate where the amount of work is known, else the time; or memory."""
     if row.unit == "memory":
         return f"{measured / 1e6:.0f} MB"
+    if row.unit == "requests" and row.amount is None:
+        return f"{measured:.0f} requests"
     if row.unit == "bytes":
         return f"{measured:.1f} B"
     if row.amount is None:

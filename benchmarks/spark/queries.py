@@ -164,7 +164,13 @@ def measured(
         if "adapter" not in ours:
             continue
         if "Parquet" in peers:
-            yield Row(query + table, "Parquet", times["adapter"], times["Parquet"], goal=None if table else goal)
+            yield Row(
+                query + table,
+                "Parquet",
+                times["adapter"],
+                times["Parquet"],
+                goal=0.8 if "files" in table else None if table else goal,
+            )
         if ONE_VERSION in peers:
             yield Row(query + table, ONE_VERSION, times["adapter"], times[ONE_VERSION], goal=0.85)
         if "Avro" in peers:

@@ -57,7 +57,7 @@ WATCHED = {
         "pbio_spark.tables.write.file:OutputFile._write",
         "pbio_spark.tables.write.file:OutputFile.close",
     ],
-    "outline": ["pbio_spark.tables.write.job:write_sidecar"],
+    "outline": ["pbio_spark.tables.write.staging:write_sidecar"],
     "wait for the disk": ["concurrent.futures:Future.result", "concurrent.futures:ThreadPoolExecutor.shutdown"],
     "bytes": ["pbio_spark.reading.chunks:Chunker.chunks"],
     "decode": ["pbio_spark.reading.batches:BatchMaker.chunk_to_batches"],

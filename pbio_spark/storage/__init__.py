@@ -13,6 +13,7 @@ codecs     zstd, LZ4, gzip and bzip2: one frame
 compressed compressed files as the plain files that they hold
 pool       the one bounded pool for requests
 buckets    the requests that are made of an object store
+multipart  the requests that make one object of several parts
 download   an object as a file to read
 upload     an object as a file to write
 files      opening, moving and removing

@@ -6,6 +6,7 @@ does not say of which version it is. Paths are in the form of the file system; c
 
 from __future__ import annotations
 
+import os
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar, cast
@@ -13,6 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar, cast
 from pbio_spark.storage.atomic import past_conflicts
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.locations import AZURE, BUCKETS, S3, protocols
+from pbio_spark.storage.multipart import Multipart, S3Multipart, ThroughFile
 from pbio_spark.storage.pool import at_once
 from pbio_spark.storage.version import FileVersion
 
@@ -27,6 +29,8 @@ _COPYING = 600.0
 """How many seconds a store may take to copy an object."""
 _LARGEST_COPY, _MOST_DELETED = 5 * 10**9, 1000
 """What one request to S3 can copy, in bytes, and delete, in objects."""
+_PER_LISTING = 16
+"""For so many objects a listing is worth more than a request for each."""
 
 
 def bucket_of(fs: AbstractFileSystem) -> Bucket | None:
@@ -57,6 +61,10 @@ class Bucket:
     def has_keys(self, folder: str) -> bool:
         return bool(self.keys(folder))
 
+    def listed_versions(self, paths: Sequence[str]) -> dict[str, FileVersion]:
+        """The versions of many objects, as far as a few listings show them."""
+        return {}
+
     def read(self, path: str, span: range) -> tuple[bytes, FileVersion]:
         """Some bytes of an object, fewer at its end, and the version that they are of."""
         while True:
@@ -71,6 +79,10 @@ class Bucket:
         reply = past_conflicts(lambda: self.fs.pipe_file(path, data))
         etag = reply.get("ETag") if isinstance(reply, Mapping) else None
         return FileVersion(len(data), 0.0, etag) if etag else None
+
+    def start_upload(self, path: str, size: int) -> Multipart:
+        """Begin an object whose parts have at least a size, but for the last."""
+        return ThroughFile(self.fs.open(path, "wb", block_size=size))
 
     def copy(self, source: str, target: str, size: int) -> FileVersion:
         """Copy an object of a size. Returns the version of the copy, perhaps without a time."""
@@ -121,6 +133,23 @@ class _S3(Bucket):
     def has_keys(self, folder: str) -> bool:
         reply = self._call("list_objects_v2", **self._below(folder), Delimiter="/", MaxKeys=1)
         return bool(reply.get("Contents") or reply.get("CommonPrefixes") or reply.get("IsTruncated"))
+
+    def listed_versions(self, paths: Sequence[str]) -> dict[str, FileVersion]:
+        versions: dict[str, FileVersion] = {}
+        bucket, _, first = min(paths).partition("/")
+        last = max(paths).partition("/")[2]
+        prefix, after = os.path.commonprefix([first, last]), first[:-1]  # noqa: RUF071 - of keys
+        for _ in range(len(paths) // _PER_LISTING):
+            reply = self._call("list_objects_v2", Bucket=bucket, Prefix=prefix, StartAfter=after)
+            for entry in reply.get("Contents", ()):
+                after = entry["Key"]
+                versions[f"{bucket}/{after}"] = FileVersion.of_info({**entry, "size": entry["Size"]})
+            if after >= last or not reply.get("IsTruncated"):
+                break
+        return versions
+
+    def start_upload(self, path: str, size: int) -> Multipart:
+        return S3Multipart(self._call, self._object(path), grows=not getattr(self.fs, "fixed_upload_size", False))
 
     def read(self, path: str, span: range) -> tuple[bytes, FileVersion]:
         async def get() -> tuple[bytes, FileVersion] | Exception:

@@ -17,11 +17,11 @@ from pbio_spark.storage.locations import full_path
 from pbio_spark.storage.pool import REQUESTS, submit
 from pbio_spark.storage.version import FileVersion
 
-LEAST, PART = 64 << 10, 4 << 20
+LEAST, PART = 64 << 10, 8 << 20
 """The least bytes that a read fetches if it was not expected, and the most of any request."""
 GAP = 256 << 10
 """A reader that leaves out fewer bytes still reads in order: they cost less than another request."""
-WINDOW, KEPT = 32 << 20, 16 << 20
+WINDOW, KEPT = 48 << 20, 16 << 20
 """How many bytes are held ahead of a reader, and behind it."""
 
 
@@ -43,7 +43,7 @@ class Download(io.BufferedIOBase):
     def __init__(self, bucket: Bucket, path: str, spans: Iterable[range] = ()) -> None:
         """`spans` are the bytes that will be read, in that order."""
         self._bucket, self.path = bucket, path
-        self._expected = deque(part for span in spans for part in _parts(span))
+        self._expected = deque(part for span in _coalesced(list(spans)) for part in _parts(span))
         self._ahead: deque[_Request] = deque()
         self._behind: deque[_Request] = deque()
         self._version: FileVersion | None = None
@@ -158,6 +158,17 @@ class Download(io.BufferedIOBase):
             self._expected.extendleft(reversed(rest))
         self._ahead.appendleft(self._request(first))
         self.start()
+
+
+def _coalesced(spans: list[range]) -> list[range]:
+    """Fewer spans for the same bytes, if all of them can be held, so that their order does not matter."""
+    joined: list[range] = []
+    for span in sorted(spans, key=lambda span: span.start):
+        if joined and span.start - joined[-1].stop <= LEAST:
+            joined[-1] = range(joined[-1].start, max(span.stop, joined[-1].stop))
+        else:
+            joined.append(span)
+    return joined if sum(map(len, joined)) <= KEPT and len(joined) <= REQUESTS else spans
 
 
 def _parts(span: range) -> Iterator[range]:

@@ -146,6 +146,10 @@ class Tree:
             return find_entry(self.fs, path)
         return _object_or_folder(self._bucket, path, lambda path: self._listed(path) is not None)
 
+    def lacks(self, folder: str, name: str) -> bool:
+        """Whether a listing has shown that a name is not in a folder."""
+        return folder in self._folders and name not in self._folders[folder]
+
     def file(self, path: str) -> PathEntry | None:
         """As `find_file`."""
         return self.entry(path) if path.rpartition("/")[0] in self._folders else find_file(self.fs, path)
@@ -225,7 +229,7 @@ def _keys_to_folders(root: str, infos: Iterable[Info]) -> dict[str, dict[str, Pa
     return folders
 
 
-def space_above(fs: AbstractFileSystem, *paths: str) -> str | None:
+def space_above(fs: AbstractFileSystem, *paths: str, tree: Tree | None = None) -> str | None:
     """The root of the channel space that contains one of the paths, with its protocol unless it is local.
 
     It looks for one file in each folder above the paths, but not on a web server, which holds no space and may answer
@@ -234,13 +238,15 @@ def space_above(fs: AbstractFileSystem, *paths: str) -> str | None:
     if "http" in protocols(fs):
         return None
 
+    tree = tree or Tree(fs)
+
     def is_space(folder: str) -> bool:
         with if_permitted():  # a user may lack permission for the folders above
-            return find_file(fs, f"{folder.rstrip('/')}/{SPACE}") is not None
+            return tree.file(f"{folder.rstrip('/')}/{SPACE}") is not None
         return False
 
     folders = list(dict.fromkeys(folder for path in paths for folder in _upwards(fs, path)))
-    spaces = compress(folders, Tree(fs).each(is_space, folders))
+    spaces = compress(folders, tree.each(is_space, folders))
     return next((full_path(fs, folder) for folder in spaces), None)
 
 

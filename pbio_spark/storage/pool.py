@@ -44,26 +44,21 @@ def submit(work: Callable[[], R]) -> Future[R]:
     return done
 
 
-def ahead(function: Callable[[T], R], items: Iterable[T], most: int = 2 * REQUESTS) -> Generator[R]:
-    """`map` with at most so many calls started ahead of its reader. When it ends, by an error too, no call runs."""
+def ahead(function: Callable[[T], R], items: Iterable[T]) -> Generator[R]:
+    """`map` with some calls started ahead of its reader. When it ends, by an error too, no call runs."""
     started: deque[Future[R]] = deque()
     try:
         for item in items:
             started.append(submit(partial(function, item)))
-            if len(started) >= most:
+            if len(started) >= 2 * REQUESTS:
                 yield started.popleft().result()
         while started:
             yield started.popleft().result()
     finally:
-        settle(started)
+        wait([future for future in started if not future.cancel()])
 
 
-def at_once(function: Callable[[T], R], items: Iterable[T], most: int = 2 * REQUESTS) -> list[R]:
+def at_once(function: Callable[[T], R], items: Iterable[T]) -> list[R]:
     """The results of `ahead`. A single call runs in this thread, from where it can use the pool itself."""
     items = list(items)
-    return list(map(function, items) if len(items) == 1 or most == 1 else ahead(function, items, most))
-
-
-def settle(futures: Iterable[Future[R]]) -> None:
-    """Cancel work that has not begun, and wait for the rest."""
-    wait([future for future in futures if not future.cancel()])
+    return list(map(function, items) if len(items) == 1 else ahead(function, items))

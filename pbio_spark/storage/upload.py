@@ -3,22 +3,25 @@
 from __future__ import annotations
 
 import io
-from concurrent.futures import Future
-from contextlib import suppress
+from collections import deque
+from collections.abc import Callable
+from concurrent.futures import Future, wait
+from contextlib import nullcontext, suppress
 from functools import partial
 from tempfile import SpooledTemporaryFile
 from threading import BoundedSemaphore
 from typing import IO, Any
 
 from pbio_spark.storage.buckets import Bucket
-from pbio_spark.storage.pool import settle, submit
+from pbio_spark.storage.multipart import Multipart
+from pbio_spark.storage.pool import submit
 
 PART = 8 << 20
 """The bytes of a part. They double with each `_DOUBLING` parts, since S3 takes only 10,000."""
 _DOUBLING = 1000
 IN_MEMORY = 1 << 20
 """How many bytes of a file wait in memory; more wait in a temporary file, since a task may have many files open."""
-_SENDING = BoundedSemaphore(4)
+_SENDING = BoundedSemaphore(8)
 """For parts that are back in memory, to be sent."""
 
 
@@ -29,9 +32,8 @@ class Upload(io.RawIOBase):
         self._bucket, self._path = bucket, path
         self._waiting = _new_buffer()
         self._size = self._parts = 0
-        self._file: Any = None
-        """The library's, from the first part on."""
-        self._sent: Future[None] | None = None
+        self._multipart: Multipart | None = None
+        self._sending: deque[Future[None]] = deque()
         self._failure: BaseException | None = None
 
     def writable(self) -> bool:
@@ -45,12 +47,11 @@ class Upload(io.RawIOBase):
         length = len(view)
         try:
             while view:
-                room = (PART << self._parts // _DOUBLING) - self._waiting.tell()
+                grows = self._multipart is None or self._multipart.grows
+                room = (PART << self._parts // _DOUBLING * grows) - self._waiting.tell()
                 self._waiting.write(view[:room])
                 if len(view) >= room:
-                    self._wait()
-                    self._sent = submit(partial(self._send, self._waiting))
-                    self._waiting, self._parts = _new_buffer(), self._parts + 1
+                    self._send_part()
                 view = view[room:]
         except BaseException as error:
             self._failure = self._failure or error
@@ -67,49 +68,47 @@ class Upload(io.RawIOBase):
         if self.closed:
             return
         try:
-            self._wait()
-            self._send(self._waiting, is_last=True)
-            self._file = None
+            if self._multipart is None:
+                _send(self._waiting, partial(self._bucket.write, self._path))
+                return
+            if self._waiting.tell():
+                self._send_part()
+            self._wait(0)
+            self._multipart.finish()
+            self._multipart = None
         finally:
             self.discard()
 
     def discard(self) -> None:
         """Give the object up."""
-        settle([self._sent] if self._sent else [])
+        wait(self._sending)
         self._waiting.close()
-        file, self._file = self._file, None
-        if file is not None:
+        multipart, self._multipart = self._multipart, None
+        if multipart is not None:
             with suppress(Exception):  # the failure that led here is the one to report
-                file.discard()
-            file.closed = True  # or the library would store what it has, when it collects the file
+                multipart.abort()
         super().close()
 
     def __del__(self) -> None:
         if not self.closed:
             self.close()
 
-    def _wait(self) -> None:
-        if self._sent is not None:
-            self._sent.result()
+    def _wait(self, left: int) -> None:
+        while len(self._sending) > left:
+            self._sending.popleft().result()
 
-    def _send(self, buffer: IO[bytes], *, is_last: bool = False) -> None:
-        with buffer:
-            is_small = buffer.tell() <= IN_MEMORY
-            buffer.seek(0)
-            if is_small:
-                self._hand_over(buffer.read(), is_last=is_last)
-                return
-            with _SENDING:
-                self._hand_over(buffer.read(), is_last=is_last)
+    def _send_part(self) -> None:
+        multipart = self._multipart = self._multipart or self._bucket.start_upload(self._path, PART)
+        self._wait(multipart.together - 1)
+        self._parts += 1
+        self._sending.append(submit(partial(_send, self._waiting, partial(multipart.send, self._parts))))
+        self._waiting = _new_buffer()
 
-    def _hand_over(self, data: bytes, *, is_last: bool) -> None:
-        if self._file is None and is_last:
-            self._bucket.write(self._path, data)
-            return
-        self._file = self._file or self._bucket.fs.open(self._path, "wb", block_size=PART)
-        self._file.write(data)
-        if is_last:
-            self._file.close()
+
+def _send(buffer: IO[bytes], request: Callable[[bytes], object]) -> None:
+    with buffer, _SENDING if buffer.tell() > IN_MEMORY else nullcontext():
+        buffer.seek(0)
+        request(buffer.read())
 
 
 def _new_buffer() -> IO[bytes]:

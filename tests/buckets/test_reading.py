@@ -8,10 +8,8 @@ import fsspec
 import numpy as np
 import pyarrow as pa
 import pytest
-from typer.testing import CliRunner
 
 import pbio_spark as pbio
-from pbio_spark.cli import app
 from pbio_spark.storage import buckets, download
 from pbio_spark.storage.files import opened_as_stored
 from pbio_spark.storage.hadoop import hadoop_to_arguments
@@ -19,15 +17,10 @@ from pbio_spark.storage.locations import locate
 from pbio_spark.storage.settings import with_options
 from pbio_spark.wire.hints.sidecar import STEP
 from tests.buckets.conftest import connection, on_azure, on_s3
-from tests.buckets.watched import DENIED, file_of
+from tests.buckets.watched import DENIED, command, file_of
 from tests.spark.by_hand import save
 
 N = pa.schema({"n": pa.int64()})
-
-
-def command(s3, *words):
-    flags = [word for name, value in s3.options.items() for word in ("--storage", f"{name[8:]}={value}")]
-    return CliRunner().invoke(app, [*words, *flags], catch_exceptions=False)
 
 
 @pytest.fixture(params=["s3", "azure", "another"])

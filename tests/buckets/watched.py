@@ -11,9 +11,11 @@ import boto3
 import fsspec
 import pyarrow as pa
 from moto.server import DomainDispatcherApplication, create_backend_app
+from typer.testing import CliRunner
 from werkzeug.serving import make_server
 
 import pbio_spark as pbio
+from pbio_spark.cli import app
 
 SETUP = "setup"
 """The access key of requests that are not noted."""
@@ -71,7 +73,7 @@ class Watched:
     def put(self, key, data=b""):
         self.client.put_object(Bucket=self.name, Key=key, Body=data)
 
-    def keys(self):
+    def names(self):
         return [entry["Key"] for entry in self.client.list_objects_v2(Bucket=self.name).get("Contents", ())]
 
     def uploads(self):
@@ -130,3 +132,8 @@ def file_of(*numbers):
         data = file.read()
     fsspec.filesystem("memory").rm_file(path)
     return data
+
+
+def command(s3, *words):
+    flags = [word for name, value in s3.options.items() for word in ("--storage", f"{name[8:]}={value}")]
+    return CliRunner().invoke(app, [*words, *flags], catch_exceptions=False)

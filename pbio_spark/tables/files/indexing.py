@@ -14,6 +14,7 @@ import os
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -35,7 +36,7 @@ from pbio_spark.reading.request import BatchLimits
 from pbio_spark.storage.compressed import decompressed, frames_of
 from pbio_spark.storage.files import opened_as_stored
 from pbio_spark.storage.locations import locate
-from pbio_spark.storage.pool import REQUESTS, at_once
+from pbio_spark.storage.pool import at_once
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.base import PARTITION_BYTES
 from pbio_spark.tables.files.listing import ListedFile, list_files
@@ -128,8 +129,10 @@ def index_files(
 
     def index(wanted: Iterable[ListedFile]) -> None:
         left = [file for file in wanted if file.path not in by_path]
-        most = REQUESTS if any("://" in file.path for file in left) else min(THREADS, os.cpu_count() or 1)
-        by_path.update(zip((file.path for file in left), at_once(file_index, left, most), strict=True))
+        paths = [file.path for file in left]
+        with ThreadPoolExecutor(min(THREADS, os.cpu_count() or 1)) as pool:  # on a disk, the processors are the limit
+            each = at_once if any("://" in path for path in paths) else pool.map
+            by_path.update(zip(paths, each(file_index, left), strict=True))
 
     index(file for file in files if all_formats or file.raw is not None or file.path not in unread)
     if unread and any(form.transforms for form in indexes_to_formats(by_path.values())):

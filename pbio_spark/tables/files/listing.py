@@ -121,7 +121,7 @@ def list_files(
         roots = [root.path for lister in listers if lister.fs == fs for root in lister.roots]
         if bucket_of(fs) is not None:  # the listing of a root shows whether it is a space itself
             roots = [root.rpartition("/")[0] for root in roots]
-        if (inside := space_above(fs, *roots)) is not None:
+        if (inside := space_above(fs, *roots, tree=listers[0].tree if len(listers) == 1 else None)) is not None:
             raise _space_to_error(inside)
     for listed in each(_Lister.files, listers):
         by_path |= {file.path: file for file in listed}
@@ -252,7 +252,8 @@ class _Lister:
         if not self._may_be_read(root):
             return []
         folder = root.path.rpartition("/")[0]
-        summaries = (full_path(self.fs, folder), *self._summaries_above(folder)) if len(self.roots) > 1 else ()
+        own = () if self.tree.lacks(folder, SUMMARY_FOLDER) else (full_path(self.fs, folder),)
+        summaries = (*own, *self._summaries_above(folder)) if len(self.roots) > 1 else ()
         file = self._file(root, (), find_sidecar(self.fs, root.path, self.tree.file), summaries)
         return [] if file is None else [file]
 
@@ -344,21 +345,25 @@ class _Lister:
 def _walk(tree: Tree, glob: str) -> list[PathEntry]:
     """The entries that a glob without slashes in braces matches. Raises ValueError if it is invalid."""
 
-    def matches(pattern: re.Pattern[str], folder: str) -> list[PathEntry]:
+    def matches(pattern: re.Pattern[str], is_all_needed: bool, folder: str) -> list[PathEntry]:
         if bucket_of(tree.fs) is None and ((entry := tree.entry(folder or "/")) is None or entry.kind != "folder"):
             return []
         with suppress(FileNotFoundError):
             entries = tree.entries(folder or "/").values()
-            return [replace(entry, path=f"{folder}/{entry.name}") for entry in entries if pattern.fullmatch(entry.name)]
+            own = [replace(entry, path=f"{folder}/{entry.name}") for entry in entries if pattern.fullmatch(entry.name)]
+            if is_all_needed and 2 * len(own) > len(entries):
+                tree.expect(folder, [entry.name for entry in own if entry.kind == "folder"])
+            return own
         return []
 
     start, *components = glob.split("/")
     paths, matched = [start], None
-    for component in components:
+    for number, component in enumerate(components, 1):
         if is_literal(component):
             paths, matched = [f"{path}/{unescape(component)}" for path in paths], None
             continue
-        matched = list(chain.from_iterable(tree.each(partial(matches, compile_glob(component)), paths)))
+        is_all_needed = [rest[:1] for rest in components[number:]] in ([], ["*"])  # of what is below the matches
+        matched = list(chain.from_iterable(tree.each(partial(matches, compile_glob(component), is_all_needed), paths)))
         paths = list(dict.fromkeys(entry.path for entry in matched))
     if matched is not None:
         return matched

@@ -4,17 +4,19 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from itertools import compress
 from typing import BinaryIO, cast
 
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.compressed import decompressed
 from pbio_spark.storage.download import WINDOW, Download
-from pbio_spark.storage.errors import translated
+from pbio_spark.storage.errors import if_permitted, translated
 from pbio_spark.storage.files import opened_as_stored
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.pool import REQUESTS, at_once
+from pbio_spark.storage.version import FileVersion
+from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.planning import Split
 from pbio_spark.tables.files.skipping import is_as_listed, kept_parts
 from pbio_spark.wire.hints.sidecar import stored_sample
@@ -24,9 +26,23 @@ def check_counts(splits: Sequence[Split]) -> list[bool]:
     """For each split, whether its number of rows is known, and still holds."""
     are_counted = [split.counted is not None for split in splits]
     files = [split.file for split in compress(splits, are_counted)]
-    is_remote = any("://" in file.path for file in files)
-    answers = iter(at_once(is_as_listed, files) if is_remote else map(is_as_listed, files))
+    remote = [file for file in files if "://" in file.path]
+    listed = _listed_versions(remote)
+    each = at_once if remote else map
+    answers = iter(each(lambda file: is_as_listed(file, listed.get(file.path)), files))
     return [is_counted and next(answers) for is_counted in are_counted]
+
+
+def _listed_versions(files: Sequence[ListedFile]) -> dict[str, FileVersion]:
+    """The present versions of files, as far as listings of their bucket tell them cheaply."""
+    if len({file.path.split("/")[2] for file in files}) == 1:
+        fs, _ = locate(files[0].path)
+        if (bucket := bucket_of(fs)) is not None:
+            paths = {file.path.partition("://")[2]: file.path for file in files}
+            with if_permitted(), suppress(FileNotFoundError), translated(files[0].path):
+                versions = bucket.listed_versions(list(paths))
+                return {paths[path]: version for path, version in versions.items() if path in paths}
+    return {}
 
 
 class Prefetcher:

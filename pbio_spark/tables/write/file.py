@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, BinaryIO, cast
 from zlib import crc32
 
 import numpy as np
@@ -17,10 +17,10 @@ from pbio_spark.reading.ranges import RangeMaker
 from pbio_spark.storage.codecs import codec_of_name
 from pbio_spark.storage.compressed import Compressing, FrameIndex
 from pbio_spark.storage.errors import translated
-from pbio_spark.storage.files import make_folder, open_to_write
+from pbio_spark.storage.files import abandon, make_folder, open_to_write
 from pbio_spark.wire import ITEM_HEAD, MAGIC, FileWriter
 from pbio_spark.wire.hints.ranges import Ranges
-from pbio_spark.wire.hints.sidecar import STEP, SplitPoint
+from pbio_spark.wire.hints.sidecar import STEP, Sampler, SplitPoint
 from pbio_spark.wire.writer import format_to_item
 
 if TYPE_CHECKING:
@@ -37,6 +37,7 @@ class WrittenFile:
         points, sums: places to split it, and checksums of the bytes between them (`wire.hints.sidecar`).
         ranges: the ranges of values there; None without a file index.
         frames: of a compressed file, in which each point starts one.
+        samples: as in a file index; not of a file with FFS's index.
     """
 
     path: str
@@ -47,6 +48,7 @@ class WrittenFile:
     sums: tuple[int, ...] = ()
     ranges: Ranges | None = None
     frames: FrameIndex | None = None
+    samples: tuple[int, ...] = ()
 
 
 class OutputFile:
@@ -71,7 +73,9 @@ class OutputFile:
         with translated(full, fs):
             make_folder(fs, full.rpartition("/")[0])
         self._file = open_to_write(fs, full)
-        self._compressing = None if (codec := codec_of_name(path)) is None else Compressing(self._file, codec)
+        self._sampler = Sampler(self._file)
+        codec = codec_of_name(path)
+        self._compressing = None if codec is None else Compressing(cast(BinaryIO, self._sampler), codec)
         self.path = path
         self.records = 0
         self._format = formats[0]
@@ -79,7 +83,7 @@ class OutputFile:
         self._indexed = FileWriter(self._file, indexed=True) if indexed else None
         self._size = 0
         self._summed, self._sums, self._sum = summed, list[int](), 0
-        self._ranges = RangeMaker(formats[0], ranged) if ranged is not None else None
+        self._ranges = RangeMaker(formats[0], ranged, with_texts=True) if ranged is not None else None
         if self._indexed is None:
             self._write(MAGIC + b"".join(map(format_to_item, formats)))
         else:
@@ -106,8 +110,10 @@ class OutputFile:
         """Collect the ranges of values, block by block."""
         if self._ranges is not None:
             starts = encoded.offsets[:-1] + (encoded.buffer.address + ITEM_HEAD + self._format.header_size)
-            for number, own in enumerate(np.split(starts, crossings), len(self._points)):
-                self._ranges.add(number, own)
+            ends = encoded.offsets[1:] + encoded.buffer.address
+            blocks = zip(np.split(starts, crossings), np.split(ends, crossings), strict=True)
+            for number, (own, own_ends) in enumerate(blocks, len(self._points)):
+                self._ranges.add(number, own, ends=own_ends)
 
     def _crossings(self, encoded: Encoded, last: int) -> list[int]:
         """The rows that are the first at least `STEP` bytes after the previous point."""
@@ -122,11 +128,10 @@ class OutputFile:
     def _write(self, data: object, ends: Sequence[int] = ()) -> None:
         """Write bytes; blocks end at these offsets."""
         view = memoryview(data)  # type: ignore[arg-type]
-        if self._compressing is None:
-            self._file.write(view)
-        else:
-            for start, end in pairwise((0, *ends, len(view))):
-                self._compressing.write(view[start:end])
+        for number, (start, end) in enumerate(pairwise((0, *ends, len(view)))):
+            if number:
+                self._sampler.mark()
+            (self._compressing or self._sampler).write(view[start:end])
         if self._summed:
             start = 0
             for end in ends:
@@ -144,8 +149,9 @@ class OutputFile:
         frames = None if self._compressing is None else self._compressing.frames
         sums = (*self._sums, self._sum) if self._summed else ()
         ranges = self._ranges.made(len(self._points) + 1) if self._ranges is not None else None
-        return WrittenFile(self.path, self._format, self._size, self.records, tuple(self._points), sums, ranges, frames)
+        points, samples = tuple(self._points), self._sampler.samples
+        return WrittenFile(self.path, self._format, self._size, self.records, points, sums, ranges, frames, samples)
 
     def discard(self) -> None:
         """Abandon the file; it is removed with its folder."""
-        self._file.close()
+        abandon(self._file)

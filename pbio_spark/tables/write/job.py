@@ -10,9 +10,12 @@ from __future__ import annotations
 import logging
 import os
 import uuid
+from collections import deque
 from collections.abc import Iterable, Sequence
+from concurrent.futures import Future, wait
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 import pyarrow as pa
@@ -23,10 +26,13 @@ from pbio_spark.formats import Format
 from pbio_spark.options.options import Options
 from pbio_spark.pushdown.predicates import TRUE, Predicate
 from pbio_spark.reading.ranges import RangeMaker, limited, ranges_kernel
+from pbio_spark.storage.atomic import past_conflicts
+from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.errors import into_what_is_there, translated
-from pbio_spark.storage.files import make_folder, opened, remove_folder
+from pbio_spark.storage.files import make_folder, remove_files, remove_folder
 from pbio_spark.storage.listing import find_entry, space_above
 from pbio_spark.storage.locations import full_path, is_local, locate
+from pbio_spark.storage.pool import REQUESTS, submit
 from pbio_spark.tables.write.file import OutputFile, WrittenFile
 from pbio_spark.tables.write.folders import FolderColumns
 from pbio_spark.tables.write.overwrite import (
@@ -54,10 +60,6 @@ if TYPE_CHECKING:
 
 OPEN_FILES = 64
 """How many files of different folders a task keeps open; beyond that it finishes the least recently used one."""
-OUTLINED = 256 << 10
-"""A file of at least this many bytes gets a file index, even with one block. Measured: planning takes 0.5 ms with it
-instead of 1 (of 500 kB) or 2.3 (3 MB), and a file excluded by a filter is not read, which saves 2 to 4 ms more. Smaller
-files are read as fast as file indexes."""
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -157,9 +159,11 @@ class WriteJob:
         if place is None and is_local(fs) and os.path.islink(root):
             hint = "remove the link, or make the folder that it leads to"
             raise PbioError("PBIO_PATH_NOT_FOUND", "the path is a broken link", file=path, hint=hint)
-        if place is not None and place.kind != "folder":
+        if place is not None and place.kind != "folder" and (place.version.size or bucket_of(fs) is None):
             reason = "the path is a file, but must be a folder"
             raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=path, hint="choose another path, or remove the file")
+        if place is None:
+            return ()
         if self.overwrite and options.partition_overwrite_mode != "dynamic" and self.replaced in (None, TRUE):
             replaced_files(fs, root)
             return ()
@@ -212,16 +216,13 @@ class WriteJob:
         make_folder(fs, root)
         if not written:
             written = [self.write_empty()]
-        with suppress(FileNotFoundError):
-            fs.rm_file(f"{root}/_SUCCESS")
-        place_files(fs, f"{root}/{self.staging}", root, written)
-        kept = {f"{root}/{file.path}" for file in written}
-        for path in replaced:
-            if path not in kept:
-                with suppress(FileNotFoundError):  # another overwrite may have removed it
-                    fs.rm_file(path)
+        remove_files(fs, [f"{root}/_SUCCESS"])
+        gone = set(replaced) - {f"{root}/{file.path}" for file in written}
+        is_kept = (lambda path: f"{root}/{path}" not in gone) if gone else None
+        place_files(fs, f"{root}/{self.staging}", root, written, is_kept)
+        remove_files(fs, [path for path in replaced if path in gone])
         remove_folder(fs, f"{root}/{self.staging}")
-        fs.pipe_file(f"{root}/_SUCCESS", b"")  # `touch` also sets times, which mounted buckets refuse
+        past_conflicts(lambda: fs.pipe_file(f"{root}/_SUCCESS", b""))  # mounted buckets refuse `touch`
 
     def abort(self) -> None:
         """Remove what tasks have written."""
@@ -281,15 +282,13 @@ class WriteJob:
         """Close a file of this job."""
         file = output.close()
         staged = StagedFile(file.path, file.records, file.format != self.format)
-        if self.options.index != "sidecar" or not (file.points or file.sums or file.size >= OUTLINED):
+        if self.options.index != "sidecar":
             return staged
         formats, counts = (file.format, *self.format.history), (file.records, *(0 for _ in self.format.history))
         index = FileIndex(
-            file.size, 0, formats, counts, file.points, True, (), file.sums, self._ranges(file), file.frames
+            file.size, 0, formats, counts, file.points, True, file.samples, file.sums, self._ranges(file), file.frames
         )
-        fs, root = locate(self.path)
-        with opened(full_path(fs, f"{root}/{self.staging}/{file.path}"), file.frames) as source:
-            return replace(staged, index=index.with_samples(source))
+        return replace(staged, index=index)
 
     def _ranges(self, file: WrittenFile) -> tuple[Ranges, ...]:
         """The ranges for the file index of a file, empty for formats without records."""
@@ -320,6 +319,7 @@ class _Task:
         self._staging = f"{root}/{job.staging}"
         self._open: dict[str, OutputFile] = {}
         self._done: list[StagedFile] = []
+        self._finishing: deque[Future[StagedFile]] = deque()
         self._made = 0
 
     def add(self, batch: pa.RecordBatch) -> None:
@@ -342,7 +342,7 @@ class _Task:
                 file.add(self._room.encoded())
                 start += part.num_rows
                 if file.records == most:
-                    self._done.append(self._job.finish(self._open.pop(folder)))
+                    self._finish(self._open.pop(folder))
 
     def _encode(self, rows: pa.RecordBatch) -> None:
         """Fill the buffer. From the first batch with a null on, rows go to new files, in the format with masks."""
@@ -356,7 +356,7 @@ class _Task:
                 raise
             self._encoder = masked
             while self._open:
-                self._done.append(self._job.finish(self._open.popitem()[1]))
+                self._finish(self._open.popitem()[1])
             self._encode(rows)
 
     def _file(self, folder: str) -> OutputFile:
@@ -364,16 +364,32 @@ class _Task:
         file = self._open.pop(folder, None)
         if file is None:
             if len(self._open) == OPEN_FILES:
-                self._done.append(self._job.finish(self._open.pop(next(iter(self._open)))))
+                self._finish(self._open.pop(next(iter(self._open))))
             path = f"{folder}{self._name}-{self._made:04}{self._job.suffix}"
             file = self._job.output(self._fs, self._staging, path, self._encoder.plan.format)
             self._made += 1
         self._open[folder] = file
         return file
 
+    def _finish(self, file: OutputFile) -> None:
+        """Close a file; an object is stored while the task goes on."""
+        if bucket_of(self._fs) is None:
+            self._done.append(self._job.finish(file))
+            return
+        self._finishing.append(submit(partial(self._job.finish, file)))
+        self._wait(REQUESTS)
+
+    def _wait(self, left: int) -> None:
+        while len(self._finishing) > left:
+            self._done.append(self._finishing.popleft().result())
+
     def close(self) -> tuple[StagedFile, ...]:
-        return (*self._done, *map(self._job.finish, self._open.values()))
+        for folder in list(self._open):
+            self._finish(self._open.pop(folder))
+        self._wait(0)
+        return tuple(self._done)
 
     def discard(self) -> None:
+        wait(self._finishing)
         for file in self._open.values():
             file.discard()

@@ -9,7 +9,6 @@ from __future__ import annotations
 import logging
 import os
 from collections.abc import Collection, Iterable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from itertools import compress
 from typing import TYPE_CHECKING
 
@@ -22,7 +21,7 @@ from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import opened
 from pbio_spark.storage.globs import is_hidden
-from pbio_spark.storage.listing import SPACE, folder_entries
+from pbio_spark.storage.listing import SPACE, Tree, folder_entries
 from pbio_spark.storage.locations import full_path, is_local, real_path
 from pbio_spark.tables.files.listing import list_files, refuse_folder_of_spaces, unescape_name
 from pbio_spark.tables.files.partitions import may_have_rows
@@ -34,7 +33,6 @@ if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
 SUFFIXES = (".ffs", ".pbio")
-THREADS = 16
 NAMED = 5
 """The most remaining files that a message names."""
 
@@ -52,7 +50,9 @@ def replaced_files(fs: AbstractFileSystem, root: str, folders: Collection[str] |
     """
     fs.invalidate_cache()
     with translated(root, fs):
-        below = _files_below(root, folders) if is_local(fs) else fs.find(root)
+        below = (
+            _files_below(root, folders) if is_local(fs) else sorted(entry.path for entry in Tree(fs).files_below(root))
+        )
         found = [path for path in below if not _is_beside(path[len(root) :].strip("/"), folders)]
     for path in found:
         folder, _, name = path.rpartition("/")
@@ -68,10 +68,9 @@ def replaced_files(fs: AbstractFileSystem, root: str, folders: Collection[str] |
     linked = [path for path in read if is_local(fs) and "=" in path.rpartition("/")[2] and os.path.isdir(path)]
     if linked:
         raise _refusal(fs, root, "an overwrite does not follow links, and records would stay in", linked)
-    with ThreadPoolExecutor(THREADS) as pool:
-        is_data = dict(zip(read, pool.map(lambda path: _is_data(fs, path), read), strict=True))
+    is_data = dict(zip(read, Tree(fs).each(lambda path: _is_data(fs, path), read), strict=True))
     data = [path for path in read if is_data[path] and without_codec_suffix(path).endswith(SUFFIXES)]
-    others = [path for path in shown if path not in set(data)]
+    others = sorted(set(shown) - set(data))
     misnamed = [path for path in others if is_data.get(path)]
     if misnamed:
         raise _refusal(
@@ -142,7 +141,7 @@ def folder_columns(fs: AbstractFileSystem, folder: str) -> tuple[str, ...] | Non
         entries = sorted(folder_entries(fs, folder).items())
     except FileNotFoundError:
         return None
-    shown = [(name, entry) for name, entry in entries if not is_hidden(name)]
+    shown = [(entry.name, entry) for name, entry in entries if not is_hidden(name)]
     if any(entry.kind == "file" for _, entry in shown):
         return ()
     for name, entry in shown:
@@ -175,7 +174,7 @@ def _files_below(root: str, folders: Collection[str] | None) -> list[str]:
 
 def _is_data(fs: AbstractFileSystem, path: str) -> bool:
     try:
-        with opened(full_path(fs, path)) as source:
+        with opened(full_path(fs, path), spans=[range(len(MAGIC))]) as source:
             return source.read(len(MAGIC)) == MAGIC
     except FileNotFoundError:  # a broken link
         return False

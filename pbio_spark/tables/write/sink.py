@@ -27,10 +27,10 @@ from pbio_spark.errors import PbioError
 from pbio_spark.storage.atomic import create_file, may_create
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import make_folder, opened_in, remove_folder
-from pbio_spark.storage.listing import PathEntry, find_entry, folder_entries
+from pbio_spark.storage.listing import PathEntry, Tree, find_file
 from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.tables.write.job import WriteJob, refuse_spaces, warn_of_masks
-from pbio_spark.tables.write.staging import StagedFile, index_placed, place_files
+from pbio_spark.tables.write.staging import StagedFile, place_files
 from pbio_spark.versions import RECEIPT
 from pbio_spark.wire.hints.sidecar import file_index_from_json, file_index_to_json
 
@@ -89,7 +89,7 @@ def plan_batch(path: str, options: Options, schema: pa.Schema) -> WriteJob:
     receipts = [entry for name, entry in _entries(fs, root).items() if name.endswith(".json")]
     with suppress(FileNotFoundError):  # another query has gone on
         last = _read(fs, max(receipts, key=lambda entry: entry.version.modified).path) if receipts else None
-        if last is not None and last.files and find_entry(fs, f"{root}/{last.files[0].path}") is not None:
+        if last is not None and last.files and find_file(fs, f"{root}/{last.files[0].path}") is not None:
             is_named = options.format_name or options.write_format is not None
             named = options if is_named else replace(options, format_name=(last.name,))
             job = WriteJob(path, named, schema, overwrite=False, is_checked=True)
@@ -153,8 +153,9 @@ def _shape(job: WriteJob) -> str:
 def _entries(fs: AbstractFileSystem, root: str) -> dict[str, PathEntry]:
     """The receipts and staging folders of all queries, by name."""
     fs.invalidate_cache()
-    folder = find_entry(fs, f"{root}/{STREAMS}")
-    entries = {} if folder is None else folder_entries(fs, folder.path)
+    tree = Tree(fs)
+    folder = tree.entry(f"{root}/{STREAMS}")
+    entries = {} if folder is None else tree.entries(folder.path)
     return {name: entry for name, entry in entries.items() if _NAME.fullmatch(name)}
 
 
@@ -179,11 +180,10 @@ def _tidy(fs: AbstractFileSystem, entries: Mapping[str, PathEntry], query: str, 
 def _finish(fs: AbstractFileSystem, root: str, receipt: Receipt) -> None:
     """Do the rest of a commit that was interrupted. A file that is no longer staged has been moved."""
     staging = f"{root}/{STREAMS}/{receipt.staging}"
-    for file in receipt.files:
-        if find_entry(fs, f"{staging}/{file.path}") is not None:
-            place_files(fs, staging, root, [file])
-        else:
-            index_placed(fs, root, file)
+    entries = Tree(fs).each(lambda file: find_file(fs, f"{staging}/{file.path}"), receipt.files)
+    staged = [file for file, entry in zip(receipt.files, entries, strict=True) if entry is not None]
+    moved = [file for file, entry in zip(receipt.files, entries, strict=True) if entry is None]
+    place_files(fs, staging, root, staged, moved=moved)
 
 
 def _refuse_other_batch(
@@ -209,11 +209,11 @@ def _create(fs: AbstractFileSystem, root: str, name: str, receipt: Receipt) -> b
     """Store a receipt; False if the batch has one. From then on the batch counts as written."""
     refuse_spaces(fs, root, receipt.files)
     for file in receipt.files if is_local(fs) else ():
-        if find_entry(fs, staged := f"{root}/{STREAMS}/{receipt.staging}/{file.path}") is None:
+        if find_file(fs, staged := f"{root}/{STREAMS}/{receipt.staging}/{file.path}") is None:
             reason = "the driver does not see a file that a task wrote, so the batch was not written"
             hint = "mount the folder under the same path on the driver and all executors, or write to a bucket"
             raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=staged, hint=hint)
-    files = [(file.path, file.records, file.index and file_index_to_json(file.index)) for file in receipt.files]
+    files = [(file.path, file.records, file.sidecar and file_index_to_json(file.sidecar)) for file in receipt.files]
     stored = RECEIPT.marked({"staging": receipt.staging, "name": receipt.name, "shape": receipt.shape, "files": files})
     make_folder(fs, f"{root}/{STREAMS}")
     return create_file(fs, f"{root}/{STREAMS}/{name}", [json.dumps(stored).encode()])

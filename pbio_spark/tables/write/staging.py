@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
+from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.files import make_folder, move_file
-from pbio_spark.storage.listing import find_entry
+from pbio_spark.storage.listing import Tree, find_file
+from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire.hints.sidecar import FileIndex, write_sidecar
+from pbio_spark.wire.hints.summary import Summarized, add_to_summary
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
+
+OUTLINED = 256 << 10
+"""A file of at least this many bytes gets a sidecar, even with one block: it serves where the summary does not."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,7 +27,7 @@ class StagedFile:
     Attributes:
         path: below the staging folder, which is also its place in the target.
         is_masked: whether nulls made the task leave the job's format.
-        index: for its sidecar, but for the time, which a move may change; None if it gets none.
+        index: but for the time, which a move may change; None if it gets none.
     """
 
     path: str
@@ -29,18 +35,54 @@ class StagedFile:
     is_masked: bool = False
     index: FileIndex | None = None
 
-
-def place_files(fs: AbstractFileSystem, staging: str, root: str, files: Iterable[StagedFile]) -> None:
-    """Move files from a staging folder to a folder."""
-    for file in files:
-        target = f"{root}/{file.path}"
-        make_folder(fs, target.rpartition("/")[0])
-        move_file(fs, f"{staging}/{file.path}", target)
-        index_placed(fs, root, file)
+    @property
+    def sidecar(self) -> FileIndex | None:
+        """Its index, if that is stored beside it, and not only in the folder's summary."""
+        index = self.index
+        return index if index is not None and (index.points or index.sums or index.size >= OUTLINED) else None
 
 
-def index_placed(fs: AbstractFileSystem, root: str, file: StagedFile) -> None:
-    """Write the sidecar of a file that has been moved, if it gets one and is still there."""
+def place_files(
+    fs: AbstractFileSystem,
+    staging: str,
+    root: str,
+    files: Sequence[StagedFile],
+    is_kept: Callable[[str], bool] | None = None,
+    moved: Sequence[StagedFile] = (),
+) -> None:
+    """Move files from a staging folder to a folder, and index them there.
+
+    In a bucket they are copied, many at once; the originals go when the staging folder is removed.
+
+    Args:
+        is_kept: as for `add_to_summary`.
+        moved: files that are only indexed, if they are still there.
+    """
+    bucket, tree = bucket_of(fs), Tree(fs)
+
+    def place(file: StagedFile) -> Summarized | None:
+        source, target = f"{staging}/{file.path}", f"{root}/{file.path}"
+        if bucket is None:
+            make_folder(fs, target.rpartition("/")[0])
+            move_file(fs, source, target)
+            return _index_placed(fs, root, file)
+        size = bucket.head(source)["size"] if file.index is None else file.index.stored_size
+        return _index_placed(fs, root, file, bucket.copy(source, target, size))
+
+    placed = tree.each(place, files) + tree.each(lambda file: _index_placed(fs, root, file), moved)
+    add_to_summary(fs, root, [file for file in placed if file is not None], is_kept)
+
+
+def _index_placed(
+    fs: AbstractFileSystem, root: str, file: StagedFile, version: FileVersion | None = None
+) -> Summarized | None:
+    """Write the sidecar of a file, if it gets one and is still there. Returns its entry for the summary."""
     target = f"{root}/{file.path}"
-    if file.index is not None and (placed := find_entry(fs, target)) is not None:
-        write_sidecar(fs, target, replace(file.index, modified=placed.version.modified))
+    if file.index is None:
+        return None
+    if version is None or (file.sidecar and not version.modified):
+        if (placed := find_file(fs, target)) is None:
+            return None
+        version = placed.version
+    index = replace(file.index, modified=version.modified)
+    return Summarized(file.path, version.stamp, write_sidecar(fs, target, index) if file.sidecar else "", index)

@@ -116,11 +116,12 @@ class Ranges:
             for block in np.flatnonzero(other.has_nan(path) & ~self.has_nan(path)).tolist() if theirs else ():
                 yield f"the NaN in {'.'.join(path)}", block
         for path in self.text_paths:
-            unknown = ([None] * self.blocks,) * 2
-            sides = zip(("least", "greatest"), self.of_text(path) or (), other.of_text(path) or unknown, strict=True)
-            for name, stated, actual in sides:
-                wrong = (block for block in range(self.blocks) if stated[block] != actual[block])
-                yield from ((f"the {name} {'.'.join(path)}", block) for block in wrong)
+            stated, actual = self.of_text(path), other.of_text(path)
+            assert stated is not None
+            for side, name in enumerate(("least", "greatest")):
+                for block in range(self.blocks):
+                    if actual is None or stated[side][block] != actual[side][block]:
+                        yield f"the {name} {'.'.join(path)}", block
 
 
 def runs_of(blocks: npt.NDArray[np.bool_]) -> list[tuple[int, int]]:

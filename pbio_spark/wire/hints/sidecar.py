@@ -112,9 +112,12 @@ class FileIndex:
     ranges: tuple[Ranges, ...] = ()
     frames: FrameIndex | None = None
 
+    @property
+    def stored_size(self) -> int:
+        return self.size if self.frames is None else self.frames.stored
+
     def is_of(self, version: FileVersion) -> bool:
-        stored = self.size if self.frames is None else self.frames.stored
-        return (stored, self.modified) == (version.size, version.modified)
+        return (self.stored_size, self.modified) == (version.size, version.modified)
 
     @property
     def blocks(self) -> tuple[ChecksumBlock, ...]:
@@ -180,6 +183,34 @@ def sample_of(source: BinaryIO, place: int, size: int) -> int:
     there = sampled(place, size)
     source.seek(there.start)
     return zlib.crc32(source.read(len(there)))
+
+
+class Sampler:
+    """A file to write that takes the samples of what passes, so that it need not be read again."""
+
+    def __init__(self, file: BinaryIO) -> None:
+        self._file = file
+        self._head, self._tail = bytearray(), bytearray()
+        self._at_points: list[bytearray] = []
+
+    @property
+    def samples(self) -> tuple[int, ...]:
+        return tuple(map(zlib.crc32, (self._head, *self._at_points, self._tail)))
+
+    def mark(self) -> None:
+        """Note that the next byte is at a point."""
+        self._at_points.append(bytearray())
+
+    def write(self, data: Any) -> int:
+        view = memoryview(data).cast("B")
+        self._head += view[: END_SAMPLE - len(self._head)]
+        for sample in self._at_points[-SAMPLE:]:
+            sample.extend(view[: SAMPLE - len(sample)])
+        self._tail = (self._tail + view[-END_SAMPLE:])[-END_SAMPLE:]
+        return self._file.write(view)
+
+    def close(self) -> None:
+        self._file.close()
 
 
 def file_index_to_json(file_index: FileIndex) -> str:

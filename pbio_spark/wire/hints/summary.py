@@ -108,7 +108,7 @@ def segment_to_bytes(files: Iterable[Summarized]) -> bytes:
             index.samples,
             index.sums,
             tuple((own.counts, own.least, own.most, own.nans, own.first, own.last) for own in index.ranges),
-            index.frames and (index.frames.stored, index.frames.starts),
+            None if index.frames is None else (index.frames.stored, index.frames.starts),
         )
         entries.append(entry)
     body = msgspec.msgpack.encode(_Body([(form.id, form.body) for form in formats], list(layouts), entries))

@@ -38,7 +38,8 @@ def rows(*values: Any, **types: pa.DataType) -> pa.RecordBatch:
 
 
 def found(folder: Path) -> list[str]:
-    return sorted(str(path.relative_to(folder)) for path in folder.rglob("*") if not path.is_dir())
+    files = (path for path in folder.rglob("*") if not path.is_dir() and path.suffix != ".segment")
+    return sorted(str(path.relative_to(folder)) for path in files)
 
 
 def numbers(folder: Path, **options: Any) -> list[Any]:

@@ -70,7 +70,7 @@ def test_a_commit_that_is_killed_at_any_step_is_finished_by_the_next_run(tmp_pat
         assert numbers(folder) == [0, 1, 2, 3]
         assert hidden(folder) == [f"{QUERY}-1.json"]
         assert len(list(folder.glob("k=*/.*.outline"))) == len(list(folder.glob("k=*/*.ffs")))
-    assert step == 9
+    assert step == 10
 
 
 def test_a_driver_that_wakes_up_late_writes_nothing(tmp_path):

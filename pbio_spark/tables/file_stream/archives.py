@@ -6,15 +6,18 @@ The stream leaves the archive alone. When the original has been removed, the arc
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Sequence
+from functools import cache
 
 from pbio_spark.errors import PbioError
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged
 
 GRACE = 60.0
-"""For how many seconds a finished archive waits for the removal of its original. After that it is a copy."""
+"""For how many seconds a finished archive waits for the removal of its original. After that it is a copy.
 
-_COMPARED = (4 << 10, 1 << 20)
+The stream measures this itself: the times of files come from another clock, and clocks jump."""
+
+_HEAD, _COMPARED = 4 << 10, 1 << 20
 """How many bytes of an archive and a plain file are compared: first a few, which tell most files apart."""
 
 
@@ -23,32 +26,49 @@ def is_unfinished(stat: FileStat) -> bool:
     return stat.file.frames is not None and stat.file.frames.is_truncated
 
 
-def is_being_archived(stat: FileStat, stats: Iterable[FileStat]) -> bool:
-    """Whether a new compressed file holds the bytes of a plain one that exists, as far as it has been written."""
-    if stat.file.frames is None:
-        return False
-    size, version = stat.file.size, stat.file.version
-    is_recent = time.time() - max(version.changed_ns / 1e9, version.modified) < GRACE
-    if not (is_unfinished(stat) or is_recent):
-        return False
-    plain = (other for other in stats if other.file.frames is None)
-    return any(
-        _begin_alike(stat, other)
-        for other in plain
-        if other.file.size == size or (is_unfinished(stat) and other.file.size > size)
-    )
+class ArchiveWatch:
+    """Finds the archives that wait for the removal of their originals."""
+
+    def __init__(self) -> None:
+        self._since: dict[str, float] = {}
+        """By its stamp, when a finished archive was first seen beside its original."""
+
+    def look(self, stats: Sequence[FileStat]) -> Callable[[FileStat], bool]:
+        """For some existing files: whether a new one holds the bytes of a plain one, as far as it has been written."""
+        plain = {stat.path: stat for stat in stats if stat.file.frames is None}
+        earlier, self._since = self._since, {}
+
+        @cache
+        def head(path: str) -> bytes:
+            return _read(plain[path], _HEAD)
+
+        def is_waiting(stat: FileStat) -> bool:
+            if stat.file.frames is None:
+                return False
+            size, is_growing = stat.file.size, is_unfinished(stat)
+            sized = [one for one in plain.values() if one.file.size == size or (is_growing and one.file.size > size)]
+            if not (sized and _has_original(stat, sized, head)):
+                return False
+            if is_growing:
+                return True
+            since = self._since[stat.stamp] = earlier.get(stat.stamp, time.monotonic())
+            return time.monotonic() - since < GRACE
+
+        return is_waiting
 
 
-def _begin_alike(archive: FileStat, plain: FileStat) -> bool:
+def _has_original(archive: FileStat, plain: Sequence[FileStat], head: Callable[[str], bytes]) -> bool:
     try:
-        with open_unchanged(archive) as unpacked, open_unchanged(plain) as original:
-            done = 0
-            for end in (min(most, archive.file.size) for most in _COMPARED):
-                if unpacked.read(end - done) != original.read(end - done):
-                    return False
-                done = end
+        own = _read(archive, _HEAD)
+        alike = [other for other in plain if head(other.path).startswith(own)]
+        own = _read(archive, _COMPARED) if alike else own
+        return any(_read(other, len(own)) == own for other in alike)
     except FileNotFoundError:
         return True  # one of them has just moved: the next look decides
     except PbioError:
         return False  # reading it reports what is wrong
-    return True
+
+
+def _read(stat: FileStat, most: int) -> bytes:
+    with open_unchanged(stat) as source:
+        return source.read(min(most, stat.file.size))

@@ -17,7 +17,7 @@ from pbio_spark.formats.history import are_one_history
 from pbio_spark.options.options import Options
 from pbio_spark.reading.planner import InputSummary
 from pbio_spark.tables.file_stream.advance import Advance, advance, formats_before
-from pbio_spark.tables.file_stream.archives import is_being_archived, is_unfinished
+from pbio_spark.tables.file_stream.archives import ArchiveWatch, is_unfinished
 from pbio_spark.tables.file_stream.digest import Digest, Mark, read_marks
 from pbio_spark.tables.file_stream.folders import Folders
 from pbio_spark.tables.file_stream.matching import SAME_TIME, Comparer, Matched, match
@@ -64,7 +64,7 @@ class FileFollower:
         self._stats: dict[str, FileStat] = {}
         """By path, the files of that batch, as seen then."""
         self._pause = 0.0
-        self._queue = FileQueue()
+        self._queue, self._archives = FileQueue(), ArchiveWatch()
         self.unread = 0, 0
         """The files and bytes that the limits of the most recently planned batch left for later ones."""
 
@@ -89,9 +89,10 @@ class FileFollower:
         taken: dict[str, Advance] = {}
         room = max_bytes
         left_over: list[tuple[FileStat, int]] = []
+        is_being_archived = self._archives.look(stats)
         for stat in self._queue.order(stats):
             origin = matched.origins.get(stat.path)
-            if origin is None and (stat.file.modified < oldest or is_being_archived(stat, stats)):
+            if origin is None and (stat.file.modified < oldest or is_being_archived(stat)):
                 continue
             if len(taken) == max_files or (room is not None and room <= 0):
                 offset = 0 if origin is None else origin.to.offset

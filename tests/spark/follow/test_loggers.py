@@ -51,6 +51,17 @@ def test_an_archive_whose_original_stays_is_a_copy(tmp_path, monkeypatch):
     assert drain(query) == [1]
 
 
+def test_a_clock_ahead_of_the_files_makes_no_archive_a_copy(tmp_path, monkeypatch):
+    append(tmp_path / "a.ffs", [1])
+    (tmp_path / "a.ffs.gz").write_bytes(gzip.compress((tmp_path / "a.ffs").read_bytes()))
+    ahead = time.time() + 3600
+    monkeypatch.setattr(time, "time", lambda: ahead)
+    query = Query(tmp_path, schema=SCHEMA)
+    assert drain(query) == [1]
+    (tmp_path / "a.ffs").unlink()
+    assert drain(query) == []
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("directive", ["compress", "compress\ndelaycompress"])
 def test_logrotate(tmp_path, directive):

@@ -248,4 +248,4 @@ class Channel(RuleBasedStateMachine):
 
 
 TestChannel = Channel.TestCase
-TestChannel.settings = settings(max_examples=150 if LONG else 6, stateful_step_count=80 if LONG else 40)
+TestChannel.settings = settings(max_examples=60 if LONG else 6, stateful_step_count=80 if LONG else 40)

@@ -24,12 +24,13 @@ class Folder(RuleBasedStateMachine):
     Attributes:
         archive: the file that is being compressed, its archive, and the bytes that this still lacks.
         skew: by how many seconds the clock has jumped.
+        has_returned: whether a file that the stream has missed may be back, unseen.
     """
 
     def __init__(self):
         super().__init__()
         self.scratch, self.patches = tempfile.TemporaryDirectory(), pytest.MonkeyPatch()
-        self.world, self.archive, self.skew = None, None, 0
+        self.world, self.archive, self.skew, self.has_returned = None, None, 0, False
         now = time.time
         self.patches.setattr(time, "time", lambda: now() + self.skew)
         self.patches.setattr(follower, "LONGEST_IDLE", 0)
@@ -49,10 +50,14 @@ class Folder(RuleBasedStateMachine):
     def tidy(self, step):
         self.world.read()
         getattr(self.world, step)()
+        self.has_returned |= step in ("archive", "folder_gone")
 
     @precondition(lambda self: self.archive is None and self.world.rows.keys() - self.world.half.keys())
     @rule(data=st.data())
     def begin_compressing(self, data):
+        if self.has_returned:  # with another name, object and time, a missed file is by design a new one
+            self.world.fetch_all()
+            self.has_returned = False
         paths = sorted(self.world.rows.keys() - self.world.half.keys())
         path = paths[data.draw(st.integers(0, len(paths) - 1))]
         del self.world.rows[path]  # nothing else touches it from now on

@@ -9,7 +9,7 @@ from typing import Any, Literal, TypedDict
 
 from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.c.unpacking import Unpacking
+from pbio_spark.formats.c.unpacking import FlexibleArray, Unpacking
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.machine import MACHINES, Machine, machine_named
 from pbio_spark.storage.files import opened
@@ -23,6 +23,7 @@ class CHeader:
 
     Attributes:
         name: of the header, for errors.
+        has_length: whether records say how long they are, so that the struct may end in a flexible array.
     """
 
     text: str
@@ -34,6 +35,7 @@ class CHeader:
     union_members: tuple[str, ...] = ()
     skip_fields: tuple[str, ...] = ()
     enums_as: Literal["name", "number"] = "name"
+    has_length: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +43,7 @@ class CStruct:
     """A struct as a machine has it in memory.
 
     Attributes:
-        size: its `sizeof`.
+        size: its `sizeof`, or the offset of its flexible array.
         unpacking: how its bytes become a record of the format; None if they are one.
         chosen: those of `union_members` and `skip_fields` that it has.
         paths: of the members that were met, for suggestions.
@@ -54,6 +56,7 @@ class CStruct:
     chosen: frozenset[str]
     paths: tuple[str, ...]
     name: str
+    flexible: FlexibleArray | None = None
 
 
 class CLists(TypedDict, total=False):

@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING, NoReturn
 
 from ecode.semantics.layout import align
 from ecode.suggest import did_you_mean
-from ecode.types import CHAR, Array, Basic, Field, Kind, Notes, Ref, Type
+from ecode.types import CHAR, INT32, Array, Basic, Field, Kind, Notes, Ref, Type
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.opt_info import notes_to_opt_info
 from pbio_spark.formats.body.struct_layout import FieldLayout, StructLayout
 from pbio_spark.formats.body.type_string import BASE_TYPES, type_to_type_string
 from pbio_spark.formats.c.front_end import CType, check_portable, find_struct, kind_of, place_of, unit_of
 from pbio_spark.formats.c.header import CHeader, CStruct
-from pbio_spark.formats.c.unpacking import BitField, ByteCopy, Nested, Step, Unpacking
+from pbio_spark.formats.c.unpacking import BitField, ByteCopy, FlexibleArray, Nested, Step, Unpacking
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.layout import LARGEST_STRUCT, unused_name
 from pbio_spark.formats.machine import MACHINES
@@ -58,13 +58,14 @@ def header_to_struct(header: CHeader, name: str | None = None) -> CStruct:
     if declared.get_size() > LARGEST_STRUCT:
         reason = f"{own} takes {declared.get_size():,} bytes, and {LARGEST_STRUCT:,} are allowed"
         raise PbioError("PBIO_RECORD_TOO_LARGE", reason, file=header.name, hint="name the struct of one record")
-    walk = _Walk(header, name or own)
+    walk = _Walk(header, name or own, declared)
     top = walk.struct(declared, "")
     if top is None:
         raise PbioError("PBIO_BAD_HEADER", f"{own} has no member to read", file=header.name, hint="name another struct")
     layouts = (replace(top.layout, name=name or own), *walk.layouts.values())
     form = Format.from_structs(layouts, header.machine)
-    return CStruct(form, declared.get_size(), top.unpacking, frozenset(walk.chosen), tuple(walk.paths), own)
+    size = declared.get_size() if top.unpacking is None else top.unpacking.size
+    return CStruct(form, size, top.unpacking, frozenset(walk.chosen), tuple(walk.paths), own, top.flexible)
 
 
 def check_chosen(paths: Iterable[str], structs: Sequence[CStruct]) -> None:
@@ -95,6 +96,7 @@ class _Laid:
 
     layout: StructLayout
     unpacking: Unpacking | None
+    flexible: FlexibleArray | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,7 +106,7 @@ class _Member:
     Attributes:
         bit: its offset in the struct, in bits.
         size: of one element in the format, in bytes.
-        count: of its elements.
+        count: of its elements; 0 for a flexible array.
         width: of a bit field; 0 for other members.
         unpacking: of an element that is a struct.
     """
@@ -120,13 +122,14 @@ class _Member:
 class _Walk:
     """One walk over a struct and those in it."""
 
-    def __init__(self, header: CHeader, name: str) -> None:
+    def __init__(self, header: CHeader, name: str, top: CType) -> None:
         self.layouts: dict[str, StructLayout] = {}
         """The inner structs, by their names in the format."""
         self.chosen: set[str] = set()
         self.paths: list[str] = []
         self._header = header
         self._name = name
+        self._top = top.get_declaration().hash
         self._laid: dict[tuple[int, str], _Laid | None] = {}
 
     def struct(self, declared: CType, prefix: str) -> _Laid | None:
@@ -135,7 +138,10 @@ class _Walk:
         key = declared.get_declaration().hash, prefix if is_special else ""
         if key not in self._laid:
             members = list(self._members(declared, prefix, 0, is_named=bool(prefix)))
-            self._laid[key] = _lay_out(members, declared.get_size()) if members else None
+            if members and not members[-1].count:
+                self._laid[key] = _lay_out_flexible(members, self._header.machine.pointer_size)
+            else:
+                self._laid[key] = _lay_out(members, declared.get_size()) if members else None
         return self._laid[key]
 
     def _members(self, declared: CType, prefix: str, base: int, *, is_named: bool = False) -> Iterator[_Member]:
@@ -181,6 +187,8 @@ class _Walk:
 
     def _member(self, field: Cursor, path: str, bit: int) -> _Member | None:
         declared, dims = field.type.get_canonical(), list[int]()
+        if self._is_flexible(field, path):
+            declared, dims = declared.element_type.get_canonical(), [0]
         while kind_of(declared) == "CONSTANTARRAY" and declared.element_count:
             dims.append(declared.element_count)
             declared = declared.element_type.get_canonical()
@@ -200,15 +208,25 @@ class _Walk:
             element = CHAR
         else:
             element = self._number(declared, field, path)
-        made = Field(field.spelling, Array(element, tuple(dims)) if dims else element, notes)
+        extents = tuple(dim or f"{field.spelling}_count" for dim in dims)
+        made = Field(field.spelling, Array(element, extents) if dims else element, notes)
         return _Member(made, bit, size, prod(dims), field.get_bitfield_width() if field.is_bitfield() else 0, unpacking)
+
+    def _is_flexible(self, field: Cursor, path: str) -> bool:
+        """Whether a member is `x[]` or `x[0]` at the end of a record whose length is known."""
+        declared = field.type.get_canonical()
+        kind, parent = kind_of(declared), field.semantic_parent
+        is_open = kind == "INCOMPLETEARRAY" or (kind == "CONSTANTARRAY" and not declared.element_count)
+        if not (is_open and self._header.has_length and "." not in path) or kind_of(parent) == "UNION_DECL":
+            return False
+        return bool(parent.hash == self._top and list(parent.type.get_fields())[-1].spelling == field.spelling)
 
     def _number(self, declared: CType, field: Cursor, path: str) -> Basic:
         kind = kind_of(declared)
         if kind == "POINTER":
             self._refuse(field, path, "a pointer, whose target is not in the record")
         if kind in ("CONSTANTARRAY", "INCOMPLETEARRAY"):
-            self._refuse(field, path, "an array of no fixed length, whose elements are not in the struct")
+            self._refuse(field, path, "an array of no fixed length, which only the last member with cLength can be")
         if kind not in _KINDS or declared.get_size() > 8:
             self._refuse(field, path, f"of type {declared.spelling}, which no column can hold")
         return Basic(_KINDS[kind], declared.get_size())
@@ -257,11 +275,38 @@ def _names(field: Cursor) -> Iterator[str]:
         yield field.spelling
 
 
-def _lay_out(members: Sequence[_Member], size: int) -> _Laid:
+def _lay_out_flexible(members: Sequence[_Member], pointer_size: int) -> _Laid:
+    """The other members, followed by the hidden count and the pointer of a dynamic array."""
+    *fixed, last = members
+    assert isinstance(last.field.type, Array)
+    name = unused_name(f"{last.field.name}_count", {member.field.name for member in members})
+    count, dims = Field(name, INT32, Notes(hidden=True)), (name, *last.field.type.dims[1:])
+    array = replace(last.field, type=replace(last.field.type, dims=dims))
+    laid = _lay_out(fixed, last.bit // 8, is_unpacked=True)
+    assert laid.unpacking is not None
+    at, length = laid.unpacking.length, laid.unpacking.length + 8 + pointer_size
+    fields = (
+        *laid.layout.fields,
+        FieldLayout(name, type_to_type_string(INT32), 4, at),
+        FieldLayout(array.name, type_to_type_string(array.type), last.size, at + 8),
+    )
+    notes = notes_to_opt_info([*(member.field for member in fixed), count, array])
+    rows = prod(dim for dim in dims if isinstance(dim, int))
+    inner = last.unpacking and Unpacking(
+        rows * last.unpacking.size, rows * last.size, (Nested(0, 0, rows, last.unpacking),)
+    )
+    return _Laid(
+        StructLayout("", fields, length, opt_info=notes),
+        replace(laid.unpacking, length=align(length, 8)),
+        FlexibleArray(inner.size if inner else rows * last.size, inner, at, at + 8),
+    )
+
+
+def _lay_out(members: Sequence[_Member], size: int, *, is_unpacked: bool = False) -> _Laid:
     """Members where they are if a format can say that, and otherwise one after the other."""
     overlap = (a.bit + 8 * a.size * a.count > b.bit for a, b in pairwise(members))
     offsets, length, unpacking = [member.bit // 8 for member in members], size, None
-    if any(member.width or member.unpacking for member in members) or any(overlap):
+    if is_unpacked or any(member.width or member.unpacking for member in members) or any(overlap):
         offsets, length = [], 0
         for member in members:
             alignment = min(member.size & -member.size, 8)

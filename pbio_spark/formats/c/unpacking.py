@@ -53,3 +53,19 @@ class Unpacking:
     size: int
     length: int
     steps: tuple[Step, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class FlexibleArray:
+    """The last member of a struct, which takes the rest of its record. In the format it is a dynamic array.
+
+    Attributes:
+        size: of an element in the struct.
+        unpacking: of an element that is a struct.
+        count, slot: the offsets, in the format's record, of the number of elements and of the pointer to them.
+    """
+
+    size: int
+    unpacking: Unpacking | None
+    count: int
+    slot: int

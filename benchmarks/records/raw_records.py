@@ -1,6 +1,7 @@
 """A log of C structs to an Arrow table, beside `numpy.fromfile` and the conversion of each field to Arrow.
 
 Our time includes parsing the header and planning the read. Both sides make the same table, with the types of Spark.
+A framed log stands beside its records of one tag as fixed records, and beside pyubx2, which makes an object of each message.
 """
 
 from __future__ import annotations
@@ -8,6 +9,7 @@ from __future__ import annotations
 import tempfile
 from collections.abc import Callable, Iterator
 from functools import partial
+from itertools import islice
 from pathlib import Path
 
 import numpy as np
@@ -64,3 +66,40 @@ def rows() -> Iterator[Row]:
             assert table.equals(theirs())
             del table
             yield Row(f"{dtype.itemsize} B, {what}", "numpy", *side_by_side(ours, theirs), len(records), goal=0.8)
+        yield from framed(path)
+
+
+UBX = """#pragma pack(1)
+struct head { unsigned char a, b, group, id; unsigned short size; };
+struct position { struct head head; unsigned time; int lon, lat, height, msl; unsigned h_error, v_error; short sum; };
+struct dilution { struct head head; unsigned time; unsigned short dop[7]; short sum; };"""
+FRAMES = {"cFrame": "head", "cSync": "a == 0xB5 && b == 0x62", "cLength": "size + 8", "cTag": "group * 256 + id"}
+PARSED = 20_000
+"""How many messages pyubx2 reads; its time is scaled to the whole log."""
+
+
+def framed(path: Path) -> Iterator[Row]:
+    from pyubx2 import GET, UBX_PROTOCOL, VALNONE, UBXMessage, UBXReader
+
+    def messages(kind: str) -> list[bytes]:
+        return [UBXMessage("NAV", kind, GET, iTOW=n).serialize() for n in range(1000)]
+
+    positions, dilutions = messages("NAV-POSLLH"), messages("NAV-DOP")
+    options = {"cHeader": UBX, "cStruct": {0x102: "position", 0x104: "dilution"}, "formatName": "position", **FRAMES}
+    ours = partial(pbio_spark.read_arrow, path, **options)
+    fixed_path = path.with_name("fixed.bin")
+    fixed_path.write_bytes(b"".join(positions) * (repeats := SIZE // len(b"".join(positions))))
+    fixed = partial(pbio_spark.read_arrow, fixed_path, cHeader=UBX, cStruct="position")
+
+    def with_pyubx2() -> None:
+        with path.open("rb") as file:
+            reader = UBXReader(file, protfilter=UBX_PROTOCOL, validate=VALNONE)
+            [message.lat for _, message in islice(reader, PARSED) if message.identity == "NAV-POSLLH"]
+
+    mixed = [position + dilution for position, dilution in zip(positions, dilutions, strict=True)]
+    for what, epochs in (("framed, one tag", positions), ("framed, two tags in turns, one read", mixed)):
+        path.write_bytes(b"".join(epochs) * repeats)
+        assert ours().equals(fixed())
+        yield Row(what, "fixed records", *side_by_side(ours, fixed), 1000 * repeats, goal=0.5)
+    seconds, theirs = side_by_side(ours, with_pyubx2, 3)
+    yield Row(what, "pyubx2", seconds, theirs * 2000 * repeats / PARSED, 2000 * repeats, goal=50)

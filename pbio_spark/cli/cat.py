@@ -20,7 +20,7 @@ from pbio_spark.cli.console import (
     printable_lines,
     report,
 )
-from pbio_spark.cli.query import TableFlags, flags_of, scan_files, with_query
+from pbio_spark.cli.query import SkipBad, TableFlags, TableName, flags_of, scan_files, with_name, with_query
 from pbio_spark.cli.tables import batch_to_lines
 from pbio_spark.errors import PbioError
 from pbio_spark.wire import Item, ItemKind, Scanner, items_to_json, read_block, record_to_json
@@ -41,10 +41,8 @@ def cat(
     number: Annotated[
         int | None, typer.Option("-n", min=0, metavar="N", help="Show only the first N lines of each file.")
     ] = None,
-    skip_bad: Annotated[
-        bool,
-        typer.Option("--skip-bad", help="Continue after bad records and corruption; report them on standard error."),
-    ] = False,
+    skip_bad: SkipBad = False,
+    name: TableName = None,
     *,
     query: TableFlags,
 ) -> None:
@@ -58,7 +56,7 @@ def cat(
       pbio cat --json readings.ffs
       pbio cat --skip-bad readings.ffs
     """
-    if query:
+    if query := with_name(query, name):
         _print_rows(files, query, number, everything, skip_bad)
         return
     paths = list(expand(files))
@@ -97,7 +95,7 @@ def cat(
 def _print_rows(files: list[str], query: TableFlags, number: int | None, everything: bool, skip_bad: bool) -> None:
     if everything:
         raise typer.BadParameter(f"--all cannot be used with {flags_of(query)}")
-    with scan_files(files, query, mode="DROPMALFORMED" if skip_bad else None) as scan:
+    with scan_files(files, query, skip_bad=skip_bad) as scan:
         for line in islice(chain.from_iterable(map(batch_to_lines, scan.to_reader())), number):
             print(line)
 
@@ -135,15 +133,15 @@ def _block_line(scanner: Scanner, item: Item) -> str:
 
 
 @with_query("columns")
-def count(files: Files, *, query: TableFlags) -> None:
+def count(files: Files, skip_bad: SkipBad = False, name: TableName = None, *, query: TableFlags) -> None:
     """Count records without decoding them, in each file and in all.
 
     \b
     Example:
       pbio count readings.ffs
     """
-    if query:
-        with scan_files(files, query, columns="") as scan:
+    if (query := with_name(query, name)) or skip_bad:
+        with scan_files(files, query, columns="", skip_bad=skip_bad) as scan:
             print(sum(batch.num_rows for batch in scan.to_reader()))
         return
     paths = list(expand(files))

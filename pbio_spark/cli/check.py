@@ -24,7 +24,7 @@ from pbio_spark.cli.matching import (
     parse_transform,
     split_spec,
 )
-from pbio_spark.cli.query import TableFlags, with_query
+from pbio_spark.cli.query import OF_LOGS, TableFlags, with_query
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CLists
@@ -38,7 +38,7 @@ BREAKING, MISUSE = 1, 2
 _LISTS = {f"c_{name}" for name in CLists.__annotations__}
 
 
-@with_query("columns", "predicate", "c_header", "skip_bytes", "truncated_tail", "reader_format", "transforms")
+@with_query("columns", "predicate", "c_header", "truncated_tail", "reader_format", "transforms", *OF_LOGS)
 def check(
     old: Annotated[str, typer.Argument(metavar="OLD", help="What readers know.")],
     new: Annotated[str, typer.Argument(metavar="NEW", help="What will be written.")],

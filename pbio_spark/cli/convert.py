@@ -13,7 +13,7 @@ import typer
 from pbio_spark.cli.console import Files, TypeText, expand, printable, progress_bar, said_type
 from pbio_spark.cli.formats import Depth, Name
 from pbio_spark.cli.matching import one_format
-from pbio_spark.cli.query import TableFlags, flags_of, scan_files, with_query
+from pbio_spark.cli.query import SkipBad, TableFlags, flags_of, scan_files, with_query
 from pbio_spark.cli.tables import FileKind, table_writer, target_of
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.codecs import codec_of_name, without_codec_suffix
@@ -75,6 +75,7 @@ def convert(
         bool,
         typer.Option("--guard-formulas", help="In CSV, put ' before text that a spreadsheet would take as a formula."),
     ] = False,
+    skip_bad: SkipBad = False,
     *,
     query: TableFlags,
 ) -> None:
@@ -98,10 +99,9 @@ def convert(
     kind = target_of(output, to)
     if guard_formulas and kind is not FileKind.CSV:
         raise typer.BadParameter("--guard-formulas is for CSV")
-    is_query = bool(query)
-    paths = files if is_query else list(expand(files))
+    paths = files if query else list(expand(files))
     _check_direction(paths, kind, output)
-    if kind is FileKind.PBIO and is_query:
+    if kind is FileKind.PBIO and query:
         raise typer.BadParameter(f"{flags_of(query)}: only for reading records")
     if kind is not FileKind.PBIO and any(said is not None for said in (type_, like, nulls, null_value)):
         raise typer.BadParameter("--type, --like, --nulls and --null-value need JSON lines")
@@ -112,7 +112,7 @@ def convert(
             what = form.name
         else:
             options = {"formatName": name and [name], "recursiveFieldMaxDepth": depth, "maxBatchBytes": 2 << 20}
-            with scan_files(files, query, **options) as scan:
+            with scan_files(files, query, skip_bad, **options) as scan:
                 rows = _write(scan, partial, kind, guard_formulas)
             what = "the query" if query else scan.name
     print(f"{printable(output)}: {rows} rows of {printable(what)}")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import json
 import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
@@ -22,11 +23,24 @@ if TYPE_CHECKING:
 TableFlags: TypeAlias = dict[str, str]
 """The flags that were given, by the names of their options; empty if files are not read as a table."""
 
+SkipBad = Annotated[
+    bool, typer.Option("--skip-bad", help="Continue after bad records and corruption; report them on standard error.")
+]
+TableName = Annotated[
+    str | None, typer.Option("--name", metavar="NAME", help="Only the table of formats of this name.")
+]
+
 _FLAGS = {
     "columns": ("A,B", "Only these columns of the table that Spark would read."),
     "predicate": ("SQL", "Only the rows of that table that meet it: 'day = 3 AND load > 1'."),
     "c_header": ("HEADER", "The files hold raw records of a struct in this C header; or JSON of patterns, or @FILE."),
-    "c_struct": ("NAME", "The struct in the header."),
+    "c_struct": ("NAME", "The struct in the header; with --c-tag, JSON of tags and structs, or @FILE."),
+    "c_frame": ("NAME", "The struct with which every record begins."),
+    "c_sync": ("EXPR", "The condition that each frame meets."),
+    "c_length": ("EXPR", "The bytes of a record, by its frame."),
+    "c_tag": ("EXPR", "The kind of a record, by its frame."),
+    "c_file_header": ("NAME", "The struct at the start of each file."),
+    "record_count": ("EXPR", "The number of raw records in each file."),
     "machine": ("NAME", "The machine that wrote the raw records."),
     "skip_bytes": ("BYTES", "The bytes before the first raw record of each file."),
     "c_include_path": ("A,B", "The folders that #include reads."),
@@ -38,7 +52,11 @@ _FLAGS = {
     "reader_format": ("TYPE", "The record type that all versions in the table become."),
     "transforms": ("JSON", "The transforms between versions, or @FILE."),
 }
-_MAY_BE_FILES = ("c_header", "reader_format", "transforms")
+_MAY_BE_FILES = ("c_header", "c_struct", "reader_format", "transforms")
+
+
+OF_LOGS = ("c_frame", "c_sync", "c_length", "c_tag", "c_file_header", "record_count", "skip_bytes")
+"""The flags that say where raw records are, and not what they are."""
 
 
 def with_query(*without: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
@@ -65,6 +83,11 @@ def with_query(*without: str) -> Callable[[Callable[..., None]], Callable[..., N
     return decorate
 
 
+def with_name(query: TableFlags, name: str | None) -> TableFlags:
+    """The flags with that of `TableName`."""
+    return query if name is None else {**query, "format_name": json.dumps([name])}
+
+
 def flags_of(query: TableFlags) -> str:
     """The flags in words, for errors."""
     return " and ".join(map(_flag, query))
@@ -78,11 +101,11 @@ def flags_to_options(query: TableFlags) -> dict[str, str]:
 
 
 def _flag(name: str) -> str:
-    return "--" + name.replace("_", "-")
+    return "--" + name.removeprefix("format_").replace("_", "-")
 
 
 @contextmanager
-def scan_files(files: list[str], query: TableFlags, **options: Any) -> Iterator[Scan]:
+def scan_files(files: list[str], query: TableFlags, skip_bad: bool = False, **options: Any) -> Iterator[Scan]:
     """Plan a read of files as one table, with the columns of `k=v` folders. Raises what `scan_table` raises.
 
     Without flags, a command reads all that it is given: standard input, and every file below a folder to its end.
@@ -92,7 +115,7 @@ def scan_files(files: list[str], query: TableFlags, **options: Any) -> Iterator[
 
     if query and "-" in files:
         raise typer.BadParameter(f"with {flags_of(query)}, name files, not standard input")
-    options |= flags_to_options(query)
+    options |= flags_to_options(query) | ({"mode": "DROPMALFORMED"} if skip_bad else {})
     try:
         chosen = names(options.pop("columns")) if "columns" in options else None
     except ValueError:
@@ -104,7 +127,7 @@ def scan_files(files: list[str], query: TableFlags, **options: Any) -> Iterator[
         try:
             yield scan_table(python_to_table(paths, options), columns=chosen)
         except PbioError as error:
-            if error.code == "PBIO_SEVERAL_FORMATS" and "formatName" in options and not options["formatName"]:
+            if error.code == "PBIO_SEVERAL_FORMATS" and not options.get("formatName") and "format_name" not in query:
                 error.hint = "choose one with --name"
             if folder and error.file is not None:
                 error.file = error.file.removeprefix(f"{folder}/")

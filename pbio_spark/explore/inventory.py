@@ -234,9 +234,10 @@ def _count_file(inventory: Inventory, file: ListedFile, name: str, store: Format
     """Count the records of a file as far as it is valid, and yield the share that is done."""
     import numpy as np
 
+    from pbio_spark.reading.chunks import JUNK, OTHER_TAG, UNKNOWN_FORMAT
     from pbio_spark.tables.files.indexing import chunker_of
 
-    unknown = 0
+    unknown = junk = other_tags = 0
     with opened(file.path) as source:
         size = source.seek(0, os.SEEK_END)
         source.seek(0)
@@ -245,7 +246,9 @@ def _count_file(inventory: Inventory, file: ListedFile, name: str, store: Format
             for chunk in chunker.chunks(0, size, 0) if size else ():
                 if chunk.error is not None:
                     raise chunk.error
-                unknown += int((chunk.formats < 0).sum())
+                unknown += int((chunk.formats == UNKNOWN_FORMAT).sum())
+                junk += int((chunk.ends - chunk.starts)[chunk.formats == JUNK].sum())
+                other_tags += int((chunk.formats == OTHER_TAG).sum())
                 for number in np.unique(chunk.formats[chunk.formats >= 0]).tolist():
                     form, lengths = chunker.formats[number], (chunk.ends - chunk.starts)[chunk.formats == number]
                     header_size = form.header_size if file.raw is None else 0
@@ -253,6 +256,12 @@ def _count_file(inventory: Inventory, file: ListedFile, name: str, store: Format
                 yield chunk.offset / size
         finally:
             inventory.add(chunker.formats)
+            if other_tags:
+                reason, hint = f"{other_tags:,} of its records have tags without a struct", "add them to cStruct"
+                inventory.problems.append((name, PbioError("PBIO_UNKNOWN_FORMAT", reason, file=file.path, hint=hint)))
+            if junk:
+                reason, hint = f"{junk:,} of its bytes are no records", "mode=DROPMALFORMED passes over them"
+                inventory.problems.append((name, PbioError("PBIO_BAD_ITEM", reason, file=file.path, hint=hint)))
     if unknown:
         hint = "name the store that has it: the option formatStore, or --format-store"
         raise PbioError("PBIO_UNKNOWN_FORMAT", f"{unknown:,} of its records have no known format", hint=hint)

@@ -117,11 +117,47 @@ class Options:
         "value. With patterns, the first that fits the end of a file's path decides, and `readerFormat` and "
         "`transforms` may name versions by them. See [C structs](../c-structs.md).",
     )
-    c_struct: str | None = option(
-        values.text,
+    c_struct: str | Mapping[int, str] | None = option(
+        values.c_structs,
         None,
         *DECODES,
-        doc="The struct in `cHeader`, by its typedef or tag; by default the only one that no other contains.",
+        doc="The struct in `cHeader`, by its typedef or tag; by default the only one that no other contains. With "
+        "`cTag`, the struct of each tag; each is a format of its name.",
+    )
+    c_frame: str | None = option(
+        values.text,
+        None,
+        *READS,
+        doc="The struct with which every record of a [framed log](../c-structs.md#logs-with-several-kinds-of-record) "
+        "begins. `cSync`, `cLength` and `cTag` are expressions over its members; without it, over those of `cStruct`.",
+    )
+    c_sync: str | None = option(
+        values.text, None, *READS, doc="The condition that each frame meets; other bytes are corruption."
+    )
+    c_length: str | None = option(
+        values.text,
+        None,
+        *READS,
+        doc="The bytes of a record, its frame included; by default the size of its struct.",
+    )
+    c_tag: str | None = option(
+        values.text,
+        None,
+        *READS,
+        doc="The kind of a record, which `cStruct` maps to a struct. Records with other tags are left out and counted; "
+        "without `cLength` they are corruption.",
+    )
+    c_file_header: str | None = option(
+        values.text,
+        None,
+        *READS,
+        doc="The struct at the start of each file. `skipBytes` and `recordCount` may be expressions over its members.",
+    )
+    record_count: int | str | None = option(
+        values.count_or_expression,
+        None,
+        *READS,
+        doc="With `cHeader`: the number of records in each file. What follows them is not read.",
     )
     c_include_path: tuple[str, ...] = option(
         values.names, (), *DECODES, doc="The folders on the driver that `#include` reads; it reads no others."
@@ -141,11 +177,12 @@ class Options:
         *DECODES,
         doc="What the enums of `cHeader` become. As `name`, a value without a name makes a bad record.",
     )
-    skip_bytes: int = option(
-        values.size_from_zero,
+    skip_bytes: int | str = option(
+        values.size_or_expression,
         0,
         *DECODES,
-        doc="With `cHeader`: the bytes before the first record of each file; in `from_pbio`, of each value.",
+        doc="With `cHeader`: the bytes before the first record of each file, by default those of "
+        "`cFileHeader`; in `from_pbio`, of each value.",
     )
     mode: Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"] = option(
         values.one_of("FAILFAST", "PERMISSIVE", "DROPMALFORMED"),

@@ -62,7 +62,10 @@ OF_FILES = frozenset(
 )
 """The options that apply only to channels, and those that apply only to files."""
 
-OF_RAW = ("c_struct", "c_include_path", "c_defines", "c_union_members", "c_skip_fields", "c_enums_as", "skip_bytes")
+OF_RAW = (
+    *("c_struct", "c_include_path", "c_defines", "c_union_members", "c_skip_fields", "c_enums_as", "skip_bytes"),
+    *("c_frame", "c_sync", "c_length", "c_tag", "c_file_header", "record_count"),
+)
 """The options that need `cHeader`."""
 
 OF_MATCHING = ("diff_threshold", "mismatch_threshold", "field_weights", "on_reject")

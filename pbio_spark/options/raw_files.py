@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 OF_HEADERS = (
     *("cHeader", "cStruct", "machine", "skipBytes"),
     *("cIncludePath", "cDefines", "cUnionMembers", "cSkipFields", "cEnumsAs"),
+    *("cFrame", "cSync", "cLength", "cTag", "cFileHeader", "recordCount"),
 )
 """The options that describe raw records, each of which a pattern may have for itself."""
 
@@ -51,7 +52,9 @@ class RawFiles:
 
     @property
     def formats(self) -> tuple[Format, ...]:
-        return tuple(dict.fromkeys(one.layout.format for one in self.versions if one.layout is not None))
+        return tuple(
+            dict.fromkeys(form for version in self.versions if version.layout for form in version.layout.formats)
+        )
 
     def version_of(self, path: str) -> RawVersion:
         """The first version whose pattern fits a path, with or without a codec's suffix. Raises PBIO_BAD_OPTION."""
@@ -71,15 +74,15 @@ class RawFiles:
 def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]], dict[str, Any]]) -> dict[str, Any]:
     """Parsed options with `RawFiles` for `cHeader`, and IDs where `readerFormat` and `transforms` name its versions.
 
-    All formats have the name of the first struct, so that they are versions of one.
+    All formats have the name of the first struct, so that they are versions of one; those of tags keep their own.
 
     Args:
         parse: parses the options again, with some more that take precedence.
 
-    Raises PBIO_BAD_OPTION, and what `header_to_struct` and `check_chosen` raise.
+    Raises PBIO_BAD_OPTION, and what `options_to_layout` and `check_chosen` raise.
     """
-    from pbio_spark.formats.c.structs import check_chosen, header_to_struct
-    from pbio_spark.reading.raw import RawLayout
+    from pbio_spark.formats.c.structs import check_chosen
+    from pbio_spark.options.raw_layouts import options_to_layout
 
     versions: list[RawVersion] = []
     structs: list[CStruct] = []
@@ -90,18 +93,20 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
             continue
         options = parse(own) if own else parsed
         header = _header(options, pattern)
-        structs.append(struct := header_to_struct(header, structs[0].name if structs else None))
+        layout, taken = options_to_layout(header, options, structs[0].name if structs else None)
+        structs += taken
         if own:
             paths = (("cUnionMembers", header.union_members), ("cSkipFields", header.skip_fields))
-            check_chosen([path for name, listed in paths if name in own for path in listed], [struct])
-        layout = RawLayout(struct.format, struct.size, options.get("skip_bytes", 0), struct.unpacking)
+            check_chosen([path for name, listed in paths if name in own for path in listed], taken)
         versions.append(RawVersion(pattern, header, layout))
-        for name in (pattern, struct.name):
-            ids.setdefault(name, set()).add(struct.format.id.hex())
+        for struct in layout.structs:
+            is_read = struct.format.is_called(parsed.get("format_name", ())) or len(layout.structs) == 1
+            for name in (pattern, struct.name) if is_read else (struct.name,):
+                ids.setdefault(name, set()).add(struct.format.id.hex())
     if not structs:
         raise PbioError("PBIO_BAD_OPTION", "option 'cHeader' has no header", hint=f"give a header, or {_MAPPING}")
     check_chosen((*parsed.get("c_union_members", ()), *parsed.get("c_skip_fields", ())), structs)
-    if len(structs) < len(versions):  # FFS files may have other versions of that name
+    if any(version.layout is None for version in versions):  # FFS files may have other versions of that name
         del ids[structs[0].name]
 
     def named(said: Any) -> Any:
@@ -123,7 +128,7 @@ def _header(options: Mapping[str, Any], pattern: str) -> CHeader:
     return replace(
         header,
         name=f"header of {pattern}" if is_one_of_several else header.name,
-        struct=options.get("c_struct"),
+        struct=struct if isinstance(struct := options.get("c_struct"), str) else None,
         machine=machine_named(options.get("machine", "native")),
         include_path=options.get("c_include_path", ()),
         defines=options.get("c_defines", ()),

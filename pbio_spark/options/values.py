@@ -201,6 +201,31 @@ def size_from_zero(value: str) -> int:
     return number
 
 
+def size_or_expression(value: str) -> int | str:
+    """a number of bytes, `0`, `512` or `4k`; with `cFileHeader` also an expression, such as `length + 8`"""
+    return size_from_zero(value) if re.fullmatch(r"\s*-?[\d.]+\s*[a-zA-Z]*\s*", value) else value
+
+
+def count_or_expression(value: str) -> int | str:
+    """a number; with `cFileHeader` also an expression"""
+    return whole(value) if re.fullmatch(r"\s*-?\d+\s*", value) else value
+
+
+def c_structs(value: str) -> str | dict[int, str]:
+    """a name; or a JSON object of tags (numbers or characters) and names: `{"0x102": "position", "A": "add"}`"""
+    if not value.lstrip().startswith("{"):
+        return text(value)
+    names: dict[int, str] = {}
+    for key, name in parse_json(value).items():
+        tag = ord(key) if len(key) == 1 and not key.isdigit() else int(key, 0)
+        if not isinstance(name, str) or tag in names or not -(2**63) <= tag < 2**63:
+            raise NotAValue(f"the tag {key} is out of range, is given twice, or has no name")
+        names[tag] = name
+    if not names:
+        raise NotAValue("it names no struct")
+    return names
+
+
 def c_headers(value: str) -> str:
     """the text or the path of a header; or a JSON object of patterns, each with a header, with its own options for \
 raw records, or with null for FFS files: `{"v1/*": header, "v2/*": {"cHeader": header, "machine": "arm"}}`"""

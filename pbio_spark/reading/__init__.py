@@ -20,7 +20,8 @@ In a task:
     parts       a part of a file -> batches, by the next modules
     walk        the compiled walk over the items of a file: where its records are
     chunks      a part of a file -> chunks of records in memory, whatever their formats
-    raw         the same for raw records: C structs without headers
+    raw         the same for raw records: C structs without headers; `raw_unpacking` makes records of their formats
+    raw_frames  the same for framed logs; `raw_walk` and `raw_expressions` compile their walk, on the driver
     decoders    the decoder of each format, one for all that are decoded alike
     prefilter   decodes the columns of a predicate first
     batches     chunks -> batches, bad records by mode

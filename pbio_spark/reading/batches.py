@@ -18,10 +18,11 @@ from pbio_spark.columns import Decoded, explain
 from pbio_spark.errors import PbioError, after_record
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import missing_hint
-from pbio_spark.reading.chunks import DAMAGE, Chunk
+from pbio_spark.reading.chunks import DAMAGE, JUNK, OTHER_TAG, Chunk
 from pbio_spark.reading.decoders import AnyDecoder, Decoders
 from pbio_spark.reading.null_check import forbids_nulls, unexpected_nulls
 from pbio_spark.reading.plan import FilePart, Misfit, ReadPlan, rejection_to_error
+from pbio_spark.reading.raw_unpacking import unpack_structs
 from pbio_spark.wire import TruncatedError
 from pbio_spark.wire.foreign import unknown_format
 from pbio_spark.wire.resync import damage_to_text, numbered
@@ -43,6 +44,8 @@ class BatchMaker:
         self._left_out = _LeftOut()
         self._data_schema = plan.selection.data_schema
         self._decoders = Decoders(plan, part.name)
+        self._is_framed = part.raw is not None and part.raw.framing is not None
+        self._drops_junk = plan.errors.ignore_corrupt_files or plan.errors.mode == "DROPMALFORMED"
         self._forbids_nulls = forbids_nulls(self._data_schema)
 
     def chunk_to_batches(self, chunk: Chunk) -> Iterator[pa.RecordBatch]:
@@ -64,23 +67,23 @@ class BatchMaker:
         count = len(chunk.positions)
         row_of = np.full(count, -1, np.int64)
         status = np.zeros(count, np.int32)
-        wanted = np.ones(count, np.bool_)
+        wanted = self._are_wanted(chunk)
         errors: dict[int, PbioError] = {}
         batches: list[pa.RecordBatch] = []
         rejected: list[tuple[Rejection, npt.NDArray[np.int64]]] = []
         rows = 0
         for decoder, sound in self._by_decoder(chunk, first, stop, wanted, rejected):
-            is_all = len(sound) == count
-            starts, ends = (at if is_all else at[sound] for at in (chunk.starts, chunk.ends))
-            if self.part.raw is not None and self.part.raw.unpacking is not None:
-                _memory, starts = self.part.raw.unpacked(chunk.data, starts)
-                ends = starts + self.part.raw.format.base_length
+            is_all = len(sound) == np.count_nonzero(wanted)
+            starts, ends = (at if len(sound) == count else at[sound] for at in (chunk.starts, chunk.ends))
+            if self.part.raw is not None:
+                struct = self.part.raw.structs[chunk.formats[sound[0]]]
+                _memory, starts, ends = unpack_structs(struct, chunk.data, starts, ends)
             decoded = self._checked(self._decode(decoder, starts, ends), chunk, sound)
             done = len(decoded.status)
-            if is_all and done == count and not decoded.status.any():
-                own = sound if decoded.rows is None else decoded.rows
-                bad = _Bad(own, decoded.status, decoded.errors)
-                return self._finish(decoded.batch, chunk, np.flatnonzero(own >= 0), bad), count
+            if is_all and done == len(sound) and not decoded.status.any():
+                self._count_unwanted(chunk, first, count)
+                kept = sound if decoded.rows is None else sound[decoded.rows >= 0]
+                return self._finish(decoded.batch, chunk, kept, _Bad(status, status, decoded.errors)), count
             if done < len(sound):
                 stop = min(stop, int(sound[done]))
             sound = sound[:done]
@@ -106,6 +109,7 @@ class BatchMaker:
                 self._left_out.damages.append(chunk.left_out)
             else:
                 self._left_out.tail = chunk.left_out[0]
+        self._count_unwanted(chunk, first, stop)
         bad = _Bad(row_of, status, errors)
         kept = self._keep(chunk, first + np.flatnonzero(wanted[first:stop]), bad)
         data = pa.concat_batches(batches) if batches else self._nulls()
@@ -123,7 +127,7 @@ class BatchMaker:
         rejected: list[tuple[Rejection, npt.NDArray[np.int64]]],
     ) -> Iterable[tuple[AnyDecoder, npt.NDArray[np.int64]]]:
         """Each decoder with its sound entries. Clears `wanted` for formats that are not selected; fills `rejected`."""
-        by_decoder: dict[int, tuple[AnyDecoder, list[npt.NDArray[np.int64]]]] = {}
+        by_decoder: dict[object, tuple[AnyDecoder, list[npt.NDArray[np.int64]]]] = {}
         are_right = chunk.is_valid.all()
         for number, having in _by_format(chunk.formats[first:stop], first):
             if number >= 0 and not self._is_selected(self.formats[number]):
@@ -136,11 +140,26 @@ class BatchMaker:
             if isinstance(decoder, Rejection):
                 rejected.append((decoder, having))
             else:
-                by_decoder.setdefault(id(decoder), (decoder, []))[1].append(sound)
+                key = id(decoder) if self.part.raw is None else number  # each struct is unpacked by itself
+                by_decoder.setdefault(key, (decoder, []))[1].append(sound)
         return [
             (decoder, parts[0] if len(parts) == 1 else np.sort(np.concatenate(parts)))
             for decoder, parts in by_decoder.values()
         ]
+
+    def _are_wanted(self, chunk: Chunk) -> npt.NDArray[np.bool_]:
+        """Which entries may become rows, whatever their formats: in a framed log, not all."""
+        if not self._is_framed:
+            return np.ones(len(chunk.formats), np.bool_)
+        wanted: npt.NDArray[np.bool_] = chunk.formats != OTHER_TAG
+        return wanted & (chunk.formats != JUNK) if self._drops_junk else wanted
+
+    def _count_unwanted(self, chunk: Chunk, first: int, stop: int) -> None:
+        formats = chunk.formats[first:stop]
+        if self._is_framed and formats.min() < 0:
+            self._left_out.other_tags += np.count_nonzero(formats == OTHER_TAG)
+            junk = first + np.flatnonzero(formats == JUNK) if self._drops_junk else []
+            self._left_out.junk += np.array([len(junk), (chunk.ends[junk] - chunk.starts[junk]).sum()])
 
     def log_omissions(self) -> None:
         """Log how many records have been left out."""
@@ -269,7 +288,9 @@ class BatchMaker:
         plan = self._decoders.plan(number)
         encoding = self.plan.selection.presentation.encoding
         if (raw := self.part.raw) is not None:
-            return raw.explain(record, plan, int(bad.status[entry]), encoding).at(file=self.part.name, offset=offset)
+            return raw.explain(number, record, plan, int(bad.status[entry]), encoding).at(
+                file=self.part.name, offset=offset
+            )
         if form is None and self.plan.store is not None:
             return unknown_format(record, missing_hint(self.plan.store), file=self.part.name, offset=offset)
         return explain(record, form, plan, int(bad.status[entry]), encoding, self.part.name, offset)
@@ -374,7 +395,8 @@ def _by_format(numbers: npt.NDArray[np.int32], first: int) -> Iterator[tuple[int
     if (numbers == numbers[0]).all():
         yield int(numbers[0]), first + np.arange(len(numbers))
         return
-    order = np.argsort(numbers, kind="stable")
+    is_narrow = numbers.max() < 1 << 15  # numpy sorts these in linear time
+    order = np.argsort(numbers.astype(np.int16) if is_narrow else numbers, kind="stable")
     ordered = numbers[order]
     edges = np.flatnonzero(np.diff(ordered)) + 1
     begins = [0, *edges.tolist()]
@@ -398,12 +420,16 @@ class _LeftOut:
         bad: how many bad records `DROPMALFORMED` dropped.
         rejected: how many records reach no wanted type.
         tail: the bytes of an incomplete item at the end; None if the file ends with an item.
+        other_tags: how many records of a framed log have a tag without a struct.
+        junk: how many places between its records were passed over, and their bytes.
         damages: for each damaged place, the skipped bytes, and the number of records if known.
     """
 
     bad: int = 0
     rejected: int = 0
     tail: int | None = None
+    other_tags: int = 0
+    junk: npt.NDArray[np.int64] = field(default_factory=lambda: np.zeros(2, np.int64))
     damages: list[tuple[int, int | None]] = field(default_factory=list)
 
     def log(self, name: str) -> None:
@@ -415,6 +441,13 @@ class _LeftOut:
                 "%s ends inside an item: truncatedTail leaves out its last %s",
                 name,
                 numbered(self.tail, "byte"),
+            )
+        if self.other_tags:
+            log.warning("%s: %s with other tags left out", name, numbered(self.other_tags, "record"))
+        if self.junk.any():
+            places, size = self.junk.tolist()
+            log.warning(
+                "%s: %s between records left out, in %s", name, numbered(size, "byte"), numbered(places, "place")
             )
         if self.damages:
             log.warning("%s: %s", name, damage_to_text(self.damages))

@@ -88,7 +88,7 @@ class ValueReader:
         present = values.drop_null() if values.null_count else values
         maker, most = self._maker, self._plan.limits.most_records
         raw, maker.rows, maker.origins = maker.part.raw, rows, origins
-        maker.formats = self._walker.formats if raw is None else [raw.format]
+        maker.formats = self._walker.formats if raw is None else list(raw.formats)
         batches: list[pa.RecordBatch] = []
         for first in range(0, len(rows), most):
             part = present.slice(first, most)

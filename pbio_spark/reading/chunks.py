@@ -28,6 +28,8 @@ from pbio_spark.wire.resync import resume
 
 UNKNOWN_FORMAT, DAMAGE = -1, -2
 """The values of `Chunk.formats` for a record of unknown format, and for bytes that are not a record."""
+OTHER_TAG, JUNK = -3, -4
+"""The same in a framed log, for a record whose tag has no struct, and for bytes between records."""
 
 FIRST_WINDOW = 1 << 18
 

@@ -17,6 +17,7 @@ from pbio_spark.reading.batches import BatchMaker
 from pbio_spark.reading.chunks import Chunker, Resumption
 from pbio_spark.reading.plan import FilePart, ReadPlan
 from pbio_spark.reading.raw import RawChunker
+from pbio_spark.reading.raw_frames import FrameChunker
 
 
 def read_batches(
@@ -33,9 +34,11 @@ def read_batches(
     """
     resumption = Resumption(part.anchors, plan.errors.resync)
     store = plan.store if finder is None else finder
-    chunker: Chunker | RawChunker
+    chunker: Chunker | RawChunker | FrameChunker
     if part.raw is None:
         chunker = Chunker(source, part.name, plan.formats, store, plan.limits, plan.walk, resumption)
+    elif part.raw.framing is not None:
+        chunker = FrameChunker(source, part.name, part.raw, plan.limits, is_split=plan.errors.tail == "planned")
     else:
         chunker = RawChunker(source, part.name, part.raw, plan.limits)
         if plan.errors.tail == "error" and plan.errors.mode == "FAILFAST":

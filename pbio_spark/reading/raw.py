@@ -1,6 +1,7 @@
 """Raw records: C structs as `fwrite` stores them, one after the other, without headers or formats.
 
-Their places follow from their size. From there on they are records like any others, for the same kernels.
+Their places follow from their size, or from a frame at the start of each (`raw_frames`). From there on they are
+records like any others, for the same kernels.
 """
 
 from __future__ import annotations
@@ -9,28 +10,30 @@ import os
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from typing import Any, BinaryIO, TypeAlias
+from functools import cached_property
+from typing import BinaryIO
 
 import numpy as np
-import numpy.typing as npt
 
+from ecode.native import Kernel, Table
 from ecode.native.table import address_of
 from pbio_spark.columns import Plan, beyond_to_text, explain
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.c.unpacking import BitField, ByteCopy, Nested, Unpacking
-from pbio_spark.formats.machine import ByteOrder
-from pbio_spark.reading.chunks import DAMAGE, Chunk, read_into
+from pbio_spark.formats.c.header import CStruct
+from pbio_spark.reading.chunks import DAMAGE, JUNK, Chunk, read_into
+from pbio_spark.reading.raw_unpacking import Bytes, Int64s, unpack_structs
 from pbio_spark.reading.request import BatchLimits
 from pbio_spark.wire import MAGIC, TruncatedError
 from pbio_spark.wire.container import truncated_frame
 from pbio_spark.wire.header import header_to_bytes
 
-Bytes: TypeAlias = npt.NDArray[np.uint8]
-Int64s: TypeAlias = npt.NDArray[np.int64]
-
 SIZE_HINT = "check the packing of the struct (#pragma pack, packed), machine and skipBytes"
-TAIL_HINT = "if only the last record is torn, truncatedTail=ignore leaves it out"
+SHAPE_HINT = "a file with a trailer needs recordCount, and one with several kinds of record cFrame"
+TAIL_HINT = "truncatedTail=ignore reads the whole records"
+"""Only for files whose ends are known not to pass for records."""
+SCRATCH = 64
+"""The bytes of memory that compiled expressions work in."""
 _HEAD = 264
 _ARCHIVES = {
     "xz": re.compile(rb"\xfd7zXZ\0"),
@@ -42,23 +45,79 @@ _ARCHIVES = {
 
 
 @dataclass(frozen=True, slots=True)
+class FileHeader:
+    """The struct at the start of each file, and the kernel that computes `skipBytes` and `recordCount` from it."""
+
+    name: str
+    size: int
+    kernel: Kernel
+    has_count: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Framing:
+    """The size of the frame with which each record begins, and the kernel of the walk.
+
+    Attributes:
+        has_sync: whether records can be recognised anywhere in a file.
+    """
+
+    size: int
+    kernel: Kernel
+    has_sync: bool
+
+
+@dataclass(frozen=True, slots=True)
 class RawLayout:
     """What a file of raw records holds, or a binary value with one.
 
     Attributes:
-        size: of a record, in bytes.
+        structs: of the records; several only with `framing`. Chunks number formats by their places here.
         skip: the bytes before the first record.
-        unpacking: how the bytes of a record become those of the format; None if they are the same.
+        records: how many there are; None if they reach the end of the file.
+        header: gives `skip` and `records` for each file; see `of_file`.
     """
 
-    format: Format
-    size: int
+    structs: tuple[CStruct, ...]
     skip: int = 0
-    unpacking: Unpacking | None = None
+    records: int | None = None
+    header: FileHeader | None = None
+    framing: Framing | None = None
+
+    @property
+    def formats(self) -> tuple[Format, ...]:
+        return tuple(struct.format for struct in self.structs)
+
+    @property
+    def size(self) -> int:
+        """Of a record without a frame, in bytes."""
+        return self.structs[0].size
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether the length of a file says where its records are."""
+        return self.header is None and self.framing is None
+
+    def of_file(self, source: BinaryIO, name: str) -> RawLayout:
+        """The layout that the header of a file gives. Raises PBIO_NOT_FFS."""
+        if (header := self.header) is None:
+            return self
+        source.seek(0)
+        data, results = np.empty(header.size, np.uint8), np.zeros(SCRATCH // 8, np.int64)
+        if read_into(source, data) < header.size:
+            return replace(self, header=None, skip=header.size, records=0 if not source.tell() else None)
+        status = header.kernel(1, Table([data, results]))
+        skip, records = results[:2].tolist()
+        if status or skip < 0 or records < 0:
+            reason = "has no value" if status else f"is {min(skip, records)}"
+            reason = f"the file does not begin with a valid {header.name}: skipBytes or recordCount {reason}"
+            raise PbioError("PBIO_NOT_FFS", reason, file=name, hint=SIZE_HINT)
+        return replace(self, header=None, skip=skip, records=records if header.has_count else None)
 
     def count(self, length: int) -> int:
         """The whole records in so many bytes of a file."""
-        return max(length - self.skip, 0) // self.size
+        count = max(length - self.skip, 0) // self.size
+        return count if self.records is None else min(count, self.records)
 
     def offset(self, ordinal: int) -> int:
         """The place of a record in a file."""
@@ -66,44 +125,53 @@ class RawLayout:
 
     def misfit(self, length: int, file: str) -> TruncatedError | None:
         """The error of a file of a length that does not end with a record; None if it does, or is empty."""
-        end = self.offset(self.count(length))
-        if length in (0, end):
+        count = self.count(length)
+        end, hint = self.offset(count), SIZE_HINT
+        if length == 0 or (length == end if self.records is None else count == self.records):
             return None
         reason = f"the file has {length} bytes, fewer than the {self.skip} of skipBytes"
-        if length > self.skip:
+        if self.records is not None:
+            reason = f"the file has {count} whole records of {self.size} bytes, but recordCount is {self.records}"
+        elif length > self.skip:
             after = f", {length - self.skip} after skipBytes" if self.skip else ""
             reason = f"the file has {length} bytes{after}, which is no multiple of the record's {self.size} bytes"
-            reason += f": {length - end} are left over"
-        offset, hint = end if length > self.skip else 0, f"{SIZE_HINT}; {TAIL_HINT}"
-        return TruncatedError("PBIO_TRUNCATED", reason, file=file, offset=offset, format=self.format.name, hint=hint)
+            reason, hint = f"{reason}: {length - end} are left over", f"{SIZE_HINT}; {SHAPE_HINT}"
+        offset, name = end if length > self.skip else 0, self.structs[0].format.name
+        return TruncatedError("PBIO_TRUNCATED", reason, file=file, offset=offset, format=name, hint=hint)
 
-    def explain(self, record: bytes, plan: Plan | None, status: int, encoding: str) -> PbioError:
-        """The error of a bad record in a file or a binary value, without its place. See `explain` for the rest."""
+    def explain(self, number: int, record: bytes, plan: Plan | None, status: int, encoding: str) -> PbioError:
+        """The error of a bad entry in a file or a binary value, without its place. See `explain` for the rest.
+
+        Args:
+            number: of its struct, or JUNK.
+        """
+        if number == JUNK:
+            return junk_to_error(len(record))
+        struct = self.structs[number]
+        form = struct.format
         if not status:  # no kernel has seen it
             skipped = f" after the {self.skip} of skipBytes" if self.skip else ""
-            reason = f"the value has {len(record)} bytes, but the record has {self.size}{skipped}"
-            return PbioError("PBIO_BAD_RECORD", reason, format=self.format.name, hint=SIZE_HINT)
-        data = np.frombuffer(record[-self.size :], np.uint8)
-        image = self.unpacked(data, np.array([address_of(data)]))[0].tobytes()
-        error = explain(header_to_bytes(self.format, len(image)) + image, self.format, plan, status, encoding, "", 0)
+            reason = f"the value has {len(record)} bytes, but the record has {struct.size}{skipped}"
+            if self.framing is not None:
+                reason = f"the record has {len(record)} bytes by cLength, but its struct has {struct.size}"
+            return PbioError("PBIO_BAD_RECORD", reason, format=form.name, hint=SIZE_HINT)
+        data = np.frombuffer(record if self.framing else record[-struct.size :], np.uint8)
+        edges = address_of(data) + np.array([0, len(data) if struct.flexible else struct.size])
+        memory, starts, ends = unpack_structs(struct, data, edges[:1], edges[1:])
+        image = memory[: ends[0] - starts[0]].tobytes()
+        error = explain(header_to_bytes(form, len(image)) + image, form, plan, status, encoding, "", 0)
         error.file = error.offset = None
         if (error.reason, error.hint) == beyond_to_text(None, is_named=True):
             error.hint = "cEnumsAs=number reads the numbers"
         error.hint = f"{error.hint}; if the record should be valid, {SIZE_HINT}"
         return error
 
-    def unpacked(self, data: Bytes, starts: Int64s) -> tuple[Bytes, Int64s]:
-        """Memory with records of the format, and their addresses, for the ascending addresses of structs in `data`."""
-        if self.unpacking is None:
-            return data, starts
-        places, count = starts - address_of(data), len(starts)
-        if places[-1] - places[0] == (count - 1) * self.size:
-            structs = data[places[0] : places[-1] + self.size].reshape(count, self.size)
-        else:
-            structs = np.lib.stride_tricks.sliding_window_view(data, self.size)[places]
-        records = np.empty((count, self.unpacking.length), np.uint8)
-        _unpack(self.unpacking, structs, records, self.format.byte_order)
-        return records.reshape(-1), address_of(records) + self.unpacking.length * np.arange(count)
+
+def junk_to_error(size: int) -> PbioError:
+    """The error of bytes between the records of a framed log."""
+    reason = f"{size} bytes are no record: their frame is not valid, or the record is half written"
+    hint = "check cSync, cLength, cTag and the frame's packing; mode=DROPMALFORMED passes over such bytes"
+    return PbioError("PBIO_BAD_ITEM", reason, hint=hint)
 
 
 def check_raw(source: BinaryIO, name: str) -> None:
@@ -124,18 +192,23 @@ class RawChunker:
     """Reads chunks of one file of raw records, as a `Chunker` does of an FFS file."""
 
     def __init__(self, source: BinaryIO, name: str, layout: RawLayout, limits: BatchLimits) -> None:
-        self.formats = [layout.format]
-        self._source, self._name, self._layout = source, name, layout
+        self.formats = list(layout.formats)
+        self._source, self._name, self._declared = source, name, layout
         self._most = max(min(limits.most_records, limits.most_bytes // layout.size), 1)
+
+    @cached_property
+    def _layout(self) -> RawLayout:
+        return self._declared.of_file(self._source, self._name)
 
     def chunks(self, start: int, end: int, ordinal: int | None, *, joins: bool = False) -> Iterator[Chunk]:
         """The records from one record boundary, or 0, up to an offset; a torn one at the end is a chunk of damage.
 
-        Raises what `check_raw` raises.
+        Raises what `check_raw` and `RawLayout.of_file` raise.
         """
-        layout, source = self._layout, self._source
+        source = self._source
         if start == 0:
             check_raw(source, self._name)
+        layout = self._layout
         end = min(end, source.seek(0, os.SEEK_END))
         first, stop = layout.count(start), layout.count(end)
         buffer = np.empty(max(min(self._most, stop - first), 1) * layout.size, np.uint8)
@@ -149,7 +222,7 @@ class RawChunker:
             yield replace(chunk, offset=layout.offset(first), ordinal=first)
             first += count
         if (error := self._misfit(end)) is not None:
-            yield self._torn(error, stop, end)
+            yield torn_chunk(source, error, stop, end)
 
     def check_length(self, end: int) -> None:
         """Raise PBIO_TRUNCATED for a part that does not end with a record, before any is read with a wrong layout."""
@@ -159,14 +232,17 @@ class RawChunker:
     def _misfit(self, end: int) -> TruncatedError | None:
         layout, length = self._layout, self._source.seek(0, os.SEEK_END)
         cut = truncated_frame(self._source, self._name, layout.offset(layout.count(length))) if end >= length else None
-        return cut or layout.misfit(min(end, length), self._name)
+        is_inside = end < length and end == layout.offset(layout.count(end))
+        return cut or (None if is_inside else layout.misfit(min(end, length), self._name))
 
-    def _torn(self, error: TruncatedError, ordinal: int, end: int) -> Chunk:
-        offset = min(error.offset or 0, end)
-        self._source.seek(offset)
-        rest = np.frombuffer(self._source.read(end - offset), np.uint8)
-        chunk = replace(_chunk(rest, np.array([0, len(rest)])), formats=np.array([DAMAGE], np.int32), error=error)
-        return replace(chunk, offset=offset, ordinal=ordinal, is_valid=np.array([False]), left_out=(len(rest), None))
+
+def torn_chunk(source: BinaryIO, error: TruncatedError, ordinal: int, end: int) -> Chunk:
+    """The bytes from the place of an error up to an offset, as a chunk of damage."""
+    offset = min(error.offset or 0, end)
+    source.seek(offset)
+    rest = np.frombuffer(source.read(end - offset), np.uint8)
+    chunk = replace(_chunk(rest, np.array([0, len(rest)])), formats=np.array([DAMAGE], np.int32), error=error)
+    return replace(chunk, offset=offset, ordinal=ordinal, is_valid=np.array([False]), left_out=(len(rest), None))
 
 
 def values_to_chunk(data: Bytes, edges: Int64s, layout: RawLayout, ordinal: int) -> Chunk:
@@ -179,38 +255,3 @@ def _chunk(data: Bytes, edges: Int64s) -> Chunk:
     addresses, count = address_of(data) + edges, len(edges) - 1
     formats, is_valid = np.zeros(count, np.int32), np.ones(count, np.bool_)
     return Chunk(data, 0, edges[:-1], addresses[:-1], addresses[1:], formats, is_valid, 0)
-
-
-def _unpack(unpacking: Unpacking, structs: Bytes, records: Bytes, order: ByteOrder) -> None:
-    """Fill records from structs; the last axis of both has their bytes."""
-    for step in unpacking.steps:
-        match step:
-            case ByteCopy(source, target, size):
-                _at(records, target, f"V{size}")[...] = _at(structs, source, f"V{size}")
-            case BitField(target=target, size=size):
-                value = _bits(structs, step, order)
-                _at(records, target, f"{'<' if order == 'little' else '>'}{value.dtype.kind}{size}")[...] = value
-            case Nested(source, target, count, inner):
-                parts = structs[..., source : source + count * inner.size]
-                room = records[..., target : target + count * inner.length]
-                shape = (*structs.shape[:-1], count, -1)
-                _unpack(inner, parts.reshape(shape), room.reshape(shape), order)
-
-
-def _at(rows: Bytes, offset: int, dtype: str) -> npt.NDArray[Any]:
-    """A view of one value in each row of bytes."""
-    return rows[..., offset : offset + np.dtype(dtype).itemsize].view(dtype)[..., 0]
-
-
-def _bits(structs: Bytes, field: BitField, order: ByteOrder) -> npt.NDArray[Any]:
-    """The values of a bit field. In a packed struct it may touch one byte more than its type has."""
-    value = np.zeros(structs.shape[:-1], f"u{field.size}")
-    for byte in range(field.bit // 8, (field.bit + field.width + 7) // 8):
-        shift = 8 * byte - field.bit if order == "little" else field.bit + field.width - 8 * byte - 8
-        part = structs[..., byte].astype(value.dtype)
-        value |= part << shift if shift >= 0 else part >> -shift
-    spare = 8 * field.size - field.width
-    value <<= spare
-    value = value.view(f"i{field.size}") if field.is_signed else value
-    value >>= spare
-    return value

@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 from tests.c.compilers import needed
+from tests.c.logs import ubx_log
 from tests.test_layers import ROOT
 
 
@@ -19,6 +20,8 @@ def test_the_blocks_run(spark, tmp_path, monkeypatch) -> None:
     page = (ROOT / "docs" / "c-structs.md").read_text(encoding="utf-8")
     blocks = re.findall(r"```(\w*)\n(.*?)```", page, re.DOTALL)
     assert {language for language, _ in blocks} == {"c", "sh", "python"}
+    Path("gps.log").write_bytes(b"$GPTXT*00\r\n" + ubx_log(3))
+    names = {"spark": spark}
     for language, text in blocks:
         if language == "c":
             Path(text.split()[1]).write_text(text)
@@ -27,4 +30,5 @@ def test_the_blocks_run(spark, tmp_path, monkeypatch) -> None:
             assert (ran.returncode, ran.stderr) == (0, "")
             assert "# " + ran.stdout.splitlines()[-1] == text.splitlines()[-1]
         else:  # Spark's processes have another working directory
-            exec(re.sub(r'"(?=logs/|v1\.h)', f'"{tmp_path}/', text), {"spark": spark})
+            exec(re.sub(r'"(?=logs/|v1\.h)', f'"{tmp_path}/', text), names)
+    assert names["positions"]["lat"].to_pylist() == [0, 1, 2]

@@ -32,6 +32,10 @@ class BitField:
     size: int
     is_signed: bool
 
+    def shift_of(self, byte: int, order: str) -> int:
+        """How far a byte of the struct moves to the left in the value, on a machine of a byte order."""
+        return 8 * byte - self.bit if order == "little" else self.bit + self.width - 8 * byte - 8
+
 
 @dataclass(frozen=True, slots=True)
 class Nested:

@@ -7,7 +7,7 @@ from collections import deque
 from pbio_spark.channels import EventRange, LogFollower, LogOffset, Position
 
 
-class Backlog:
+class StreamLag:
     """Counts the events after a stream's last batch. It reads each commit once, however long the stream is behind."""
 
     def __init__(self, log: LogFollower) -> None:

@@ -22,7 +22,7 @@ from pbio_spark.channels import (
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.options.options import Options
-from pbio_spark.tables.channels.backlog import Backlog
+from pbio_spark.tables.channels.backlog import StreamLag
 
 SHOWN = 10
 """The most names of channels that an error lists."""
@@ -59,8 +59,8 @@ class ChannelLog(LogFollower):
         self._follow_again = partial(LogFollower, *where, pattern=pattern, fail_on_loss=False, known=known)
 
     @cached_property
-    def backlog(self) -> Backlog:
-        return Backlog(self._follow_again())
+    def backlog(self) -> StreamLag:
+        return StreamLag(self._follow_again())
 
     def first(self, default: Literal["earliest", "latest"], *, is_stream: bool = False) -> LogOffset:
         """Where reading begins, by the options."""

@@ -11,7 +11,7 @@ import numpy as np
 from ecode.native.table import address_of
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.reading.chunks import UNKNOWN_FORMAT
+from pbio_spark.reading.chunks import JUNK, UNKNOWN_FORMAT
 from pbio_spark.tables.file_stream.digest import Digest, Mark
 from pbio_spark.tables.files.indexing import chunker_of
 from pbio_spark.tables.files.listing import ListedFile
@@ -29,6 +29,7 @@ class Advance:
         is_all: whether it has all complete records.
         damage: the damage after it, if any.
         cut: the incomplete last record of the file; None if the file ends properly.
+        junk: the bytes of a framed log after it that are no record, and that none follows so far.
     """
 
     start: Mark
@@ -39,6 +40,7 @@ class Advance:
     is_all: bool
     damage: PbioError | None
     cut: TruncatedError | None
+    junk: int = 0
 
     @property
     def is_empty(self) -> bool:
@@ -71,7 +73,7 @@ def advance(
     to = start
     damage: PbioError | None = None
     cut: TruncatedError | None = None
-    is_all, is_full = True, False
+    is_all, is_full, junk = True, False, 0
     for chunk in chunker.chunks(start.offset, end, start.ordinal):
         if isinstance(chunk.error, TruncatedError):
             cut = chunk.error
@@ -79,18 +81,24 @@ def advance(
         if chunk.error is not None:
             damage = chunk.error
             break
-        if is_full:
+        # A part never ends with bytes between the records of a framed log: more of them may follow.
+        ends = chunk.offset + chunk.ends - address_of(chunk.data)
+        records = np.flatnonzero(chunk.formats != JUNK)
+        if is_full and len(records):
             is_all = False
             break
-        ends = chunk.offset + chunk.ends - address_of(chunk.data)
-        count = len(ends)
-        if room is not None and ends[-1] - start.offset >= room:
-            count = int(np.searchsorted(ends, start.offset + room)) + 1
+        count = int(records[-1]) + 1 if len(records) else 0
+        if count and room is not None and ends[count - 1] - start.offset >= room:
+            last = int(np.searchsorted(ends[records], start.offset + room))
             # The limit may coincide with the last record: only the next chunk tells whether another follows.
-            is_full, is_all = True, count == len(ends)
-        used |= set(np.unique(chunk.formats[:count]).tolist())
-        digest.add(chunk, 0, count)
-        to = digest.mark(int(ends[count - 1]), chunk.ordinal + count)
+            count, is_full, is_all = int(records[last]) + 1, True, last == len(records) - 1
+        if count:
+            used |= set(np.unique(chunk.formats[:count]).tolist())
+            digest.add(chunk, 0, count)
+            to = digest.mark(int(ends[count - 1]), chunk.ordinal + count)
+        if is_all:
+            digest.add(chunk, count, len(ends))
+            junk = int(ends[-1]) - to.offset
         if not is_all:
             break
     if UNKNOWN_FORMAT in used and start.offset:
@@ -99,7 +107,7 @@ def advance(
             return advance(source, file, end, start, before, {**known, **earlier}, room)
     formats = {form.id: form for form in chunker.formats}
     forms = tuple(form for number, form in enumerate(chunker.formats) if number in used)
-    return Advance(start, to, digest.head, formats, forms, is_all, damage, cut)
+    return Advance(start, to, digest.head, formats, forms, is_all, damage, cut, junk if is_all else 0)
 
 
 def formats_before(source: BinaryIO, file: ListedFile, end: int) -> dict[bytes, Format]:

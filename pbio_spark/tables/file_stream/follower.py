@@ -16,6 +16,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.history import are_one_history
 from pbio_spark.options.options import Options
 from pbio_spark.reading.planner import InputSummary
+from pbio_spark.reading.raw import junk_to_error
 from pbio_spark.tables.file_stream.advance import Advance, advance, formats_before
 from pbio_spark.tables.file_stream.archives import ArchiveWatch, is_unfinished
 from pbio_spark.tables.file_stream.digest import Digest, Mark, read_marks
@@ -236,17 +237,21 @@ class FileFollower:
         cut: TruncatedError | None = None if step is None else step.cut
         if cut is not None and self._options.truncated_tail == "error":
             raise cut
+        is_strict = self._options.mode == "FAILFAST" and not self._options.ignore_corrupt_files
+        junk = 0 if step is None else step.junk
+        if step is not None and junk and is_strict:
+            raise junk_to_error(junk).at(file=stat.path, offset=step.to.offset)
         damage = None if step is None else step.damage
         if step is not None and damage is not None:
             if origin is not None and origin.damaged is not None and step.to.offset == start.offset:
                 step = None  # already reported
-            elif self._options.mode == "FAILFAST" and not self._options.ignore_corrupt_files:
+            elif is_strict:
                 raise damage
             else:
                 log.warning("%s", damage)
         if (step is None or step.is_all) and not stat.is_fresh and end == stat.file.size:
             to = start if step is None else step.to
-            self._seen[stat.stamp, to.offset] = cut is not None
+            self._seen[stat.stamp, to.offset] = cut is not None or junk > 0
         return None if step is None or step.is_empty else step
 
     def _read_on(self, stat: FileStat, origin: FileProgress | None, end: int, room: int | None) -> Advance | None:

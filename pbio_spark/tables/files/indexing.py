@@ -32,6 +32,7 @@ from pbio_spark.options.options import Options, fails_on_truncation
 from pbio_spark.reading.chunks import Chunker, Resumption
 from pbio_spark.reading.ranges import RangeFinder
 from pbio_spark.reading.raw import RawChunker
+from pbio_spark.reading.raw_frames import FrameChunker
 from pbio_spark.reading.request import BatchLimits
 from pbio_spark.storage.compressed import decompressed, frames_of
 from pbio_spark.storage.files import opened_as_stored
@@ -304,10 +305,10 @@ def _next_point(points: Sequence[SplitPoint], file: ListedFile) -> int:
 
 def chunker_of(
     source: BinaryIO, file: ListedFile, formats: Iterable[Format] = (), store: FormatStore | None = None
-) -> Chunker | RawChunker:
+) -> Chunker | RawChunker | FrameChunker:
     """What finds the records of an open file, whose formats are known or described in it."""
     if file.raw is not None:
-        return RawChunker(source, file.path, file.raw, CHUNKS)
+        return (RawChunker if file.raw.framing is None else FrameChunker)(source, file.path, file.raw, CHUNKS)
     return Chunker(source, file.path, tuple(formats), store, CHUNKS)
 
 

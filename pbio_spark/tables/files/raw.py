@@ -1,21 +1,29 @@
-"""Files of raw records in a scan: which they are, and their indexes, which are arithmetic."""
+"""Files of raw records in a scan: which they are, and their indexes, which are mostly arithmetic."""
 
 from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from typing import BinaryIO
+
+import numpy as np
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.options.options import Options, fails_on_truncation
-from pbio_spark.reading.raw import SIZE_HINT, TAIL_HINT, RawLayout, check_raw
+from pbio_spark.reading.chunks import DAMAGE, JUNK
+from pbio_spark.reading.raw import SHAPE_HINT, SIZE_HINT, RawLayout, check_raw
+from pbio_spark.reading.raw_frames import FrameChunker
+from pbio_spark.reading.request import BatchLimits
 from pbio_spark.storage.compressed import Decompressed, FrameIndex
 from pbio_spark.storage.files import opened
 from pbio_spark.tables.files.listing import ListedFile, list_files
 from pbio_spark.wire.hints.sidecar import STEP, FileIndex, SplitPoint
 
 MOST_POINTS = 4096
+SEARCHED = 32 << 20
+"""The size from which a framed log is searched for places to split it."""
 
 
 def list_with_layouts(
@@ -45,13 +53,13 @@ def raw_file_index(
     """
     layout, frames = file.raw, None
     assert layout is not None
-    unknown = FileIndex(file.size, file.modified, (layout.format,), (0,), (), False)
+    unknown = FileIndex(file.size, file.modified, layout.formats, (0,) * len(layout.structs), (), False)
     if not is_read:
         return unknown, None
     with opened(file.path) as source:
         if not isinstance(source, Decompressed):
             check_raw(source, file.path)
-        elif not walk:
+        elif not walk or layout.framing is not None:
             return unknown, None
         else:
             try:
@@ -59,9 +67,39 @@ def raw_file_index(
                 frames = source.frames
             except PbioError as error:
                 return unknown, error
+        try:
+            layout = layout.of_file(source, file.path)
+        except PbioError as error:
+            return unknown, error
+        if layout.framing is not None:
+            return replace(unknown, points=_boundaries(source, file, layout, options, may_walk=walk)), None
     size = file.size if frames is None else frames.size
     points = _points(layout, size, frames, min(options.max_partition_bytes or STEP, STEP))
-    return FileIndex(size, file.modified, (layout.format,), (layout.count(size),), points, True, frames=frames), None
+    return FileIndex(size, file.modified, layout.formats, (layout.count(size),), points, True, frames=frames), None
+
+
+def _boundaries(
+    source: BinaryIO, file: ListedFile, layout: RawLayout, options: Options, *, may_walk: bool
+) -> tuple[SplitPoint, ...]:
+    """Where a large framed log can be split: where a search finds records, or else where a walk has passed."""
+    assert layout.framing is not None
+    step = options.max_partition_bytes or max(SEARCHED, file.size // MOST_POINTS)
+    chunker = FrameChunker(source, file.path, layout, BatchLimits())
+    if file.size <= step:
+        return ()
+    if layout.framing.has_sync and layout.records is None:
+        step = max(step // 2, file.size // MOST_POINTS)
+        offsets = (chunker.find_boundary(offset, file.size) for offset in range(layout.skip + step, file.size, step))
+        return tuple(SplitPoint(offset, None) for offset in sorted(set(filter(None, offsets)) - {file.size}))
+    points = [SplitPoint(0, 0)]
+    for chunk in chunker.chunks(0, file.size, 0) if may_walk else ():
+        while (row := np.searchsorted(chunk.positions, points[-1].offset + step // 2 + 1 - chunk.offset)) < len(
+            chunk.ends
+        ):
+            if chunk.formats[row] in (DAMAGE, JUNK):
+                return tuple(points[1:])
+            points.append(SplitPoint(chunk.offset + int(chunk.positions[row]), chunk.ordinal + int(row)))
+    return tuple(points[1:])
 
 
 def _points(layout: RawLayout, size: int, frames: FrameIndex | None, step: int) -> tuple[SplitPoint, ...]:
@@ -92,18 +130,22 @@ def check_finished(files: Sequence[ListedFile], options: Options) -> None:
 
     One such file may be torn; a second one of the same struct says that the layout is wrong.
     """
-    torn: set[Format] = set()
+    torn: set[tuple[Format, ...]] = set()
     for file in files:
         if file.raw is not None and (error := _misfit(file, file.size, file.frames, options)) is not None:
-            if file.raw.format in torn:
+            if file.raw.formats in torn:
                 raise _with_fitting(error, file, file.size, options)
-            torn.add(file.raw.format)
+            torn.add(file.raw.formats)
 
 
 def _misfit(file: ListedFile, size: int, frames: FrameIndex | None, options: Options) -> PbioError | None:
     is_tolerated = not fails_on_truncation(options)
     is_cut = frames is not None and frames.is_truncated
-    return None if file.raw is None or is_tolerated or is_cut else file.raw.misfit(size, file.path)
+    return (
+        None
+        if file.raw is None or not file.raw.is_plain or is_tolerated or is_cut
+        else file.raw.misfit(size, file.path)
+    )
 
 
 def _with_fitting(error: PbioError, file: ListedFile, plain: int, options: Options) -> PbioError:
@@ -120,5 +162,5 @@ def _with_fitting(error: PbioError, file: ListedFile, plain: int, options: Optio
             fitting.setdefault(size, []).append(words)
     if fitting:
         would = " or ".join(f"{size} bytes ({', '.join(ways)})" for size, ways in fitting.items())
-        error.hint = f"{SIZE_HINT}: the length fits records of {would}; {TAIL_HINT}"
+        error.hint = f"{SIZE_HINT}: the length fits records of {would}; {SHAPE_HINT}"
     return error

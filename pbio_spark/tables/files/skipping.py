@@ -96,7 +96,11 @@ class Pruner:
 def counted_rows(plan: ReadPlan, file_index: FileIndex, raw: RawLayout | None = None) -> int | None:
     """The number of rows that a file yields, if its index tells; one with checksums is to be compared."""
     is_whole = (
-        raw is not None and file_index.is_whole and file_index.frames is None and not raw.misfit(file_index.size, "")
+        raw is not None
+        and raw.is_plain
+        and file_index.is_whole
+        and file_index.frames is None
+        and not raw.misfit(file_index.size, "")
     )
     if not (is_whole or _is_trusted(file_index)) or file_index.sums:
         return None

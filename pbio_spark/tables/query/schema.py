@@ -57,7 +57,9 @@ def wanted_formats(file_indexes: Sequence[FileIndex], options: Options) -> list[
         totals: dict[str, int] = {}
         for format in wanted:  # noqa: A001
             totals[format.name] = totals.get(format.name, 0) + counts[format]
-        raise several_formats([f"{name} ({at_least}{count} records)" for name, count in totals.items()])
+        raise several_formats(
+            f"{name} ({at_least}{count} records)" if count or not at_least else name for name, count in totals.items()
+        )
     return wanted
 
 

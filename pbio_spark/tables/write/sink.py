@@ -48,7 +48,7 @@ _warn_once_of_masks = lru_cache(warn_of_masks)
 
 
 @dataclass(frozen=True, slots=True)
-class Receipt:
+class BatchReceipt:
     """What a batch consists of.
 
     Attributes:
@@ -73,7 +73,7 @@ class StagedBatch:
 
     query: str
     number: int
-    receipt: Receipt
+    receipt: BatchReceipt
 
 
 def plan_batch(path: str, options: Options, schema: pa.Schema) -> WriteJob:
@@ -108,7 +108,7 @@ def stage_batch(
     if not files and (number, partition) == (0, 0):
         job.prefix += f"-{attempt}"
         files = (job.write_empty(),)
-    return StagedBatch(query, number, Receipt(staging, job.format.name, _shape(job), files))
+    return StagedBatch(query, number, BatchReceipt(staging, job.format.name, _shape(job), files))
 
 
 def commit_batch(path: str, staged: Sequence[StagedBatch], *, fail_on_loss: bool) -> None:
@@ -177,7 +177,7 @@ def _tidy(fs: AbstractFileSystem, entries: Mapping[str, PathEntry], query: str, 
                     fs.rm_file(entry.path)
 
 
-def _finish(fs: AbstractFileSystem, root: str, receipt: Receipt) -> None:
+def _finish(fs: AbstractFileSystem, root: str, receipt: BatchReceipt) -> None:
     """Do the rest of a commit that was interrupted. A file that is no longer staged has been moved."""
     staging = f"{root}/{STREAMS}/{receipt.staging}"
     entries = Tree(fs).each(lambda file: find_file(fs, f"{staging}/{file.path}"), receipt.files)
@@ -187,7 +187,7 @@ def _finish(fs: AbstractFileSystem, root: str, receipt: Receipt) -> None:
 
 
 def _refuse_other_batch(
-    path: str, number: int, own: Receipt, last: int, receipt: Receipt, *, fail_on_loss: bool
+    path: str, number: int, own: BatchReceipt, last: int, receipt: BatchReceipt, *, fail_on_loss: bool
 ) -> None:
     reason = f"batch {number} of this query was written with {receipt.records} rows, and now has {own.records}"
     if last > number:
@@ -205,7 +205,7 @@ def _refuse_other_batch(
     )
 
 
-def _create(fs: AbstractFileSystem, root: str, name: str, receipt: Receipt) -> bool:
+def _create(fs: AbstractFileSystem, root: str, name: str, receipt: BatchReceipt) -> bool:
     """Store a receipt; False if the batch has one. From then on the batch counts as written."""
     refuse_spaces(fs, root, receipt.files)
     for file in receipt.files if is_local(fs) else ():
@@ -219,7 +219,7 @@ def _create(fs: AbstractFileSystem, root: str, name: str, receipt: Receipt) -> b
     return create_file(fs, f"{root}/{STREAMS}/{name}", [json.dumps(stored).encode()])
 
 
-def _read(fs: AbstractFileSystem, path: str) -> Receipt:
+def _read(fs: AbstractFileSystem, path: str) -> BatchReceipt:
     """A stored receipt. Raises FileNotFoundError and PBIO_BAD_LOG."""
     with opened_in(fs, path) as source:
         text = source.read()
@@ -230,7 +230,7 @@ def _read(fs: AbstractFileSystem, path: str) -> Receipt:
             StagedFile(name, records, index=None if index is None else file_index_from_json(index))
             for name, records, index in msgspec.convert(stored["files"], list[tuple[str, int, str | None]])
         )
-        receipt = Receipt(stored["staging"], stored["name"], stored["shape"], files)
+        receipt = BatchReceipt(stored["staging"], stored["name"], stored["shape"], files)
         if not _NAME.fullmatch(receipt.staging) or any(".." in file.path.split("/") for file in files):
             raise ValueError("it names a file outside the folder")
     except PbioError as error:

@@ -126,6 +126,12 @@ READS = {
     "cSkipFields": ("m", "raw", {"cHeader": "struct r { int8_t m, n; };"}, {"n": [1]}),
     "cEnumsAs": ("number", "raw", {"cHeader": "struct r { enum { A } n; };", "machine": "cortex-m"}, {"n": [0, 1]}),
     "skipBytes": (1, "raw", {"cHeader": BYTE}, {"n": [1]}),
+    "recordCount": (1, "raw", {"cHeader": BYTE}, {"n": [0]}),
+    "cFileHeader": ("r", "raw", {"cHeader": BYTE}, {"n": [1]}),
+    "cSync": ("n == 1", "raw", {"cHeader": BYTE, "mode": "DROPMALFORMED"}, {"n": [1]}),
+    "cLength": ("2", "raw", {"cHeader": BYTE}, {"n": [0]}),
+    "cTag": ("n", "raw", {"cHeader": BYTE, "cStruct": {1: "r"}, "cFrame": "r", "cLength": "1"}, {"n": [1]}),
+    "cFrame": ("r", "raw", {"cHeader": BYTE, "cStruct": {1: "r"}, "cTag": "n", "cLength": "1"}, {"n": [1]}),
 }
 """By option: its value, the path, other options, and the outcome."""
 

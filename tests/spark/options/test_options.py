@@ -145,7 +145,7 @@ def test_unknown_options_suggest_a_near_one() -> None:
 
 def test_an_option_of_another_scope_says_so() -> None:
     for name, scope, places in (
-        ("maxRecordsPerFile", Scope.READ, "write"),
+        ("maxRecordsPerFile", Scope.READ, "write and writeStream"),
         ("maxRecordsPerTrigger", Scope.READ, "readStream"),
         ("endingOffsets", Scope.STREAM, "read"),
         ("channel", Scope.FROM, "read and readStream and write and writeStream"),

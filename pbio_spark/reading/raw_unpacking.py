@@ -1,0 +1,96 @@
+"""C structs in memory -> records of their formats, where the two differ: bit fields, unions, a flexible array."""
+
+from __future__ import annotations
+
+from typing import Any, TypeAlias
+
+import numpy as np
+import numpy.typing as npt
+
+from ecode.native.table import address_of
+from pbio_spark.formats.c.header import CStruct
+from pbio_spark.formats.c.unpacking import BitField, ByteCopy, Nested, Unpacking
+from pbio_spark.formats.machine import ByteOrder
+
+Bytes: TypeAlias = npt.NDArray[np.uint8]
+Int64s: TypeAlias = npt.NDArray[np.int64]
+
+
+def unpack_structs(struct: CStruct, data: Bytes, starts: Int64s, ends: Int64s) -> tuple[Bytes, Int64s, Int64s]:
+    """Memory with records of a struct's format, and where they start and end, for ascending addresses in `data`."""
+    unpacking, flexible, order = struct.unpacking, struct.flexible, struct.format.byte_order
+    if unpacking is None:
+        return data, starts, ends
+    places, fixed = starts - address_of(data), len(starts) * unpacking.length
+    if flexible is None:
+        memory = np.empty(fixed, np.uint8)
+        _unpack_at(unpacking, data, places, memory, order)
+        starts = address_of(memory) + np.arange(0, fixed, unpacking.length)
+        return memory, starts, starts + unpacking.length
+    # The elements of all arrays follow the other fields of all records.
+    counts, firsts = (ends - starts - struct.size) // flexible.size, places + struct.size
+    if flexible.unpacking is None:
+        size, rest = flexible.size, data[firsts[0] : ends[-1] - address_of(data)]
+        memory, offsets = np.empty(fixed + len(rest), np.uint8), firsts - firsts[0]
+        memory[fixed:] = rest
+    else:
+        size, before = flexible.unpacking.length, np.cumsum(counts) - counts
+        memory, offsets = np.empty(fixed + int(counts.sum()) * size, np.uint8), before * size
+        elements = np.repeat(firsts - before * flexible.size, counts) + flexible.size * np.arange(counts.sum())
+        _unpack_at(flexible.unpacking, data, elements, memory[fixed:], order)
+    records = _unpack_at(unpacking, data, places, memory[:fixed], order)
+    own, sign = np.arange(0, fixed, unpacking.length), "<" if order == "little" else ">"
+    _at(records, flexible.count, f"{sign}i4")[...] = counts
+    _at(records, flexible.slot, f"{sign}u{struct.format.pointer_size}")[...] = np.where(
+        counts, fixed + offsets - own, 0
+    )
+    return memory, address_of(memory) + own, address_of(memory) + fixed + offsets + counts * size
+
+
+def _unpack_at(unpacking: Unpacking, data: Bytes, places: Int64s, memory: Bytes, order: ByteOrder) -> Bytes:
+    """Fill memory from the structs at ascending places; returns it with one row for each."""
+    count, size = len(places), unpacking.size
+    records = memory.reshape(count, unpacking.length)
+    if not count:
+        return records
+    if places[-1] - places[0] == (count - 1) * size:
+        structs = data[places[0] : places[-1] + size].reshape(count, size)
+    else:
+        structs = np.lib.stride_tricks.sliding_window_view(data, size)[places]
+    _unpack(unpacking, structs, records, order)
+    return records
+
+
+def _unpack(unpacking: Unpacking, structs: Bytes, records: Bytes, order: ByteOrder) -> None:
+    """Fill records from structs; the last axis of both has their bytes."""
+    for step in unpacking.steps:
+        match step:
+            case ByteCopy(source, target, size):
+                _at(records, target, f"V{size}")[...] = _at(structs, source, f"V{size}")
+            case BitField(target=target, size=size):
+                value = _bits(structs, step, order)
+                _at(records, target, f"{'<' if order == 'little' else '>'}{value.dtype.kind}{size}")[...] = value
+            case Nested(source, target, count, inner):
+                parts = structs[..., source : source + count * inner.size]
+                room = records[..., target : target + count * inner.length]
+                shape = (*structs.shape[:-1], count, -1)
+                _unpack(inner, parts.reshape(shape), room.reshape(shape), order)
+
+
+def _at(rows: Bytes, offset: int, dtype: str) -> npt.NDArray[Any]:
+    """A view of one value in each row of bytes."""
+    return rows[..., offset : offset + np.dtype(dtype).itemsize].view(dtype)[..., 0]
+
+
+def _bits(structs: Bytes, field: BitField, order: ByteOrder) -> npt.NDArray[Any]:
+    """The values of a bit field. In a packed struct it may touch one byte more than its type has."""
+    value = np.zeros(structs.shape[:-1], f"u{field.size}")
+    for byte in range(field.bit // 8, (field.bit + field.width + 7) // 8):
+        shift = field.shift_of(byte, order)
+        part = structs[..., byte].astype(value.dtype)
+        value |= part << shift if shift >= 0 else part >> -shift
+    spare = 8 * field.size - field.width
+    value <<= spare
+    value = value.view(f"i{field.size}") if field.is_signed else value
+    value >>= spare
+    return value

@@ -1,7 +1,7 @@
 """A log of C structs to an Arrow table, beside `numpy.fromfile` and the conversion of each field to Arrow.
 
 Our time includes parsing the header and planning the read. Both sides make the same table, with the types of Spark.
-A framed log stands beside its records of one tag as fixed records, and beside pyubx2, which makes an object of each message.
+A framed log stands beside the records that are read from it, as fixed records, and beside pyubx2.
 """
 
 from __future__ import annotations

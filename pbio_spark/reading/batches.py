@@ -83,7 +83,7 @@ class BatchMaker:
             if is_all and done == len(sound) and not decoded.status.any():
                 self._count_unwanted(chunk, first, count)
                 kept = sound if decoded.rows is None else sound[decoded.rows >= 0]
-                return self._finish(decoded.batch, chunk, kept, _Bad(status, status, decoded.errors)), count
+                return self._finish(decoded.batch, chunk, kept, _Bad(np.zeros_like(row_of), status, {})), count
             if done < len(sound):
                 stop = min(stop, int(sound[done]))
             sound = sound[:done]

@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from pbio_spark.columns.decode.plan import Plan as Plan
     from pbio_spark.columns.decode.plan import Structure as Structure
     from pbio_spark.columns.decode.plan import number_at as number_at
+    from pbio_spark.columns.decode.plan import slot_at as slot_at
     from pbio_spark.columns.decode.planner import format_to_plan as format_to_plan
     from pbio_spark.columns.decode.symbols import schema_to_symbols as schema_to_symbols
     from pbio_spark.columns.encode.encoder import Encoded as Encoded

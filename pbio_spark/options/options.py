@@ -579,8 +579,8 @@ class Options:
         values.one_of("sidecar", "ffs", "none"),
         "sidecar",
         *WRITES,
-        doc="How readers find the places to split a large file: through a small file next to it, through FFS's "
-        "index blocks, or not at all.",
+        doc="How readers find the places to split a large file: through a small file next to it and the "
+        "summary of the folder, through FFS's index blocks, or not at all.",
     )
     compression: Literal["none", "uncompressed", "zstd", "lz4", "gzip", "bzip2"] | None = option(
         values.one_of("none", "uncompressed", "zstd", "lz4", "gzip", "bzip2"),

@@ -17,8 +17,7 @@ import numpy.typing as npt
 from ecode.native import Kernel, Lines, Table, compile_kernel
 from ecode.native.table import address_of
 from ecode.types import Basic, Kind, Ref
-from pbio_spark.columns import number_at
-from pbio_spark.columns.decode.plan import slot_at
+from pbio_spark.columns import number_at, slot_at
 from pbio_spark.formats import Format
 from pbio_spark.reading.chunks import Chunk
 from pbio_spark.wire.hints.ranges import EMPTY, MOST_VALUES, TEXT, Path, Ranges

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from pyspark import TaskContext
 
-from pbio_spark.storage.locations import real_path
+from pbio_spark.storage.locations import real_path, real_paths
 
 EXECUTION = "spark.sql.execution.id"
 FOLDERS = "SPARK_LOCAL_DIRS"
@@ -35,7 +35,7 @@ def note_files(paths: Iterable[str]) -> None:
                 _forget(folder.parent)
                 folder.mkdir(exist_ok=True)
             with (folder / str(os.getpid())).open("a", encoding="utf-8", errors="surrogateescape") as note:
-                note.write("".join(f"{path}\0" for path in dict.fromkeys(map(real_path, paths))))
+                note.write("".join(f"{path}\0" for path in dict.fromkeys(real_paths(paths))))
 
 
 def files_read(root: str) -> tuple[str, ...]:

@@ -18,5 +18,6 @@ download   an object as a file to read
 upload     an object as a file to write
 files      opening, moving and removing
 atomic     files that appear whole: exclusive creation, and replacement
+pickling   faster pickles of the descriptions of files
 backoff    waiting between attempts
 """

@@ -103,7 +103,7 @@ def folder_entries(fs: AbstractFileSystem, folder: str) -> dict[str, PathEntry]:
     """
     found: dict[str, PathEntry] = {}
     if bucket_of(fs) is not None:
-        return Tree(fs).entries(folder)
+        return FolderTree(fs).entries(folder)
     with translated(folder, fs):
         if not is_local(fs):
             for info in fs.ls(folder, detail=True):
@@ -122,7 +122,7 @@ def folder_entries(fs: AbstractFileSystem, folder: str) -> dict[str, PathEntry]:
     return found
 
 
-class Tree:
+class FolderTree:
     """The folders of a file system as one query sees them. Of a bucket, nothing is asked twice.
 
     Its methods raise what `find_entry` and `folder_entries` raise.
@@ -229,7 +229,7 @@ def _keys_to_folders(root: str, infos: Iterable[Info]) -> dict[str, dict[str, Pa
     return folders
 
 
-def space_above(fs: AbstractFileSystem, *paths: str, tree: Tree | None = None) -> str | None:
+def space_above(fs: AbstractFileSystem, *paths: str, tree: FolderTree | None = None) -> str | None:
     """The root of the channel space that contains one of the paths, with its protocol unless it is local.
 
     It looks for one file in each folder above the paths, but not on a web server, which holds no space and may answer
@@ -238,7 +238,7 @@ def space_above(fs: AbstractFileSystem, *paths: str, tree: Tree | None = None) -
     if "http" in protocols(fs):
         return None
 
-    tree = tree or Tree(fs)
+    tree = tree or FolderTree(fs)
 
     def is_space(folder: str) -> bool:
         with if_permitted():  # a user may lack permission for the folders above

@@ -13,6 +13,7 @@ import pwd
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from functools import cache
 from typing import TYPE_CHECKING, Any, Self
 
 from pbio_spark.errors import PbioError
@@ -146,6 +147,15 @@ def real_path(path: str) -> str:
     """The canonical path of a file, with links resolved."""
     fs, stripped = locate(path)
     return os.path.realpath(stripped) if is_local(fs) else full_path(fs, stripped)
+
+
+def real_paths(paths: Iterable[str]) -> Iterator[str]:
+    """`real_path` of many listed files. The links that lead to a local folder are resolved once."""
+    real_folder = cache(os.path.realpath)
+    for path in paths:
+        folder, _, name = path.rpartition("/")
+        is_plain = folder.startswith("/") and not os.path.islink(path)
+        yield f"{real_folder(folder).rstrip('/')}/{name}" if is_plain else real_path(path)
 
 
 def check_key(url: str) -> None:

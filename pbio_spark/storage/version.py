@@ -12,12 +12,14 @@ from functools import cache
 from typing import Any, BinaryIO, Self
 
 from pbio_spark.storage.compressed import Decompressed
+from pbio_spark.storage.pickling import pickled_as_call
 
 _STATX = struct.Struct("<I28xQQ32x" + "qI4x" * 3 + "8xII")
 """Of `struct statx`: what it holds, inode, size, the times of birth, change and modification, and the device."""
 _AT_FDCWD, _AT_EMPTY_PATH, _BASIC, _BTIME = -100, 0x1000, 0x7FF, 0x800
 
 
+@pickled_as_call
 @dataclass(frozen=True, slots=True)
 class FileVersion:
     """A file at one moment. A file that is renamed keeps an equal version.

@@ -60,6 +60,16 @@ def test_folders_are_listed_flat_and_files_fetched_together(s3):
     assert {request.key for request in s3.requests if request.key.endswith(".ffs")} == {"data/day=03/hour=0/a.ffs"}
 
 
+def test_a_version_in_a_skipped_folder_still_gives_a_column_its_meaning(s3):
+    old = pbio.Format.of(pbio.parse_record({"Row": {"n": "int64"}}))
+    new = pbio.evolve(old, {"Row": {"n": "int64", "more": "int8"}}, "{ old.n = new.n * 10; }")
+    for day, (form, row) in enumerate([(old, {"n": 1}), (new, {"n": 2, "more": 0})]):
+        with pbio.open_writer(f"{s3.root}/data/day={day}/a.ffs", form, **s3.options) as writer:
+            writer.write(row)
+    assert s3.read("data", schema=N) == [1, 20]
+    assert s3.read("data", schema=N, predicate="day = 1") == [20]
+
+
 def test_a_few_bytes_cost_little_and_reading_in_order_few_requests(s3):
     s3.put("a", data := random.Random(1).randbytes(6 << 20))
     with opened_as_stored(with_options(f"{s3.root}/a", s3.options)) as file:

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import io
 from collections.abc import Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 import numpy as np
@@ -21,6 +20,7 @@ from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.subscribe.reading import EventRange, FileRange, neighbours, read_stretch
 from pbio_spark.errors import PbioError
 from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.storage.pool import at_once
 from pbio_spark.wire import MAGIC
 
 MOST_BYTES = 1 << 20
@@ -29,8 +29,6 @@ MOST_BYTES = 1 << 20
 MOST_PIECES = 2048
 NEAR = 16 << 10
 """The most bytes between two groups that are read rather than skipped."""
-
-_READERS = 16
 
 
 def read_together(
@@ -50,8 +48,7 @@ def read_together(
         if folder.is_local:
             data = [_read(folder, part) for part in parts]
         else:
-            with ThreadPoolExecutor(_READERS) as pool:
-                data = list(pool.map(lambda part: _read(folder, part), parts))
+            data = at_once(lambda part: _read(folder, part), parts)
         # Leave out what is between the groups: format items, for instance, would end each batch.
         events, moved, size = [MAGIC], [], len(MAGIC)
         for part, part_data in zip(parts, data, strict=True):

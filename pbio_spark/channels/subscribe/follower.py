@@ -9,7 +9,6 @@ import logging
 import re
 import time
 from collections.abc import Iterable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from typing import Literal
 
@@ -24,6 +23,7 @@ from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.reading import EventRange
 from pbio_spark.channels.subscribe.refusals import CodeRefusals
 from pbio_spark.errors import PbioError
+from pbio_spark.storage.pool import at_once
 
 log = logging.getLogger("pbio_spark.channels")
 
@@ -272,8 +272,7 @@ class LogFollower:
     def _read_ahead(self, version: int, start: LogOffset) -> None:
         """Read some commits at once, up to the first damaged one, which becomes an error when it is needed."""
         ahead = range(version, min(version + READ_AHEAD, self._version + 1))
-        with ThreadPoolExecutor(READERS) as pool:
-            entries = list(pool.map(self._entry_or_none, ahead))
+        entries = at_once(self._entry_or_none, ahead)
         for number, entry in zip(ahead, entries, strict=True):
             try:
                 if entry is None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
@@ -16,6 +15,7 @@ from pbio_spark.channels.datafiles.footer import DamagedFooterError, Footer, rea
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.subscribe.reading import EventRange, Extent
 from pbio_spark.errors import PbioError
+from pbio_spark.storage.pool import at_once
 from pbio_spark.versions import LaterVersionError
 from pbio_spark.wire.hints.ranges import runs_of
 from pbio_spark.wire.resync import numbered
@@ -29,7 +29,6 @@ LEAST = 64 << 10
 """The least bytes of a file's events that justify reading its footer."""
 _KEPT = 1024
 """How many footers are remembered."""
-_READERS = 16
 
 
 @dataclass(slots=True)
@@ -97,11 +96,7 @@ class Footers:
     def _read(self, paths: Sequence[str]) -> dict[str, Footer | None]:
         footers = {path: self._known[path] for path in paths if path in self._known}
         new = [path for path in paths if path not in footers]
-        if len(new) > 1 and not self._folder.is_local:
-            with ThreadPoolExecutor(_READERS) as pool:
-                found = list(pool.map(self._footer, new))
-        else:
-            found = [self._footer(path) for path in new]
+        found = map(self._footer, new) if self._folder.is_local else at_once(self._footer, new)
         footers |= zip(new, found, strict=True)
         self._known.update(footers)
         return footers

@@ -85,8 +85,8 @@ def index_files(
         all_formats: whether every format of a file matters; otherwise, a file that needs no splitting is not walked.
         unread: files whose rows are not wanted. Their formats still count, so that a predicate changes neither columns
             nor routes; but a sidecar is taken without opening the file, and errors are tolerated. Without `all_formats`
-            they are looked at only if the other files have transforms, by which an older version may give a column its
-            meaning.
+            those in a store are opened only if the other files have transforms, by which an older version may give a
+            column its meaning.
 
     Raises PBIO_NOT_FFS and the other errors of a file as far as it is read, unless `mode` or `ignoreCorruptFiles`
     tolerates them; PBIO_PATH_NOT_FOUND unless `ignoreMissingFiles` does.
@@ -94,14 +94,7 @@ def index_files(
     store = store_of(options)
     files = [replace(file, frames=None) if file.frames else file for file in files]
     by_path = summarized_indexes(files)
-    walked: set[str] = set()
-    budget = options.scan_limit
-    for file in sorted((file for file in files if file.path not in by_path), key=lambda file: file.size):
-        if all_formats or file.size > (options.max_partition_bytes or PARTITION_BYTES):
-            # A sidecar saves the walk, but it may turn out to be outdated.
-            budget -= 0 if file.has_sidecar else file.size
-            if budget >= 0 and file.size <= options.scan_limit:
-                walked.add(file.path)
+    walked = _to_walk((file for file in files if file.path not in by_path), options, all_formats=all_formats)
 
     def file_index(file: ListedFile) -> FileIndex:
         try:
@@ -135,12 +128,26 @@ def index_files(
             each = at_once if any("://" in path for path in paths) else pool.map
             by_path.update(zip(paths, each(file_index, left), strict=True))
 
-    index(file for file in files if all_formats or file.raw is not None or file.path not in unread)
-    if unread and any(form.transforms for form in indexes_to_formats(by_path.values())):
+    spared = () if all_formats else {path for path in unread if "://" in path}
+    index(file for file in files if file.raw is not None or file.path not in spared)
+    if spared and any(form.transforms for form in indexes_to_formats(by_path.values())):
         index(files)
     file_indexes = [by_path.get(file.path) or FileIndex(file.size, file.modified, (), (), (), False) for file in files]
     _refuse_truncated(files, file_indexes, options)
     return file_indexes
+
+
+def _to_walk(files: Iterable[ListedFile], options: Options, *, all_formats: bool) -> set[str]:
+    """The paths of the files that are walked to their ends, the smallest first."""
+    walked: set[str] = set()
+    budget = options.scan_limit
+    for file in sorted(files, key=lambda file: file.size):
+        if all_formats or file.size > (options.max_partition_bytes or PARTITION_BYTES):
+            # A sidecar saves the walk, but it may turn out to be outdated.
+            budget -= 0 if file.has_sidecar else file.size
+            if budget >= 0 and file.size <= options.scan_limit:
+                walked.add(file.path)
+    return walked
 
 
 def index_heads(files: Sequence[ListedFile], options: Options) -> list[FileIndex]:

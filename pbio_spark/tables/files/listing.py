@@ -21,8 +21,9 @@ from pbio_spark.errors import PbioError
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.compressed import FrameIndex
 from pbio_spark.storage.globs import compile_glob, expand, is_glob, is_hidden, is_literal, unescape
-from pbio_spark.storage.listing import SPACE, PathEntry, Tree, find_entry, find_file, folder_entries, space_above
+from pbio_spark.storage.listing import SPACE, FolderTree, PathEntry, find_entry, find_file, folder_entries, space_above
 from pbio_spark.storage.locations import check_key, from_where, full_path, like, locate
+from pbio_spark.storage.pickling import pickled_as_call
 from pbio_spark.storage.pool import at_once
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire.container import refuse_bp_folder
@@ -39,6 +40,7 @@ NULL_PARTITION = "__HIVE_DEFAULT_PARTITION__"
 log = logging.getLogger("pbio_spark.source")
 
 
+@pickled_as_call
 @dataclass(frozen=True, slots=True)
 class ListedFile:
     """A file to read, or a folder that is read as one.
@@ -192,7 +194,7 @@ class _Lister:
         self.fs, self.path = _file_system(path)
         glob = options.path_glob_filter
         self.wanted = None if glob is None else compile_glob(glob, hidden=True)
-        self.tree = Tree(self.fs)
+        self.tree = FolderTree(self.fs)
         root = self.tree.entry(self.path)
         if root is not None and root.kind == "file" and path.endswith("/") and bucket_of(self.fs) is not None:
             with suppress(FileNotFoundError):  # a folder may have the same name
@@ -342,7 +344,7 @@ class _Lister:
         return ListedFile(path, entry.version, partition, sidecar is not None, None, None, sidecar or "", summaries)
 
 
-def _walk(tree: Tree, glob: str) -> list[PathEntry]:
+def _walk(tree: FolderTree, glob: str) -> list[PathEntry]:
     """The entries that a glob without slashes in braces matches. Raises ValueError if it is invalid."""
 
     def matches(pattern: re.Pattern[str], is_all_needed: bool, folder: str) -> list[PathEntry]:

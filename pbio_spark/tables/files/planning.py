@@ -18,6 +18,7 @@ from pbio_spark.options.options import Options
 from pbio_spark.pushdown.predicates import TRUE, rewritten
 from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.reading.plan import METADATA_TYPE, ReadPlan
+from pbio_spark.storage.pickling import pickled_as_call
 from pbio_spark.tables.base import PARTITION_BYTES
 from pbio_spark.tables.files.indexing import cuts, index_files, indexes_to_formats
 from pbio_spark.tables.files.listing import ListedFile, refuse_folder_of_spaces
@@ -35,6 +36,7 @@ LOOK_COST = 32 << 10
 """The same of asking for its size and time."""
 
 
+@pickled_as_call
 @dataclass(frozen=True, slots=True)
 class Split:
     """A part of a file that starts and ends at item boundaries.

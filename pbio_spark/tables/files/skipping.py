@@ -23,6 +23,7 @@ from pbio_spark.reading.plan import ReadPlan, plan_to_block_filter
 from pbio_spark.reading.raw import RawLayout
 from pbio_spark.storage.listing import find_file
 from pbio_spark.storage.locations import locate
+from pbio_spark.storage.pickling import pickled_as_call
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.wire.hints.ranges import Ranges, concatenated, runs_of
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
 log = logging.getLogger("pbio_spark.source")
 
 
+@pickled_as_call
 @dataclass(frozen=True, slots=True)
 class Skip:
     """Consecutive blocks of a file that are skipped.

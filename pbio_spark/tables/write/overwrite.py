@@ -21,7 +21,7 @@ from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import opened
 from pbio_spark.storage.globs import is_hidden
-from pbio_spark.storage.listing import SPACE, Tree, folder_entries
+from pbio_spark.storage.listing import SPACE, FolderTree, folder_entries
 from pbio_spark.storage.locations import full_path, is_local, real_path
 from pbio_spark.tables.files.listing import list_files, refuse_folder_of_spaces, unescape_name
 from pbio_spark.tables.files.partitions import may_have_rows
@@ -51,7 +51,9 @@ def replaced_files(fs: AbstractFileSystem, root: str, folders: Collection[str] |
     fs.invalidate_cache()
     with translated(root, fs):
         below = (
-            _files_below(root, folders) if is_local(fs) else sorted(entry.path for entry in Tree(fs).files_below(root))
+            _files_below(root, folders)
+            if is_local(fs)
+            else sorted(entry.path for entry in FolderTree(fs).files_below(root))
         )
         found = [path for path in below if not _is_beside(path[len(root) :].strip("/"), folders)]
     for path in found:
@@ -68,7 +70,7 @@ def replaced_files(fs: AbstractFileSystem, root: str, folders: Collection[str] |
     linked = [path for path in read if is_local(fs) and "=" in path.rpartition("/")[2] and os.path.isdir(path)]
     if linked:
         raise _refusal(fs, root, "an overwrite does not follow links, and records would stay in", linked)
-    is_data = dict(zip(read, Tree(fs).each(lambda path: _is_data(fs, path), read), strict=True))
+    is_data = dict(zip(read, FolderTree(fs).each(lambda path: _is_data(fs, path), read), strict=True))
     data = [path for path in read if is_data[path] and without_codec_suffix(path).endswith(SUFFIXES)]
     others = sorted(set(shown) - set(data))
     misnamed = [path for path in others if is_data.get(path)]

@@ -27,7 +27,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.storage.atomic import create_file, may_create
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import make_folder, opened_in, remove_folder
-from pbio_spark.storage.listing import PathEntry, Tree, find_file
+from pbio_spark.storage.listing import FolderTree, PathEntry, find_file
 from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.tables.write.job import WriteJob, refuse_spaces, warn_of_masks
 from pbio_spark.tables.write.staging import StagedFile, place_files
@@ -153,7 +153,7 @@ def _shape(job: WriteJob) -> str:
 def _entries(fs: AbstractFileSystem, root: str) -> dict[str, PathEntry]:
     """The receipts and staging folders of all queries, by name."""
     fs.invalidate_cache()
-    tree = Tree(fs)
+    tree = FolderTree(fs)
     folder = tree.entry(f"{root}/{STREAMS}")
     entries = {} if folder is None else tree.entries(folder.path)
     return {name: entry for name, entry in entries.items() if _NAME.fullmatch(name)}
@@ -180,7 +180,7 @@ def _tidy(fs: AbstractFileSystem, entries: Mapping[str, PathEntry], query: str, 
 def _finish(fs: AbstractFileSystem, root: str, receipt: BatchReceipt) -> None:
     """Do the rest of a commit that was interrupted. A file that is no longer staged has been moved."""
     staging = f"{root}/{STREAMS}/{receipt.staging}"
-    entries = Tree(fs).each(lambda file: find_file(fs, f"{staging}/{file.path}"), receipt.files)
+    entries = FolderTree(fs).each(lambda file: find_file(fs, f"{staging}/{file.path}"), receipt.files)
     staged = [file for file, entry in zip(receipt.files, entries, strict=True) if entry is not None]
     moved = [file for file, entry in zip(receipt.files, entries, strict=True) if entry is None]
     place_files(fs, staging, root, staged, moved=moved)

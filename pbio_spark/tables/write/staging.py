@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.files import make_folder, move_file
-from pbio_spark.storage.listing import Tree, find_file
+from pbio_spark.storage.listing import FolderTree, find_file
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire.hints.sidecar import FileIndex, write_sidecar
 from pbio_spark.wire.hints.summary import Summarized, add_to_summary
@@ -58,7 +58,7 @@ def place_files(
         is_kept: as for `add_to_summary`.
         moved: files that are only indexed, if they are still there.
     """
-    bucket, tree = bucket_of(fs), Tree(fs)
+    bucket, tree = bucket_of(fs), FolderTree(fs)
 
     def place(file: StagedFile) -> Summarized | None:
         source, target = f"{staging}/{file.path}", f"{root}/{file.path}"

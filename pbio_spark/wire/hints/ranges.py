@@ -14,6 +14,8 @@ from typing import Any, TypeAlias
 import numpy as np
 import numpy.typing as npt
 
+from pbio_spark.storage.pickling import pickled_as_call
+
 Path: TypeAlias = tuple[str, ...]
 
 EMPTY = (2**63 - 1, -(2**63))
@@ -26,6 +28,7 @@ _WORD = np.dtype("<i8")
 _SIGN = np.int64(-(2**63))
 
 
+@pickled_as_call
 @dataclass(frozen=True, slots=True)
 class Ranges:
     """What the records of one format hold, block by block.

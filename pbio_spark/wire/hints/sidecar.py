@@ -28,6 +28,7 @@ from pbio_spark.storage.errors import PASSING
 from pbio_spark.storage.files import opened_in, write_hint
 from pbio_spark.storage.listing import PathEntry, find_file
 from pbio_spark.storage.locations import full_path, is_local
+from pbio_spark.storage.pickling import pickled_as_call
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.versions import SIDECAR, LaterVersionError
 from pbio_spark.wire.hints.ranges import Ranges, ranges_from_json, ranges_to_json
@@ -49,6 +50,7 @@ SAMPLE, END_SAMPLE = 64, 4096
 log = logging.getLogger("pbio_spark.source")
 
 
+@pickled_as_call
 @dataclass(frozen=True, slots=True)
 class SplitPoint:
     """An item boundary: its offset in the file, and the ordinal of the next record; None if that is not known."""
@@ -85,6 +87,7 @@ class ChecksumBlock:
             )
 
 
+@pickled_as_call
 @dataclass(frozen=True, slots=True)
 class FileIndex:
     """What is known about a file.
@@ -261,7 +264,7 @@ def file_index_from_json(text: str | bytes) -> FileIndex | None:
             samples=tuple(int(sample) for sample in said.get("samples", ())),
             sums=tuple(int(found) for found in said.get("sums", ())),
             ranges=_ranges(said.get("ranges"), len(said["formats"]), len(said["points"]) + 1),
-            frames=_frames(said["frames"], int(said["size"])) if "frames" in said else None,
+            frames=checked_frames(int(said["size"]), **said["frames"]) if "frames" in said else None,
         )
         for format in file_index.formats:  # noqa: A001
             format.verify_id()
@@ -276,12 +279,12 @@ def file_index_from_json(text: str | bytes) -> FileIndex | None:
     return file_index if ascending and places[-1][0] <= file_index.size else None
 
 
-def _frames(said: Any, size: int) -> FrameIndex:
+def checked_frames(size: int, stored: Any, starts: Iterable[Any]) -> FrameIndex:
     """Raises ValueError unless they ascend within the file."""
-    frames = FrameIndex(size, int(said["stored"]), tuple((int(plain), int(at)) for plain, at in said["starts"]))
+    frames = FrameIndex(size, int(stored), tuple((int(plain), int(at)) for plain, at in starts))
     places = (*frames.starts, (size + 1, frames.stored))
     if places[0] != (0, 0) or any(a[0] >= b[0] or a[1] >= b[1] for a, b in pairwise(places)):
-        raise ValueError(said)
+        raise ValueError(starts)
     return frames
 
 

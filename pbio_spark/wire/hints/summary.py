@@ -16,20 +16,19 @@ import zlib
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from itertools import pairwise
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 import msgspec
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.storage.compressed import FrameIndex
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import make_folder, opened_in, remove_files, write_hint
-from pbio_spark.storage.listing import PathEntry, Tree
+from pbio_spark.storage.listing import FolderTree, PathEntry
 from pbio_spark.storage.locations import full_path
 from pbio_spark.versions import SUMMARY, LaterVersionError
 from pbio_spark.wire.hints.ranges import Path, Ranges
-from pbio_spark.wire.hints.sidecar import FileIndex, SplitPoint
+from pbio_spark.wire.hints.sidecar import FileIndex, SplitPoint, checked_frames
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -41,6 +40,8 @@ GROWTH = 8
 """A segment is merged into a new one unless it is so many times as large. That keeps both few and seldom rewritten."""
 FULL = 16 << 20
 """The bytes of a segment that appends leave alone."""
+
+_Kinds = Annotated[str, msgspec.Meta(pattern="^[iuf]*$")]
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -63,7 +64,7 @@ class _Layout(msgspec.Struct, array_like=True, frozen=True):
     """What many files share: the numbers of their formats, and of each its `paths`, `kinds` and `text_paths`."""
 
     formats: tuple[int, ...]
-    fields: tuple[tuple[tuple[Path, ...], str, tuple[Path, ...]], ...]
+    fields: tuple[tuple[tuple[Path, ...], _Kinds, tuple[Path, ...]], ...]
 
 
 class _Entry(msgspec.Struct, array_like=True, gc=False):
@@ -148,7 +149,7 @@ def _entry_to_file(entry: _Entry, formats: tuple[Format, ...], layout: _Layout) 
         is_sound &= all(a < b for a, b in pairwise((0, *(point.offset for point in points), entry.size)))
     if not (is_sound and len(entry.sums) in (0, blocks) and all(own.has_blocks(blocks) for own in ranges)):
         raise ValueError(entry.path)
-    frames = entry.frames and FrameIndex(entry.size, *entry.frames)
+    frames = entry.frames and checked_frames(entry.size, *entry.frames)
     index = FileIndex(
         entry.size, entry.modified, formats, entry.counts, points, True, entry.samples, entry.sums, ranges, frames
     )
@@ -159,7 +160,7 @@ def list_segments(fs: AbstractFileSystem, root: str) -> list[PathEntry]:
     """The segments of a folder's summary, the smallest first. Raises what `folder_entries` raises."""
     fs.invalidate_cache()
     with suppress(FileNotFoundError):
-        entries = Tree(fs).entries(f"{root}/{FOLDER}").values()
+        entries = FolderTree(fs).entries(f"{root}/{FOLDER}").values()
         segments = (entry for entry in entries if entry.kind == "file" and entry.name.endswith(SUFFIX))
         return sorted(segments, key=lambda entry: (entry.version.size, entry.path))
     return []
@@ -204,7 +205,7 @@ def _add(fs: AbstractFileSystem, root: str, files: Sequence[Summarized], is_kept
             return read_segment(fs, segment)
         return None
 
-    contents = Tree(fs).each(read, chosen)
+    contents = FolderTree(fs).each(read, chosen)
     earlier = [file for content in contents for file in content or () if is_kept is None or is_kept(file.path)]
     if earlier:
         earlier.sort(key=lambda file: file.file_index.modified)

@@ -1,0 +1,16 @@
+"""Faster pickles for the descriptions of files, of which a plan may hold tens of thousands."""
+
+from __future__ import annotations
+
+from dataclasses import fields
+from operator import attrgetter
+from typing import Any, TypeVar
+
+C = TypeVar("C", bound=type[Any])
+
+
+def pickled_as_call(cls: C) -> C:
+    """Let a dataclass pickle as a call of its constructor; with slots it would look up its fields for each instance."""
+    values = attrgetter(*(field.name for field in fields(cls)))
+    cls.__reduce__ = lambda self: (cls, values(self))  # type: ignore[assignment, misc]
+    return cls

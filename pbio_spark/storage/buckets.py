@@ -56,7 +56,8 @@ class Bucket:
         """What is in a folder, or with `flat` all below it; at least that of which the name has a prefix."""
         self.fs.invalidate_cache()
         infos = self.fs.find(f"{folder}/", detail=True).values() if flat else self.fs.ls(folder, detail=True)
-        return [info for info in infos if info["name"].startswith(f"{folder}/")]
+        plain = ({**info, "name": info["name"].rstrip("/")} if info["type"] == "directory" else info for info in infos)
+        return [info for info in plain if info["name"].startswith(f"{folder}/")]
 
     def has_keys(self, folder: str) -> bool:
         return bool(self.keys(folder))
@@ -67,12 +68,13 @@ class Bucket:
 
     def read(self, path: str, span: range) -> tuple[bytes, FileVersion]:
         """Some bytes of an object, fewer at its end, and the version that they are of."""
-        while True:
+        for _ in range(3):
             version = FileVersion.of_info(self.head(path))
             end = min(span.stop, version.size)
             data = self.fs.cat_file(path, start=span.start, end=end) if span.start < end else b""
             if FileVersion.of_info(self.head(path)) == version:
                 return data, version
+        raise OSError("the object is replaced again and again")
 
     def write(self, path: str, data: bytes) -> FileVersion | None:
         """Make an object. Returns its version, without a time, if the reply names it."""

@@ -60,6 +60,9 @@ class Upload(io.RawIOBase):
         self._size += length
         return length
 
+    def flush(self) -> None:
+        """Nothing can be stored before the whole."""
+
     def close(self) -> None:
         """Store the object; after a failure, raise that again."""
         if (failure := self._failure) is not None:

@@ -97,6 +97,14 @@ def test_an_object_reads_as_a_file_whatever_was_expected(remote, monkeypatch):
             assert file.seek(0, os.SEEK_END) == size
 
 
+def test_each_kind_of_store_is_written_and_read(remote):
+    store, *_ = remote
+    for overwrite in (False, True):
+        rows = pa.record_batch({"n": [1, 2], "k": [1, 2]})
+        save(store.root, rows, overwrite=overwrite, partitionColumns="k", checksums=True, **store.options)
+    assert pbio.read_arrow(store.root, **store.options).to_pydict() == rows.to_pydict()
+
+
 def test_no_bytes_of_two_versions(remote):
     store, fs, root = remote
     fs.pipe_file(f"{root}/a", b"1" * 500_000)

@@ -122,6 +122,15 @@ def test_an_upload_that_fails_or_is_given_up_leaves_nothing(s3, refused):
     assert (s3.count("POST UPLOADS"), s3.names(), s3.uploads()) == (1, [], [])
 
 
+def test_a_writer_reports_a_refused_part(s3, monkeypatch):
+    monkeypatch.setattr(upload, "PART", 1000)
+    s3.answer = lambda request: DENIED if request.kind == "PART" else None
+    writer = pbio.open_writer(f"{s3.root}/a.ffs", rows(0).schema, **s3.options)
+    with pytest.raises(pbio.PbioError, match="PBIO_NO_PERMISSION"), writer:
+        writer.write(rows(1000))
+    assert (s3.names(), s3.uploads()) == ([], [])
+
+
 def test_the_commit_aborts_the_uploads_of_dead_tasks_only(s3):
     def die_once(request):
         if request.kind == "PUT" and request.key.endswith(".ffs"):

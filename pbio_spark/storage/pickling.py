@@ -12,5 +12,9 @@ C = TypeVar("C", bound=type[Any])
 def pickled_as_call(cls: C) -> C:
     """Let a dataclass pickle as a call of its constructor; with slots it would look up its fields for each instance."""
     values = attrgetter(*(field.name for field in fields(cls)))
-    cls.__reduce__ = lambda self: (cls, values(self))  # type: ignore[assignment, misc]
+
+    def reduce(self: Any, protocol: int) -> Any:
+        return (cls, values(self)) if type(self) is cls else object.__reduce_ex__(self, protocol)  # a subclass
+
+    cls.__reduce_ex__ = reduce  # type: ignore[assignment, misc]
     return cls

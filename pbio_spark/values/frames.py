@@ -109,14 +109,27 @@ def _array_to_arrow(values: Any) -> pa.Array:
     if values.dtype.names is not None:
         return pa.StructArray.from_arrays([_array_to_arrow(values[n]) for n in values.dtype.names], values.dtype.names)
     kind = values.dtype.kind
-    if kind in "mM" and (unit := np.datetime_data(values.dtype)[0]) in ("Y", "M", "W", "D", "h", "m"):
-        values = values.astype("M8[D]" if (kind, unit) == ("M", "D") else f"{kind}8[s]")
+    if kind in "mM":
+        values = _in_arrow_unit(values)
     if kind == "V":
         return pa.array(values.tolist(), pa.binary())
     if kind in "SU" and _has_inner_nul(values):  # where Arrow would cut the text
         return pa.array(values.tolist()).cast(pa.string())
     array = pa.array(values.astype(values.dtype.newbyteorder("=")))
     return array.cast(pa.string()) if kind == "S" else array
+
+
+def _in_arrow_unit(times: Any) -> Any:
+    """Times or durations in a unit that Arrow has. It would take `M8[10ms]` for `M8[ms]`. Raises OverflowError."""
+    kind, (unit, multiple) = times.dtype.kind, np.datetime_data(times.dtype)
+    own = "s" if unit in ("Y", "M", "W", "D", "h", "m") and (kind, unit) != ("M", "D") else unit
+    if (own, 1) == (unit, multiple):
+        return times
+    times = times.astype(times.dtype.newbyteorder("="))
+    converted = times.astype(f"{kind}8[{own}]")
+    if not np.array_equal(converted.astype(times.dtype), times, equal_nan=True):
+        raise OverflowError(f"a value of {times.dtype} is out of range")
+    return converted
 
 
 def _has_inner_nul(texts: Any) -> bool:

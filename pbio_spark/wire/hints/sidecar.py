@@ -272,7 +272,9 @@ def file_index_from_json(text: str | bytes) -> FileIndex | None:
         raise
     except (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError, PbioError):
         return None
-    if file_index.sums and len(file_index.sums) != len(file_index.points) + 1:
+    blocks = len(file_index.points) + 1
+    has_samples = len(file_index.samples) == blocks + 1
+    if len(file_index.sums) not in (0, blocks) or (not has_samples and (file_index.samples or file_index.ranges)):
         return None
     places = [(0, 0), *((point.offset, point.ordinal or 0) for point in file_index.points)]
     ascending = all(a[0] < b[0] and a[1] <= b[1] for a, b in pairwise(places))

@@ -100,10 +100,10 @@ def _with_predicate(plan: ReadPlan, formats: Iterable[Format], predicate: Predic
             continue  # the best route could not be compiled
         stored[form.id] = stored_predicate(predicate, form, route, tested)
         if route.filter is None and route.transform is None:
-            splits = ((stage, split_columns(form, route, _tested_columns(spec, stage))) for stage in stages)
+            splits = ((stage, split_columns(form, route, _tested_columns(spec, stage[0]))) for stage in stages)
             prefilters[form.id] = tuple(
-                Prefilter(stage, shared.compiled(split.plan, fused=fused))
-                for stage, split in splits
+                Prefilter(part, shared.compiled(split.plan, fused=fused and is_ahead), is_ahead)
+                for (part, is_ahead), split in splits
                 if not split.computed.schema
             )
     return replace(plan, prefilters=prefilters, stored=stored)

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 import numpy as np
+import numpy.typing as npt
 import pyarrow as pa
 import pyarrow.compute as pc
 
@@ -24,16 +25,21 @@ REST = 8
 
 @dataclass(frozen=True, slots=True)
 class Prefilter:
-    """A stage: a part of a predicate on fields of records, and the plan that decodes its columns."""
+    """A stage: a part of a predicate on fields of records, and the plan that decodes its columns.
+
+    Attributes:
+        is_ahead: whether it is worth testing on all records; otherwise it is tested only on bad ones.
+    """
 
     predicate: Predicate
     compiled: CompiledPlan
+    is_ahead: bool
 
 
-def split_into_stages(predicate: Predicate, schema: pa.Schema) -> list[Predicate]:
-    """The parts of a predicate that are worth testing ahead, one for each set of columns, the cheapest first.
+def split_into_stages(predicate: Predicate, schema: pa.Schema) -> list[tuple[Predicate, bool]]:
+    """The parts of a predicate for each set of columns, the cheapest first, and whether each is worth testing ahead.
 
-    A stage must spare two other columns. Spark adds IS NOT NULL to most queries, and that seldom refuses anything.
+    For that it must spare two other columns. Spark adds IS NOT NULL to most queries, and that seldom refuses anything.
     """
     parts: dict[frozenset[Path], list[Predicate]] = {}
     for part in predicate.parts if isinstance(predicate, AllOf) else (predicate,):
@@ -41,7 +47,8 @@ def split_into_stages(predicate: Predicate, schema: pa.Schema) -> list[Predicate
             parts.setdefault(frozenset(condition.path for condition in conditions(part)), []).append(part)
     costs = {paths: sum(_cost(find_column(schema, path)[1]) for path in paths) for paths in parts}
     columns = len(list(leaves(schema)))
-    return [all_of(parts[paths]) for paths in sorted(parts, key=costs.__getitem__) if len(paths) + 2 <= columns]
+    by_cost = sorted(parts, key=costs.__getitem__)
+    return [(all_of(parts[paths]), len(paths) + 2 <= columns) for paths in by_cost if len(paths) < columns]
 
 
 def _cost(type_: pa.DataType) -> int:
@@ -50,7 +57,8 @@ def _cost(type_: pa.DataType) -> int:
 
 
 class PrefilterDecoder:
-    """A decoder that refuses records early. Its rows are tested again, so it may let any through."""
+    """A decoder that refuses records early. Its rows are tested again, so it may let any through; but a record that
+    the predicate excludes is never a bad one for what its other fields hold."""
 
     def __init__(self, stages: Sequence[Prefilter], inner: Decoder | FilterDecoder | ProgramDecoder) -> None:
         self._stages, self._inner = [_Stage(stage) for stage in stages], inner
@@ -61,6 +69,12 @@ class PrefilterDecoder:
             if len(starts) and (passing := stage.find_passing(starts, ends)) is not None:
                 starts, ends, kept = starts[passing], ends[passing], passing if kept is None else kept[passing]
         decoded = self._inner.decode(starts, ends)
+        if decoded.status.any():
+            are_excluded = np.logical_or.reduce([stage.find_excluded(starts, ends) for stage in self._stages])
+            if are_excluded.any():
+                passing = np.flatnonzero(~are_excluded)
+                decoded = self._inner.decode(starts[passing], ends[passing])
+                kept = passing if kept is None else kept[passing]
         if kept is None:
             return decoded
         done = len(decoded.status)  # programs may leave records for the next batch
@@ -70,10 +84,20 @@ class PrefilterDecoder:
 class _Stage:
     def __init__(self, prefilter: Prefilter) -> None:
         self._predicate, self._decoder = prefilter.predicate, Decoder(prefilter.compiled)
-        self._rest = 0
+        self._is_ahead, self._rest = prefilter.is_ahead, 0
+
+    def find_excluded(self, starts: Int64s, ends: Int64s) -> npt.NDArray[np.bool_]:
+        """Which records certainly do not meet the predicate."""
+        decoded = self._decoder.decode(starts, ends)
+        are_excluded, sound = np.zeros(len(starts), np.bool_), np.flatnonzero(decoded.status == 0)
+        mask = predicate_to_mask(self._predicate, decoded.batch.take(pa.array(sound)))
+        are_excluded[sound] = ~mask.fill_null(False).to_numpy(zero_copy_only=False)
+        return are_excluded
 
     def find_passing(self, starts: Int64s, ends: Int64s) -> Int64s | None:
         """The numbers of the records that may meet the predicate; None for all."""
+        if not self._is_ahead:
+            return None
         if self._rest:
             self._rest -= 1
             return None

@@ -75,6 +75,7 @@ nav:
       - Python API: reference/api.md
       - reference/cli.md
       - reference/environment.md
+      - reference/limits.md
       - reference/errors.md
       - Upgrading: upgrading.md
       - changelog.md

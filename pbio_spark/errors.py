@@ -196,6 +196,10 @@ class PbioError(Exception):
         return _rebuild, (type(self), self.code, self.reason, dict(self.__dict__))
 
 
+class LimitError(PbioError):
+    """The data may well be valid, but exceeds a limit of this package. It is never tolerated as a corrupt file."""
+
+
 def after_record(ordinal: int) -> str:
     """The place after a number of records.
 

@@ -13,12 +13,12 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import LimitError, PbioError
 
 UPGRADE = "upgrade pbio-spark to the release that wrote it, or a later one"
 
 
-class LaterVersionError(PbioError):
+class LaterVersionError(LimitError):
     """Stored data is of a later release. It is not corrupt, so nothing may replace or repair it."""
 
 

@@ -1,4 +1,4 @@
-"""Writes the pages of docs/reference that say what the code says: options.md, types.md, errors.md, api.md, cli.md.
+"""Writes the pages of docs/reference that say what the code says: those of `PAGES`.
 
     python docs/reference/generate.py
 
@@ -15,9 +15,8 @@ import pyarrow as pa
 
 from docs.reference.generate_api import api
 from docs.reference.generate_cli import cli
+from docs.reference.generate_limits import limits
 from ecode.errors import CODES as ECODE_CODES
-from ecode.json_text import DEEPEST
-from ecode.text import LONGEST
 from ecode.types import (
     CHAR,
     ENUMERATION,
@@ -45,12 +44,11 @@ from pbio_spark.columns.numbers import field_to_conversion
 from pbio_spark.errors import CODES as PBIO_CODES
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
-from pbio_spark.formats.arrow.schema import DEFAULT, MAX_NESTING, TABLE, Presentation, record_to_arrow
+from pbio_spark.formats.arrow.schema import DEFAULT, TABLE, Presentation, record_to_arrow
 from pbio_spark.formats.body.type_string import type_to_type_string
-from pbio_spark.formats.layout import LARGEST_STRUCT, record_to_format
+from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spark_names import BINARY, SPARK_NAMES
 from pbio_spark.options.options import READS, Options, option_name
-from pbio_spark.values.inference import MOST_FIELDS
 
 REFERENCE = Path(__file__).parent
 
@@ -293,11 +291,11 @@ column are the lengths of their arrays; counts with a column are compared with t
 without a field, a field without a column, and a value that its field cannot hold."""
 
 
-VALUES = f"""\
+VALUES = """\
 ## Units and other notes
 
-In JSON, a field with notes is an object: `{{"type": "double", "units": "kPa"}}`. The notes are `units`, `accuracy`,
-`comment`, `default`, `weight`, `symbols` (`{{"red": 0}}`), `logical`, `interval` and `hidden`. In Arrow and Spark, the
+In JSON, a field with notes is an object: `{"type": "double", "units": "kPa"}`. The notes are `units`, `accuracy`,
+`comment`, `default`, `weight`, `symbols` (`{"red": 0}`), `logical`, `interval` and `hidden`. In Arrow and Spark, the
 metadata of a field has `units`, `accuracy` and `comment` as text, and `pbio.default` and `pbio.weight` as JSON text.
 There, symbols are the values of a
 string column. DDL has no notes, and a field that is a pointer has no default.
@@ -332,14 +330,7 @@ Columns of Arrow and Spark must be of the field's kind: cast a `DOUBLE` column b
 ## Text files
 
 Programs, types, configurations and JSON lines are UTF-8 with or without a byte order mark, or UTF-16 or UTF-32 with
-one, and may have any line ends. Other encodings are refused.
-
-| limit | |
-| --- | --- |
-| a line of JSON, or any other file | {LONGEST >> 20} MB |
-| levels of objects and lists in JSON | {DEEPEST}; columns have up to {MAX_NESTING} |
-| fields of a type that is inferred from JSON lines | {MOST_FIELDS:,} |
-| a structure that is written, without its strings and dynamic arrays | {LARGEST_STRUCT >> 20} MB |
+one, and may have any line ends. Other encodings are refused. Their sizes have [limits](limits.md#text).
 
 `pbio convert` warns about text in CSV that a spreadsheet would take as a formula; `--guard-formulas` puts `'` before
 it. JSON output escapes control characters."""
@@ -413,6 +404,7 @@ PAGES: dict[str, Callable[[], str]] = {
     "options.md": options,
     "types.md": types,
     "errors.md": errors,
+    "limits.md": limits,
     "api.md": api,
     "cli.md": cli,
 }

@@ -582,8 +582,8 @@ class Options:
         doc="How readers find the places to split a large file: through a small file next to it and the "
         "summary of the folder, through FFS's index blocks, or not at all.",
     )
-    compression: Literal["none", "uncompressed", "zstd", "lz4", "gzip", "bzip2"] | None = option(
-        values.one_of("none", "uncompressed", "zstd", "lz4", "gzip", "bzip2"),
+    compression: Literal["none", "uncompressed", "zstd", "lz4", "gzip", "bzip2", "xz"] | None = option(
+        values.one_of("none", "uncompressed", "zstd", "lz4", "gzip", "bzip2", "xz"),
         None,
         *WRITES,
         doc="The codec of written files; see [compression](../spark/compression.md). By default Spark does not "

@@ -22,9 +22,19 @@ from pbio_spark.formats.store import FormatFinder
 from pbio_spark.reading.request import BatchLimits
 from pbio_spark.reading.walk import Stop, Walked, Walker
 from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, TruncatedError
-from pbio_spark.wire.container import GO_ON, INDEX_BLOCK, legible_id, truncated_frame
+from pbio_spark.wire.container import (
+    GO_ON,
+    INDEX_BLOCK,
+    ITEM_HEAD,
+    LARGEST_EXPANDED,
+    LONGEST_HEAD,
+    largest_item,
+    legible_id,
+    too_large,
+    truncated_frame,
+)
 from pbio_spark.wire.hints.sidecar import SplitPoint
-from pbio_spark.wire.resync import resume
+from pbio_spark.wire.resync import RECORD, find_tear, resume
 
 UNKNOWN_FORMAT, DAMAGE = -1, -2
 """The values of `Chunk.formats` for a record of unknown format, and for bytes that are not a record."""
@@ -32,9 +42,6 @@ OTHER_TAG, JUNK = -3, -4
 """The same in a framed log, for a record whose tag has no struct, and for bytes between records."""
 
 FIRST_WINDOW = 1 << 18
-
-MOST_BYTES = 2**31 - 1
-"""The largest item that is read into memory; a larger record does not fit into columns."""
 
 ASKED = 100_000
 """How many unknown IDs are remembered, to avoid repeated look-ups."""
@@ -153,7 +160,7 @@ class Chunker:
             walked = self._joined(walked, end) if joins else walked
             if self._ask(walked):
                 continue
-            false = self._false_length(walked, end)
+            false = self._false_last(walked, end)
             if false is not None:
                 walked = walked.without_last()
             count = len(walked.positions)
@@ -249,19 +256,23 @@ class Chunker:
             self.walker.learn([self._scanner.formats[item.format_id]])
         return self._crossing(item, end) if item.end > end else item
 
-    def _false_length(self, walked: Walked, end: int) -> PbioError | None:
-        """The error of a last record whose length contradicts its header, with no item after it."""
-        if not len(walked.positions) or walked.is_valid[-1] or walked.formats[-1] < 0:
+    def _false_last(self, walked: Walked, end: int) -> PbioError | None:
+        """The error of a last record with no item after it, if its length contradicts its header, or if it is torn."""
+        if not len(walked.positions):
             return None
-        after = self._offset + walked.next
-        if after >= min(end, self.source.seek(0, os.SEEK_END)):
+        offset, after = self._offset + int(walked.positions[-1]), self._offset + walked.next
+        head = self._data[walked.next : walked.next + LONGEST_HEAD].tobytes()
+        if head[:2] == RECORD and legible_id(head[ITEM_HEAD:]) in self._scanner.formats:
+            return None
+        if after >= end or after >= self.source.seek(0, os.SEEK_END):
             return None
         try:
-            next(Scanner(self.source, self.name, offset=after, formats=self._scanner.formats, search=False).items())
+            next(Scanner(self.source, offset=after, formats=self._scanner.formats, chunk=1, search=False).items())
         except PbioError as error:
             if not isinstance(error, TruncatedError) and error.code != "PBIO_BAD_ITEM":
                 return None
-            offset = self._offset + int(walked.positions[-1])
+            if walked.is_valid[-1] or walked.formats[-1] < 0:
+                return find_tear(self._scanner, offset, after)
             return PbioError(
                 "PBIO_BAD_ITEM",
                 f"the item claims {after - offset} bytes, but its record's header says otherwise, and no item follows",
@@ -303,7 +314,7 @@ class Chunker:
                 size += 8 + int.from_bytes(head[4:8])
             case b"\3" if len(head) >= 8:
                 size = 8 + ((size & 0xFFFF) << 32 | int.from_bytes(head[4:8]))
-        if size > MOST_BYTES:
+        if size > LARGEST_EXPANDED and size - ITEM_HEAD > largest_item(self.source):
             return False
         last = self._offset + position + size
         return last <= end and last <= self.source.seek(0, os.SEEK_END)
@@ -345,14 +356,7 @@ class Chunker:
 
     def _too_large(self, item: Item, position: int, ordinal: int) -> Chunk:
         form = self._scanner.formats.get(item.format_id)
-        error = PbioError(
-            "PBIO_RECORD_TOO_LARGE",
-            f"a record of {item.length} bytes; records of up to {MOST_BYTES} can be read",
-            file=self.name,
-            offset=item.offset,
-            format=None if form is None else form.name,
-            hint="if its length is right, write it as several records",
-        )
+        error = too_large(item, self._scanner.window).at(format=None if form is None else form.name)
         number = UNKNOWN_FORMAT if form is None else self.formats.index(form)
         return replace(self._lone(position, item.end - self._offset, number, ordinal, None), refused=error)
 

@@ -11,7 +11,7 @@ from typing import BinaryIO
 
 import pyarrow as pa
 
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.formats.store import FormatFinder
 from pbio_spark.reading.batches import BatchMaker
 from pbio_spark.reading.chunks import Chunker, Resumption
@@ -45,11 +45,18 @@ def read_batches(
             chunker.check_length(part.end)
     maker = BatchMaker(plan, part, chunker.formats)
     records = 0
-    for chunk in chunker.chunks(part.start, part.end, part.ordinal, joins=True):
-        records += len(chunk.positions) - (chunk.error is not None)
-        for batch in maker.chunk_to_batches(chunk):
-            if batch.num_rows:
-                yield batch
+    try:
+        for chunk in chunker.chunks(part.start, part.end, part.ordinal, joins=True):
+            records += len(chunk.positions) - (chunk.error is not None)
+            for batch in maker.chunk_to_batches(chunk):
+                if batch.num_rows:
+                    yield batch
+    except MemoryError as error:
+        reason, hint = (
+            f"there is not enough memory for a record: {error}",
+            "give the process more, or lower maxBatchBytes",
+        )
+        raise LimitError("PBIO_RECORD_TOO_LARGE", reason, file=part.name, hint=hint) from None
     if part.records not in (None, records):
         raise PbioError(
             "PBIO_ROWS_GONE",

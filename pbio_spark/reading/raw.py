@@ -7,7 +7,6 @@ records like any others, for the same kernels.
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -24,9 +23,11 @@ from pbio_spark.formats.c.header import CStruct
 from pbio_spark.reading.chunks import DAMAGE, JUNK, Chunk, read_into
 from pbio_spark.reading.raw_unpacking import Bytes, Int64s, unpack_structs
 from pbio_spark.reading.request import BatchLimits
+from pbio_spark.storage.archives import UNPACK
 from pbio_spark.wire import MAGIC, TruncatedError
-from pbio_spark.wire.container import truncated_frame
+from pbio_spark.wire.container import archive_of, truncated_frame
 from pbio_spark.wire.header import header_to_bytes
+from pbio_spark.wire.window import Window
 
 SIZE_HINT = "check the packing of the struct (#pragma pack, packed), machine and skipBytes"
 SHAPE_HINT = "a file with a trailer needs recordCount, and one with several kinds of record cFrame"
@@ -34,14 +35,6 @@ TAIL_HINT = "truncatedTail=ignore reads the whole records"
 """Only for files whose ends are known not to pass for records."""
 SCRATCH = 64
 """The bytes of memory that compiled expressions work in."""
-_HEAD = 264
-_ARCHIVES = {
-    "xz": re.compile(rb"\xfd7zXZ\0"),
-    "7z": re.compile(rb"7z\xbc\xaf\x27\x1c"),
-    "ZIP": re.compile(rb"PK\x03\x04[\x0a-\x3f]\0..[\0-\x63]\0", re.DOTALL),
-    "tar": re.compile(rb".{257}ustar(\x000|  )", re.DOTALL),
-}
-"""Signatures that are too long for records to have by chance."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -176,14 +169,11 @@ def junk_to_error(size: int) -> PbioError:
 
 def check_raw(source: BinaryIO, name: str) -> None:
     """Raise PBIO_BAD_OPTION for an FFS file or an archive, whose bytes would pass for raw records."""
-    source.seek(0)
-    head = source.read(_HEAD)
-    for kind, signature in _ARCHIVES.items():
-        if signature.match(head):
-            hint = "unpack it first; single files that zstd, lz4, gzip or bzip2 compressed need no unpacking"
-            reason = f"this is an archive ({kind}), not a file of raw records"
-            raise PbioError("PBIO_BAD_OPTION", reason, file=name, hint=hint)
-    if head.startswith(MAGIC):
+    window = Window(source, name, chunk=1)
+    if (kind := archive_of(window)) is not None:
+        reason = f"this is an archive ({kind}), not a file of raw records"
+        raise PbioError("PBIO_BAD_OPTION", reason, file=name, hint=UNPACK)
+    if window.read(0, len(MAGIC)) == MAGIC:
         hint = 'read it without cHeader; or, beside raw files, map its pattern to null: {"*.ffs": null, "*": header}'
         raise PbioError("PBIO_BAD_OPTION", "this is an FFS file, not one of raw records", file=name, hint=hint)
 

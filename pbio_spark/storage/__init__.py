@@ -9,7 +9,8 @@ errors     what a disk or a store raises, as PbioErrors
 version    which file a name leads to, and in which state
 listing    what is at a path, in a folder, and above it
 globs      globs as in Hadoop
-codecs     zstd, LZ4, gzip and bzip2: one frame
+codecs     zstd, LZ4, gzip, bzip2 and xz: one frame
+archives   the compressed files and archives that are not read
 compressed compressed files as the plain files that they hold
 pool       the one bounded pool for requests
 buckets    the requests that are made of an object store

@@ -2,13 +2,14 @@
 
 A compressed file is a sequence of frames (gzip says members, bzip2 streams), each of which is decompressed on its own.
 Arrow's codecs do the work, but do not tell where a frame ends. So frames of zstd and LZ4 are handed to them block by
-block, and gzip and bzip2 are decompressed by Python's own modules, which do tell.
+block, and the others are decompressed by Python's own modules, which do tell.
 """
 
 from __future__ import annotations
 
 import bz2
 import io
+import lzma
 import os
 import re
 import zlib
@@ -18,6 +19,12 @@ from typing import Any, BinaryIO
 
 PIECE = 1 << 16
 """The most bytes that are decompressed at once."""
+WINDOW = 128 << 20
+"""The largest window that is decompressed. Arrow sets it for zstd."""
+
+
+class WindowError(Exception):
+    """A frame needs a larger window than `WINDOW`."""
 
 
 class CorruptFrameError(Exception):
@@ -44,6 +51,8 @@ class Codec:
         """One frame, with a checksum of its data."""
         if self.name == "bzip2":  # of which Arrow has only streams
             return bz2.compress(data, self.level)
+        if self.name == "xz":
+            return lzma.compress(data, preset=self.level)
         import pyarrow as pa
 
         frame = bytes(pa.Codec(self.name, self.level).compress(data, asbytes=True))
@@ -66,8 +75,17 @@ def _with_checksum(frame: bytes, data: bytes | bytearray, codec: str) -> bytes:
     return b"".join((frame[:4], head, frame[end:], checksum.to_bytes(4, "little")))
 
 
+def _why(error: Exception) -> Exception:
+    """Both zstd and xz tell a window that is too large only in words."""
+    return WindowError() if re.search("too much memory|Memory usage limit", str(error)) else CorruptFrameError(error)
+
+
+def _xz_pieces(stored: BinaryIO) -> Iterator[bytes]:
+    return _inflated(stored, lzma.LZMADecompressor(lzma.FORMAT_XZ, WINDOW + (1 << 20)))
+
+
 def _inflated(stored: BinaryIO, decompressor: Any) -> Iterator[bytes]:
-    """The pieces of a frame by a decompressor of zlib or bz2; the first returns unused input, the second keeps it."""
+    """The pieces of a frame by a decompressor of zlib, which returns unused input, or of bz2 or lzma, which keep it."""
     piece = b""
     while not decompressor.eof:
         data = getattr(decompressor, "unconsumed_tail", b"")
@@ -75,8 +93,8 @@ def _inflated(stored: BinaryIO, decompressor: Any) -> Iterator[bytes]:
             raise EOFError
         try:
             piece = decompressor.decompress(data, PIECE)
-        except (zlib.error, OSError) as error:
-            raise CorruptFrameError(error) from None
+        except (zlib.error, lzma.LZMAError, OSError) as error:
+            raise _why(error) from None
         yield piece
     stored.seek(-len(decompressor.unused_data), os.SEEK_CUR)
 
@@ -159,7 +177,7 @@ def _by_arrow(stored: BinaryIO, name: str, blocks: _Blocks) -> Iterator[bytes]:
             if frame.failure is not None:
                 raise frame.failure from None
             if not frame.is_truncated:
-                raise CorruptFrameError(error) from None
+                raise _why(error) from None
         if not frame.is_truncated:
             return
     raise EOFError
@@ -172,6 +190,7 @@ CODECS = {
         Codec("lz4", (".lz4",), b"\x04\x22\x4d\x18", 1, lambda file: _by_arrow(file, "lz4", _lz4_blocks)),
         Codec("gzip", (".gz", ".gzip"), b"\x1f\x8b\x08", 6, lambda file: _inflated(file, zlib.decompressobj(31))),
         Codec("bzip2", (".bz2",), b"BZh", 9, lambda file: _inflated(file, bz2.BZ2Decompressor())),
+        Codec("xz", (".xz",), b"\xfd7zXZ\0", 1, _xz_pieces),
     )
 }
 SKIPPABLE = re.compile(rb"[\x50-\x5f]\x2a\x4d\x18")

@@ -13,13 +13,15 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, BinaryIO, cast
 
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.storage.codecs import (
     CODECS,
     PIECE,
     SKIPPABLE,
+    WINDOW,
     Codec,
     CorruptFrameError,
+    WindowError,
     codec_of_frame,
     codec_of_name,
     zstd_at_once,
@@ -102,6 +104,13 @@ class Decompressed(io.BufferedIOBase):
             filled += len(view)
         return filled
 
+    @property
+    def stored_size(self) -> int:
+        position = self.stored.tell()
+        size = self.stored.seek(0, os.SEEK_END)
+        self.stored.seek(position)
+        return size
+
     def stored_bytes(self, offset: int, length: int) -> bytes:
         """Bytes of the file as it is stored."""
         position = self.stored.tell()
@@ -177,6 +186,10 @@ class Decompressed(io.BufferedIOBase):
                     plain += len(piece)
             except EOFError:
                 is_truncated = True
+            except WindowError:
+                reason = f"the file was compressed with a window of more than {WINDOW >> 20} MB, which is the limit"
+                hint = "decompress it, or compress it again with a smaller window, such as zstd --long=27"
+                raise LimitError("PBIO_BAD_COMPRESSION", reason, file=self.name, hint=hint) from None
             except CorruptFrameError as error:
                 raise self._corrupt(f"{error}, in the frame at byte {offset} of the file") from None
             offset = stored.tell()
@@ -238,8 +251,8 @@ def _starts_well(stored: BinaryIO, name: str) -> bool:
     try:
         plain = Decompressed(stored, name)
         return bool(plain.read(1)) or not plain.frames.is_truncated
-    except PbioError:
-        return False
+    except PbioError as error:
+        return isinstance(error, LimitError)
     finally:
         stored.seek(0)
 

@@ -21,12 +21,14 @@ from codecs import getincrementaldecoder
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import IntEnum
+from functools import partial
 from typing import NoReturn
 
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.lookup3 import id_length
-from pbio_spark.storage.compressed import is_truncated
+from pbio_spark.storage.archives import UNPACK, name_archive
+from pbio_spark.storage.compressed import Decompressed, is_truncated
 from pbio_spark.wire.header import length_word
 from pbio_spark.wire.window import CHUNK, Source, Window
 
@@ -36,6 +38,10 @@ ITEM_HEAD = 8
 DATA_ITEM = 3 << 56
 """The kind of a data item, before the six bytes of its length (ffs-wire-format 2.2)."""
 INDEX_BLOCK = 256
+LARGEST_ITEM = 2**31 - 1
+"""A larger record does not fit into columns."""
+LARGEST_EXPANDED, EXPANSION = 256 << 20, 64
+"""In a compressed file, a larger item must not exceed this multiple of the file's stored size."""
 MOST_SEARCHED = 1 << 24
 """How many bytes of a truncated item at the file's end are searched for sound items."""
 
@@ -70,6 +76,28 @@ def truncated_frame(source: Source, name: str, offset: int) -> TruncatedError | 
         return None
     reason = f"the compressed file is truncated: it ends inside a frame, and has only {offset} bytes of whole items"
     return TruncatedError("PBIO_TRUNCATED", reason, file=name, offset=offset, hint=_TAIL)
+
+
+def archive_of(window: Window) -> str | None:
+    """The kind of archive that a file is, after one codec has decompressed it; None if it is none."""
+    return name_archive(partial(window.read, 0), window.name, is_decompressed=isinstance(window.source, Decompressed))
+
+
+def largest_item(source: Source) -> int:
+    """The most bytes of a record or a format that are read from a file. A small compressed one could claim any."""
+    if not isinstance(source, Decompressed):
+        return LARGEST_ITEM
+    return min(max(LARGEST_EXPANDED, EXPANSION * source.stored_size), LARGEST_ITEM)
+
+
+def too_large(item: Item, window: Window) -> LimitError:
+    """The error of an item beyond `largest_item`."""
+    what, limit = "record" if item.kind is ItemKind.DATA else "format", largest_item(window.source)
+    reason, hint = f"a {what} of {item.length} bytes; up to {limit} can be read", "write it as several records"
+    if item.length <= LARGEST_ITEM:
+        reason, hint = f"{reason} from a compressed file of this size", "decompress the file"
+    hint = f"if its length is right, {hint}"
+    return LimitError("PBIO_RECORD_TOO_LARGE", reason, file=window.name, offset=item.offset, hint=hint)
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,7 +176,9 @@ class Scanner:
             raise error
 
     def read(self, item: Item) -> bytes:
-        """The payload of an item."""
+        """The payload of an item. Raises PBIO_RECORD_TOO_LARGE."""
+        if item.length > LARGEST_EXPANDED and item.length > largest_item(self.window.source):
+            raise too_large(item, self.window)
         return self.window.read(item.payload, item.length)
 
     def comment(self, item: Item) -> bytes:
@@ -179,6 +209,8 @@ class Scanner:
         head = self.window.read(0, len(MAGIC))
         if not MAGIC.startswith(head):
             reason, hint = _what_it_is(self.window.read(0, LONGEST_HEAD), self.window.name)
+            if (kind := archive_of(self.window)) is not None:
+                reason, hint = f"this is an archive ({kind})", UNPACK
             raise PbioError("PBIO_NOT_FFS", reason, file=self.window.name, offset=0, hint=hint)
         if len(head) < len(MAGIC):
             self._end_early(0, len(MAGIC), size)
@@ -300,14 +332,6 @@ _BP_FILES = frozenset({"md.idx", "md.0", "mmd.0", "data.0"})
 _BP_HINT = 'read its folder with spark.read.format("bp5"), or look into it with `pbio bp5 ls`'
 _FFS_HEAD = "an FFS file starts with 43 56 ff a9"
 _RAW = f"{_FFS_HEAD}; for C structs as fwrite stores them, give their header with cHeader"
-_COMPRESSED = {
-    b"\x1f\x8b": "gzip",
-    b"\x28\xb5\x2f\xfd": "zstd",
-    b"\x04\x22\x4d\x18": "LZ4",
-    b"BZh": "bzip2",
-    b"\xfd7zXZ": "xz",
-    b"PK\3\4": "ZIP",
-}
 AVRO = b"Obj\1"
 _BY_TABLE = "{} makes a table of it that open_writer takes"
 _OTHERS = {
@@ -338,9 +362,6 @@ def _what_it_is(head: bytes, name: str) -> tuple[str, str]:
             "the records' formats are elsewhere: decode each record with from_pbio, and name the folder that has the "
             "formats with formatStore"
         )
-    for start, what in _COMPRESSED.items():
-        if head.startswith(start):
-            return f"this is a {what} file", "decompress it first; files named .zst, .lz4, .gz or .bz2 need not be"
     for start, (what, hint) in _OTHERS.items():
         if head.startswith(start):
             return f"this is {what} file", hint

@@ -7,12 +7,13 @@ index or a file index names, and the format IDs that every format item and every
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.wire.container import Item, ItemKind, Scanner
+from pbio_spark.wire.container import GO_ON, Item, ItemKind, Scanner
 from pbio_spark.wire.window import Source, Window
 
 if TYPE_CHECKING:
@@ -26,6 +27,9 @@ FIRST_STEP, LONGEST_STEP = 1 << 12, 1 << 20
 
 MOST_PLACES = 100_000
 """How many places are tried after one damage."""
+
+MOST_TEARS = 64
+"""The same inside an item that may be torn."""
 
 HEADS = tuple(bytes((ItemKind.FORMAT, 0, 0, length)) for length in (8, 10, 12))
 RECORD = bytes((ItemKind.DATA, 0))
@@ -70,18 +74,44 @@ def items_resumed(scanner: Scanner, on_damage: Callable[[PbioError], None]) -> I
     """The items of a file, those after damage too. `on_damage` receives the damage; if nothing sound follows, it is
     raised."""
     while True:
+        held: Item | None = None  # until it is known that an item follows it
         try:
-            yield from scanner.items()
-            return
-        except PbioError as error:
-            if error.code != "PBIO_BAD_ITEM":
-                raise
-            place = next_sound(scanner.window.source, scanner.formats, scanner.offset + 1, scanner.window.size())
-            if place is None:
-                raise
-            error.hint = f"reading resumes at offset {place}"
-            on_damage(error)
-            scanner.offset = place
+            for item in scanner.items():
+                if held is not None:
+                    yield held
+                held = item
+            break
+        except PbioError as caught:
+            error = None if held is None else find_tear(scanner, held.offset, held.end)
+            if held is not None and error is None:
+                yield held
+            error = error or caught
+        place = None
+        if error.code == "PBIO_BAD_ITEM":
+            start = scanner.offset if error.offset is None else min(error.offset, scanner.offset)
+            place = next_sound(scanner.window.source, scanner.formats, start + 1, scanner.window.size())
+        if place is None:
+            raise error
+        error.hint = f"reading resumes at offset {place}"
+        on_damage(error)
+        scanner.offset = place
+    if held is not None:
+        yield held
+
+
+def find_tear(scanner: Scanner, start: int, end: int) -> PbioError | None:
+    """The error of an item that no other follows, if it is torn: sound items begin inside it, and go beyond its end.
+
+    A writer that lost power inside a record, and appended after its restart, leaves such a file.
+    """
+    source, formats = scanner.window.source, scanner.formats
+    for place in islice(candidates(source, formats, start + 1, end), MOST_TEARS):
+        inner = Scanner(source, offset=place, formats=formats, chunk=FIRST_STEP, search=False)
+        with suppress(PbioError):
+            if is_sound(source, formats, place) and any(item.end > end for item in inner.items()):
+                reason = f"the item is torn: only {place - start} of its {end - start} bytes were written"
+                return PbioError("PBIO_BAD_ITEM", reason, file=scanner.window.name, offset=start, hint=GO_ON)
+    return None
 
 
 def damage_to_text(damages: Sequence[tuple[int, int | None]]) -> str:

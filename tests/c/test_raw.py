@@ -6,7 +6,6 @@ import bz2
 import gzip
 import io
 import json
-import lzma
 import os
 import pickle
 import struct
@@ -296,12 +295,11 @@ def test_a_new_stream_refuses_a_layout_that_finished_files_do_not_fit(tmp_path) 
 
 def test_archives_are_not_taken_for_records(tmp_path) -> None:
     data = v1(range(100))
-    save(tmp_path / "a.xz", lzma.compress(data))
     with zipfile.ZipFile(tmp_path / "a.zip", "w") as archive:
         archive.writestr("a.bin", data)
     with tarfile.open(tmp_path / "a.tar.gz", "w:gz") as tape:
         tape.addfile(tarfile.TarInfo("a.bin"), io.BytesIO())
-    for name in ("a.xz", "a.zip", "a.tar.gz"):
+    for name in ("a.zip", "a.tar.gz"):
         with pytest.raises(PbioError, match="this is an archive"):
             pb.read_arrow(tmp_path / name, **SPARC, truncatedTail="ignore")
     assert pb.read_arrow(save(tmp_path / "empty", gzip.compress(b"")), cHeader="struct a { int n; };").num_rows == 0

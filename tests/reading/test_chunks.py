@@ -17,11 +17,12 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import FieldLayout, Format, StructLayout
 from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
 from pbio_spark.formats.store import FormatStore, MemoryStore
-from pbio_spark.reading.chunks import DAMAGE, FIRST_WINDOW, MOST_BYTES, UNKNOWN_FORMAT, Chunker
+from pbio_spark.reading.chunks import DAMAGE, FIRST_WINDOW, UNKNOWN_FORMAT, Chunker
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import CORRUPT_TYPE, METADATA_TYPE, FilePart
 from pbio_spark.reading.request import BatchLimits
 from pbio_spark.wire import MAGIC, FileWriter, ItemKind, Scanner, TruncatedError, decode, encode
+from pbio_spark.wire.container import LARGEST_ITEM
 from pbio_spark.wire.writer import format_to_item
 from tests.plans import plan_of
 
@@ -129,14 +130,14 @@ def huge(tmp_path_factory: pytest.TempPathFactory) -> Path:
     with FileWriter(path) as writer:
         writer.data(form, {"k": 1, "n": 0, "v": None})
     small = item_of(encode(form, {"k": 3, "n": 0, "v": None}))
-    length = 16 + MOST_BYTES
+    length = 16 + LARGEST_ITEM
     with path.open("r+b") as file:
         file.seek(0, 2)
         total = form.header_size + length
         file.write((3 << 24 | total >> 32).to_bytes(4) + (total & 0xFFFFFFFF).to_bytes(4))
         file.write((form.id + struct.pack("<q", length)).ljust(form.header_size, b"\0"))
-        file.write(struct.pack("<IIq", 2, MOST_BYTES, 16))
-        file.seek(MOST_BYTES, 1)
+        file.write(struct.pack("<IIq", 2, LARGEST_ITEM, 16))
+        file.seek(LARGEST_ITEM, 1)
         file.write(small)
     return path
 

@@ -219,7 +219,7 @@ def test_writes_into_a_path(tmp_path: Path, indexed: bool) -> None:
 @pytest.mark.parametrize(
     ("start", "reason", "hint"),
     [
-        (gzip.compress(MAGIC), "this is a gzip file", "decompress it first"),
+        (gzip.compress(MAGIC), "this is an archive (gzip)", "unpack it first"),
         (b"ADIOS-BP v2.10", "this is a file of an ADIOS2 BP folder", "bp5"),
         (b"PAR1", "this is a Parquet file", "format parquet reads it"),
         (b"\x89HDF\r\n\x1a\n", "this is an HDF5 file", "43 56 ff a9"),

@@ -10,7 +10,7 @@ import struct
 from dataclasses import dataclass
 from typing import Final, Never
 
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.formats.body.struct_layout import FieldLayout, OptInfo, StructLayout
 from pbio_spark.formats.machine import ByteOrder
 from pbio_spark.versions import UPGRADE
@@ -76,7 +76,8 @@ def body_length(start: bytes) -> int | None:
 def body_to_layouts(body: bytes) -> Layouts:
     """The structures of a body, in time and memory proportional to its length. Raises PBIO_BAD_BODY."""
     if len(body) > MAX_BODY:
-        _bad(f"the body has {len(body)} bytes, more than the {MAX_BODY} allowed", 0)
+        reason = f"the body has {len(body)} bytes, more than the {MAX_BODY} allowed"
+        raise LimitError("PBIO_BAD_BODY", reason, hint="describe the record with fewer fields or shorter transforms")
     if len(body) < _HEADER.size:
         _bad(f"the body has {len(body)} bytes, but its header alone needs {_HEADER.size}", 0)
     low, mark, version, subformats, _, high = _HEADER.unpack_from(body)

@@ -11,7 +11,7 @@ from math import prod
 
 from ecode.suggest import did_you_mean
 from ecode.types import Array, Basic, Kind, Pointer, Ref, Type
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import LimitError, PbioError
 
 MAX_DEPTH = 64
 """The most pointers, parentheses and dimensions one type string may have: the code walks types by recursion."""
@@ -65,7 +65,7 @@ def type_string_to_type(text: str, size: int, is_struct: Callable[[str], bool]) 
     """
 
     if len(text) > MAX_LENGTH:
-        raise _bad(text, f"more than {MAX_LENGTH} characters")
+        raise _beyond(text, f"{MAX_LENGTH} characters")
     # From the outside in: every layer is its stars, its dimensions, and either a name or a text in parentheses.
     layers: list[tuple[int, tuple[int | str, ...]]] = []
     depth, elements = 0, 1
@@ -85,9 +85,9 @@ def type_string_to_type(text: str, size: int, is_struct: Callable[[str], bool]) 
         depth += stars + len(dims) + nested
         elements *= prod(dim for dim in dims if isinstance(dim, int))
         if depth > MAX_DEPTH:
-            raise _bad(text, f"more than {MAX_DEPTH} pointers, parentheses and dimensions")
+            raise _beyond(text, f"{MAX_DEPTH} pointers, parentheses and dimensions")
         if elements > MAX_ELEMENTS:
-            raise _bad(text, f"more than {MAX_ELEMENTS} elements")
+            raise _beyond(text, f"{MAX_ELEMENTS} elements")
         if not nested:
             break
         rest = core[1 : end - 1]
@@ -112,6 +112,10 @@ def _named(name: str, size: int, is_struct: Callable[[str], bool], text: str) ->
         return Ref(name)
     hint = did_you_mean(name[:80], BASE_TYPES)
     raise _bad(text, f"{shorten(name)} is neither a basic type nor a structure of this format", hint)
+
+
+def _beyond(text: str, limit: str) -> LimitError:
+    return LimitError("PBIO_BAD_TYPE_STRING", f"type string {shorten(text)}: more than {limit}")
 
 
 def _bad(text: str, why: str, hint: str | None = None) -> PbioError:

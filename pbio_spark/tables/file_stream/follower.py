@@ -27,7 +27,7 @@ from pbio_spark.tables.file_stream.queue import FileQueue
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged, stat_files
 from pbio_spark.tables.files.indexing import HEAD
 from pbio_spark.tables.files.raw import check_finished
-from pbio_spark.tables.files.splits import FILE_ERRORS
+from pbio_spark.tables.files.splits import FILE_ERRORS, is_corrupt_file
 from pbio_spark.tables.query.schema import announce, is_wanted, new_format, several_formats
 from pbio_spark.wire import TruncatedError
 
@@ -230,7 +230,7 @@ class FileFollower:
         except FileNotFoundError:
             return None
         except PbioError as error:
-            if error.code not in FILE_ERRORS or not self._options.ignore_corrupt_files:
+            if not (is_corrupt_file(error) and self._options.ignore_corrupt_files):
                 raise
             log.warning("%s", error)
             step = None

@@ -24,7 +24,7 @@ from typing import BinaryIO
 
 from cachetools import LRUCache, cached
 
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.storage.codecs import codec_of_name
 from pbio_spark.storage.compressed import Decompressed, FrameIndex, decompressed
 from pbio_spark.storage.errors import translated
@@ -113,8 +113,9 @@ def _with_frames(stat: FileStat) -> FileStat:
         return stat
     try:
         frames = (_find_frames if stat.is_fresh else _settled_frames)(file, stat.stamp)
-    except PbioError:
-        if codec_of_name(file.path) is not None:  # with its stored size it would seem to be another file
+    except PbioError as error:
+        # With its stored size it would seem to be another file.
+        if codec_of_name(file.path) is not None or isinstance(error, LimitError):
             raise
         return stat  # reading it raises the error again
     return stat if frames is None else replace(stat, file=replace(file, frames=frames))
@@ -130,6 +131,8 @@ def _find_frames(file: ListedFile, stamp: str) -> FrameIndex | None:
             return known
         try:
             return source.frames
+        except LimitError:
+            raise
         except PbioError:  # it is corrupt, which reading it reports
             return None
 

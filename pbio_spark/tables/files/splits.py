@@ -11,7 +11,7 @@ from typing import BinaryIO
 
 import pyarrow as pa
 
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.options.options import Options
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import FilePart, ReadPlan
@@ -34,7 +34,12 @@ FILE_ERRORS = frozenset(
     {"PBIO_NOT_FFS", "PBIO_BAD_BODY", "PBIO_BAD_LAYOUT", "PBIO_BAD_TYPE_STRING", "PBIO_BAD_OPT_INFO", "PBIO_BAD_ID"}
     | {"PBIO_FORMAT_CONFLICT", "PBIO_CHECKSUM", "PBIO_BAD_COMPRESSION"}
 )
-"""The errors that `ignoreCorruptFiles` tolerates: not an FFS file, broken formats, wrong checksums, corrupt frames."""
+"""The errors of a whole file: not an FFS file, broken formats, wrong checksums, corrupt frames."""
+
+
+def is_corrupt_file(error: PbioError) -> bool:
+    """Whether `ignoreCorruptFiles` tolerates an error."""
+    return error.code in FILE_ERRORS and not isinstance(error, LimitError)
 
 
 def read_splits(
@@ -130,7 +135,7 @@ def _read_split(
         log.warning("%s has vanished since it was listed", path)
     except PbioError as error:
         # Damage between records is handled elsewhere; this file is not an FFS file, or a format body is broken.
-        is_tolerated = options.ignore_corrupt_files and error.code in FILE_ERRORS
+        is_tolerated = options.ignore_corrupt_files and is_corrupt_file(error)
         if not (is_tolerated or (options.ignore_missing_files and error.code == "PBIO_ROWS_GONE")):
             raise
         log.warning("%s", error)

@@ -157,8 +157,8 @@ class BatchMaker:
     def _count_unwanted(self, chunk: Chunk, first: int, stop: int) -> None:
         formats = chunk.formats[first:stop]
         if self._is_framed and formats.min() < 0:
-            self._left_out.other_tags += np.count_nonzero(formats == OTHER_TAG)
-            junk = first + np.flatnonzero(formats == JUNK) if self._drops_junk else []
+            self._left_out.other_tags += int(np.count_nonzero(formats == OTHER_TAG))
+            junk = first + np.flatnonzero((formats == JUNK) & self._drops_junk)
             self._left_out.junk += np.array([len(junk), (chunk.ends[junk] - chunk.starts[junk]).sum()])
 
     def log_omissions(self) -> None:

@@ -135,6 +135,8 @@ class Notes:
             null.
         comment: free text for people.
         interval: the parts of an interval that SQL shows, e.g. `hour to minute`; None is `day to second`.
+        bits: the width of a bit field, whose values have no more bits than these.
+        constants: the names that the sender has for values of an integer; readers get the numbers.
     """
 
     logical: str | None = None
@@ -148,6 +150,8 @@ class Notes:
     null_items: str | None = None
     comment: str | None = None
     interval: str | None = None
+    bits: int | None = None
+    constants: tuple[tuple[str, int], ...] = ()
 
 
 NO_NOTES = Notes()

@@ -15,6 +15,7 @@ its first use, which keeps the import light. The packages below import only thos
     keywords   misspelled keyword arguments
     text       untrusted names made printable, aligned columns
     storage    local disks and object stores: paths, listing, exclusive creation, errors
+    c_parser   a C or C++ header -> its structs, by libclang in a child process
     formats    the layout of a sender's records, byte for byte, and their record type
     wire       files and records in plain Python: the oracle for everything compiled
     values     Python and JSON <-> Arrow: one table of rules

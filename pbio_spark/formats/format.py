@@ -162,7 +162,7 @@ class Format:
         enums_as: Literal["name", "number"] = "name",
         **lists: Unpack[CLists],
     ) -> Format:
-        """The format of a struct in a C header, as the compiler of a machine lays it out. Needs the extra `c`.
+        """The format of a struct in a C or C++ header, as a machine's compiler lays it out. Needs the extra `c`.
 
         A format has neither bit fields nor overlapping fields. In a struct with these, each gets the bytes of its type,
         and later fields move.
@@ -170,7 +170,7 @@ class Format:
         Args:
             text: of the header, or its path.
             struct: its typedef or tag; by default the only struct that no other contains.
-            include_path: the only folders that `#include` reads. The types of the C library are built in.
+            include_path: the folders that `#include` searches after the header's own, like the compiler's `-I`.
             defines: macros, as the compiler's `-D` takes them: `NAME` or `NAME=VALUE`.
             union_members: the members of unions to read, by their paths from the record: `payload.gps`.
             skip_fields: the members to leave out, such as pointers, by their paths.

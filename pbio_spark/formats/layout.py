@@ -45,7 +45,7 @@ def record_to_format(
     Structures that the record does not reach are omitted.
 
     Args:
-        machine: a name in `machine.MACHINES`, or a machine.
+        machine: a name in `machine.MACHINES`, a target of clang, or a machine.
         body_version: 2 is what FFS writes today; 0 and 1 serve old readers.
         opt_info: further blocks of the top structure, such as transforms; the notes on fields are added anyway.
 

@@ -5,12 +5,15 @@ from __future__ import annotations
 import struct
 import sys
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import Literal
 
 from ecode.suggest import did_you_mean
+from pbio_spark.c_parser.targets import AVR, XTENSA, describe_target, target_flags
 from pbio_spark.errors import PbioError
 
 ByteOrder = Literal["little", "big"]
+_TARGET_HINT = "or, with the extra `c`, a target of clang, such as mips-linux-gnu"
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,19 +50,37 @@ MACHINES: dict[str, Machine] = {
     "cortex-m": Machine("little", 4, flags=("--target=thumbv7em-none-eabi", "-fshort-enums")),
     "riscv32": Machine("little", 4, flags=("--target=riscv32-none-elf",)),
     "win64": Machine("little", 8, flags=("--target=x86_64-windows-msvc", "-fgnuc-version=0")),
+    "win32": Machine("little", 4, flags=target_flags("i686-windows-msvc")),
+    "esp32": Machine("little", 4, flags=XTENSA),
+    "avr": Machine("little", 4, max_alignment=1, flags=AVR),
 }
 """Machines by name. `le32` is 32-bit x86, which aligns nothing beyond 4 bytes, unlike 32-bit ARM and SPARC.
-`cortex-m` has the small enums of arm-none-eabi-gcc; with `-fno-short-enums`, it is `arm`."""
+`cortex-m` has the small enums of arm-none-eabi-gcc; with `-fno-short-enums`, it is `arm`. No format has pointers of
+2 bytes, so those of `avr` take 4."""
 
 
 def machine_named(name: str | Machine) -> Machine:
-    """The machine of that name, or itself. Raises PBIO_UNKNOWN_MACHINE."""
+    """The machine of that name, or of a target as clang names it; or itself. Raises PBIO_UNKNOWN_MACHINE."""
     if isinstance(name, Machine):
         return name
-    if not isinstance(name, str) or name not in MACHINES:
-        hint = did_you_mean(str(name), MACHINES) or f"one of {', '.join(MACHINES)}"
+    machine = (MACHINES.get(name) or _target_to_machine(name)) if isinstance(name, str) else None
+    if machine is None:
+        hint = did_you_mean(str(name), MACHINES) or f"one of {', '.join(MACHINES)}; {_TARGET_HINT}"
         raise PbioError("PBIO_UNKNOWN_MACHINE", f"unknown machine {name!r}", hint=hint)
-    return MACHINES[name]
+    return machine
+
+
+@lru_cache(64)
+def _target_to_machine(triple: str) -> Machine | None:
+    try:
+        target = describe_target(triple)
+    except PbioError:  # libclang is not installed
+        return None
+    if target is None:
+        return None
+    is_big, pointer_size, alignment = target
+    order: ByteOrder = "big" if is_big else "little"
+    return Machine(order, 8 if pointer_size >= 8 else 4, 16 if alignment >= 8 else alignment, target_flags(triple))
 
 
 def compiler_flags(machine: Machine) -> tuple[str, ...]:

@@ -14,7 +14,7 @@ from pbio_spark.columns import NullValue, null_replacement
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.opt_info import Nulls
-from pbio_spark.formats.machine import MACHINES, machine_named
+from pbio_spark.formats.machine import machine_named
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.options import values
@@ -160,7 +160,7 @@ class Options:
         doc="With `cHeader`: the number of records in each file. What follows them is not read.",
     )
     c_include_path: tuple[str, ...] = option(
-        values.names, (), *DECODES, doc="The folders on the driver that `#include` reads; it reads no others."
+        values.names, (), *DECODES, doc="The folders on the driver that `#include` searches, like the compiler's `-I`."
     )
     c_defines: tuple[str, ...] = option(
         values.names, (), *DECODES, doc="Macros for `cHeader`, as the compiler's `-D` takes them: `GPS,AXES=3`."
@@ -552,7 +552,7 @@ class Options:
         "or `txnAppId`, a retry is safe and waits again. Needs `delivery=sync`.",
     )
     machine: str = option(
-        values.one_of(*MACHINES),
+        values.machine,
         "native",
         *Scope,
         doc="The machine to lay records out for; for reading with `cHeader`, the one that wrote them. On a channel, "

@@ -19,9 +19,11 @@ from zoneinfo import ZoneInfo
 from ecode.json_text import parse_json
 from ecode.suggest import did_you_mean
 from ecode.types import Default, Record
+from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.lookup3 import id_length
 from pbio_spark.formats.history import with_histories
+from pbio_spark.formats.machine import MACHINES, machine_named
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.formats.transform_text import TransformText, json_to_transform
 from pbio_spark.quantities import parse_duration, parse_size
@@ -299,6 +301,18 @@ def one_of(*words: str) -> Callable[[str], str]:
     quoted = [f"`{word}`" for word in words]
     parse.__doc__ = " or ".join(filter(None, (", ".join(quoted[:-1]), quoted[-1])))
     return parse
+
+
+def machine(value: str) -> str:
+    name = value.casefold()
+    try:
+        machine_named(name)
+    except PbioError:
+        raise NotAValue(did_you_mean(value, MACHINES)) from None
+    return name
+
+
+machine.__doc__ = f"{one_of(*MACHINES).__doc__}, or a target of clang"
 
 
 def pattern(value: str) -> str:

@@ -199,7 +199,8 @@ def test_include_reads_only_the_folders_that_are_named(tmp_path) -> None:
     header.write_text('#include "sub/types.h"\nstruct a { part p; };')
     form = Format.from_c(header, include_path=[named])
     assert (form.name, form.record.struct("part").fields[0].notes.units) == ("a", "°C")
-    assert "cIncludePath" in refusal(header).hint
+    assert Format.from_c(header) == form
+    assert "cIncludePath" in refusal(header.read_text()).hint
     for path in ("../other/types.h", other / "types.h", named / ".." / "other" / "types.h"):
         assert "file not found" in refusal(f'#include "{path}"\nstruct a {{ part p; }};', include_path=[named]).reason
     assert refusal(header, include_path=[tmp_path / "none"]).code == "PBIO_PATH_NOT_FOUND"
@@ -208,7 +209,7 @@ def test_include_reads_only_the_folders_that_are_named(tmp_path) -> None:
 
 def test_without_libclang_the_error_names_the_extra(monkeypatch) -> None:
     monkeypatch.setitem(sys.modules, "clang.cindex", None)
-    assert "pbio-spark[c]" in refusal(FIRMWARE).hint
+    assert "pbio-spark[c]" in refusal("struct never_parsed { int x; };").hint
 
 
 @pytest.mark.parametrize(

@@ -288,7 +288,7 @@ def test_a_new_stream_refuses_a_layout_that_finished_files_do_not_fit(tmp_path) 
     os.utime(first, (0, first.stat().st_mtime - 3600))
     assert rows() == 4  # one is torn, the other grows
     os.utime(second, (0, first.stat().st_mtime))
-    with pytest.raises(PbioError, match=r"fits records of 6 bytes \(packed\)"):
+    with pytest.raises(PbioError, match=r"fits records of 6 bytes \(packed, machine=avr\)"):
         rows()
     assert rows(truncatedTail="wait") == 4
 

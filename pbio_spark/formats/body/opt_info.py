@@ -257,7 +257,15 @@ def json_to_notes(name: str, type_: Type, values: Mapping[str, Any]) -> Notes:
         null_items=items,
         comment=values.get("comment"),
         interval=values.get("interval"),
+        bits=width if type(width := values.get("bits")) is int and 0 < width <= 64 else None,
+        constants=_constants(values.get("constants")),
     )
+
+
+def _constants(pairs: object) -> tuple[tuple[str, int], ...]:
+    """Like `bits`, they only inform: what has another form is ignored, as releases that lack the key ignore it."""
+    listed = pairs if isinstance(pairs, list) else []
+    return tuple((pair[0], pair[1]) for pair in listed if isinstance(pair, list) and [*map(type, pair)] == [str, int])
 
 
 def _is_number(value: object) -> bool:

@@ -13,6 +13,7 @@ from pbio_spark.formats.c.unpacking import FlexibleArray, Unpacking
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.machine import MACHINES, Machine, machine_named
 from pbio_spark.storage.files import opened
+from pbio_spark.storage.locations import is_local, locate
 
 LARGEST_HEADER = 16 << 20
 
@@ -24,6 +25,7 @@ class CHeader:
     Attributes:
         name: of the header, for errors.
         has_length: whether records say how long they are, so that the struct may end in a flexible array.
+        path: where it lies, if that is on the local disk.
     """
 
     text: str
@@ -36,6 +38,7 @@ class CHeader:
     skip_fields: tuple[str, ...] = ()
     enums_as: Literal["name", "number"] = "name"
     has_length: bool = False
+    path: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,6 +114,8 @@ def said_header(said: str | os.PathLike[str]) -> CHeader:
     if len(data) > LARGEST_HEADER or b"\0" in data:
         raise PbioError("PBIO_BAD_HEADER", "the file is not a C header", file=path, hint="name a text file in UTF-8")
     try:
-        return CHeader(data.decode(), str(path))
+        text = data.decode()
     except UnicodeDecodeError:  # in a comment, as a rule
-        return CHeader(data.decode("latin-1"), str(path))
+        text = data.decode("latin-1")
+    fs, plain = locate(path)
+    return CHeader(text, str(path), path=plain if is_local(fs) and os.path.isfile(plain) else None)

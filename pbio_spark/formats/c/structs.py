@@ -6,28 +6,28 @@ from the record, without indices: `payload.gps.lat`.
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 from math import prod
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 from ecode.semantics.layout import align
 from ecode.suggest import did_you_mean
 from ecode.types import CHAR, INT32, Array, Basic, Field, Kind, Notes, Ref, Type
+from pbio_spark.c_parser.declarations import CField, CRecord, CType, Declared
+from pbio_spark.c_parser.process import parse_header, parse_headers
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.opt_info import notes_to_opt_info
 from pbio_spark.formats.body.struct_layout import FieldLayout, StructLayout
 from pbio_spark.formats.body.type_string import BASE_TYPES, type_to_type_string
-from pbio_spark.formats.c.front_end import CType, check_portable, find_struct, kind_of, place_of, unit_of
+from pbio_spark.formats.c.front_end import find_struct, header_to_source
 from pbio_spark.formats.c.header import CHeader, CStruct
 from pbio_spark.formats.c.unpacking import BitField, ByteCopy, FlexibleArray, Nested, Step, Unpacking
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.layout import LARGEST_STRUCT, unused_name
 from pbio_spark.formats.machine import MACHINES
-
-if TYPE_CHECKING:
-    from clang.cindex import Cursor
 
 _KINDS = {
     **dict.fromkeys(("CHAR_S", "SCHAR", "SHORT", "INT", "LONG", "LONGLONG"), Kind.INTEGER),
@@ -39,32 +39,41 @@ _DEEPEST = 30
 _SKIP = "cSkipFields"
 
 
-def header_to_format(header: CHeader) -> Format:
+def header_to_declared(header: CHeader) -> Declared:
+    """The declaration of a header's struct. Raises PBIO_BAD_HEADER, PBIO_MISSING_EXTRA, PBIO_PATH_NOT_FOUND."""
+    return find_struct(header, parse_header(header_to_source(header)))
+
+
+def header_to_format(header: CHeader, *, has_all_notes: bool = False) -> Format:
     """The format of a header's struct. Raises what `header_to_struct` and `check_chosen` raise."""
-    struct = header_to_struct(header)
+    struct = header_to_struct(header, has_all_notes=has_all_notes)
     check_chosen((*header.union_members, *header.skip_fields), [struct])
     return struct.format
 
 
-def header_to_struct(header: CHeader, name: str | None = None) -> CStruct:
+def header_to_struct(header: CHeader, name: str | None = None, *, has_all_notes: bool = False) -> CStruct:
     """The struct of a header.
 
     Args:
         name: of the format, instead of the struct's.
+        has_all_notes: whether the format also states the widths of bit fields, the constants of enums that are read as
+            numbers, and the units of structs. They change no value but they do change the ID, which checkpoints and
+            options name. So such a format only serves to compare headers.
 
     Raises PBIO_BAD_HEADER, PBIO_UNSUPPORTED_TYPE, PBIO_RECORD_TOO_LARGE, PBIO_MISSING_EXTRA.
     """
-    own, declared = find_struct(header)
-    if declared.get_size() > LARGEST_STRUCT:
-        reason = f"{own} takes {declared.get_size():,} bytes, and {LARGEST_STRUCT:,} are allowed"
+    chosen = header_to_declared(header)
+    own, declared = chosen.name, chosen.record
+    if declared.size > LARGEST_STRUCT:
+        reason = f"{own} takes {declared.size:,} bytes, and {LARGEST_STRUCT:,} are allowed"
         raise PbioError("PBIO_RECORD_TOO_LARGE", reason, file=header.name, hint="name the struct of one record")
-    walk = _Walk(header, name or own, declared)
+    walk = _Walk(header, name or own, declared, has_all_notes)
     top = walk.struct(declared, "")
     if top is None:
         raise PbioError("PBIO_BAD_HEADER", f"{own} has no member to read", file=header.name, hint="name another struct")
     layouts = (replace(top.layout, name=name or own), *walk.layouts.values())
     form = Format.from_structs(layouts, header.machine)
-    size = declared.get_size() if top.unpacking is None else top.unpacking.size
+    size = declared.size if top.unpacking is None else top.unpacking.size
     return CStruct(form, size, top.unpacking, frozenset(walk.chosen), tuple(walk.paths), own, top.flexible)
 
 
@@ -81,11 +90,17 @@ def check_chosen(paths: Iterable[str], structs: Sequence[CStruct]) -> None:
 
 def other_sizes(header: CHeader) -> Iterator[tuple[str, int]]:
     """The size of the struct if it were packed, and on each machine, with words that say which."""
-    tried: list[tuple[str, CHeader, Sequence[str]]] = [("packed", header, ["-fpack-struct=1"])]
-    tried += [(f"machine={name}", replace(header, machine=one), []) for name, one in MACHINES.items() if one.flags]
-    for words, other, flags in tried:
+    tried = {"packed": header_to_source(header, "-fpack-struct=1")}
+    for name, machine in MACHINES.items():
+        if machine.flags:
+            tried[f"machine={name}"] = header_to_source(replace(header, machine=machine))
+    try:
+        results = parse_headers(list(tried.values()))
+    except PbioError:  # all of them together take too long
+        return
+    for words, declarations in zip(tried, results, strict=True):
         try:
-            yield words, find_struct(other, flags)[1].get_size()
+            yield words, find_struct(header, declarations).record.size
         except PbioError:  # the header asserts its layout
             continue
 
@@ -122,47 +137,46 @@ class _Member:
 class _Walk:
     """One walk over a struct and those in it."""
 
-    def __init__(self, header: CHeader, name: str, top: CType) -> None:
+    def __init__(self, header: CHeader, name: str, top: CRecord, has_all_notes: bool) -> None:
         self.layouts: dict[str, StructLayout] = {}
         """The inner structs, by their names in the format."""
         self.chosen: set[str] = set()
         self.paths: list[str] = []
         self._header = header
         self._name = name
-        self._top = top.get_declaration().hash
-        self._laid: dict[tuple[int, str], _Laid | None] = {}
+        self._top = top
+        self._has_all_notes = has_all_notes
+        self._laid: dict[tuple[CRecord, str], _Laid | None] = {}
 
-    def struct(self, declared: CType, prefix: str) -> _Laid | None:
+    def struct(self, declared: CRecord, prefix: str) -> _Laid | None:
         """The layout, without a name, of a struct whose members' paths have a prefix; None if none of them is read."""
         is_special = any(path.startswith(prefix) for path in (*self._header.union_members, *self._header.skip_fields))
-        key = declared.get_declaration().hash, prefix if is_special else ""
+        key = declared, prefix if is_special else ""
         if key not in self._laid:
             members = list(self._members(declared, prefix, 0, is_named=bool(prefix)))
             if members and not members[-1].count:
                 self._laid[key] = _lay_out_flexible(members, self._header.machine.pointer_size)
             else:
-                self._laid[key] = _lay_out(members, declared.get_size()) if members else None
+                self._laid[key] = _lay_out(members, declared.size) if members else None
         return self._laid[key]
 
-    def _members(self, declared: CType, prefix: str, base: int, *, is_named: bool = False) -> Iterator[_Member]:
-        check_portable(declared, self._header)
-        fields = list(declared.get_fields())
-        if kind_of(declared.get_declaration()) == "UNION_DECL":
-            fields = self._of_union(declared, prefix, is_named)
-        for field in fields:
-            bit, path = base + field.get_field_offsetof(), prefix + field.spelling
-            if _is_anonymous(field):
-                yield from self._members(field.type.get_canonical(), prefix, bit)
+    def _members(self, declared: CRecord, prefix: str, base: int, *, is_named: bool = False) -> Iterator[_Member]:
+        if declared.refusal is not None:
+            raise copy.copy(declared.refusal)
+        for field in self._of_union(declared, prefix, is_named) if declared.is_union else declared.fields:
+            bit, path = base + field.bit, prefix + field.name
+            if not field.name and field.type.record is not None:
+                yield from self._members(field.type.record, prefix, bit)
             elif path in self._header.skip_fields:
                 self.chosen.add(path)
-            elif field.spelling:  # else it is a bit field that only pads
+            elif field.name:  # else it is a bit field that only pads
                 self.paths.append(path)
                 if (member := self._member(field, path, bit)) is not None:
                     yield member
 
-    def _of_union(self, declared: CType, prefix: str, is_named: bool) -> list[Cursor]:
+    def _of_union(self, declared: CRecord, prefix: str, is_named: bool) -> list[CField]:
         """The chosen members of a union. A union that has one member left needs no choice."""
-        header, fields = self._header, list(declared.get_fields())
+        header, fields = self._header, declared.fields
         paths = [[prefix + name for name in _names(field)] for field in fields]
         every = [path for of_field in paths for path in of_field]
         self.paths += every
@@ -178,101 +192,93 @@ class _Walk:
         raise PbioError(
             "PBIO_UNSUPPORTED_TYPE",
             f"{what} of {', '.join(every[:12])}, and a record does not say which it holds",
-            file=place_of(declared.get_declaration(), header),
+            file=declared.place,
             format=self._name,
             field=f"$.{prefix[:-1]}" if prefix else None,
             hint=f"choose with cUnionMembers, such as {left[0][1][0]}; or leave it out "
             f"with {_SKIP}: {prefix[:-1] if is_named else ','.join(every)}",
         )
 
-    def _member(self, field: Cursor, path: str, bit: int) -> _Member | None:
-        declared, dims = field.type.get_canonical(), list[int]()
-        if self._is_flexible(field, path):
-            declared, dims = declared.element_type.get_canonical(), [0]
-        while kind_of(declared) == "CONSTANTARRAY" and declared.element_count:
-            dims.append(declared.element_count)
-            declared = declared.element_type.get_canonical()
+    def _member(self, field: CField, path: str, bit: int) -> _Member | None:
+        declared, dims = field.type, list[int]()
+        if declared.element is not None and self._is_flexible(field, path):
+            declared, dims = declared.element, [0]
+        while declared.element is not None and declared.count:
+            dims.append(declared.count)
+            declared = declared.element
         element: Type
-        size, unpacking, notes = declared.get_size(), None, Notes(units=unit_of(field, self._header))
-        if kind_of(declared) == "RECORD":
+        size, unpacking, notes = declared.size, None, Notes(units=field.unit)
+        if declared.record is not None:
             if path.count(".") >= _DEEPEST:
                 self._refuse(field, path, f"nested more than {_DEEPEST} deep")
-            if (inner := self.struct(declared, path + ".")) is None:
+            if (inner := self.struct(declared.record, path + ".")) is None:
                 return None
-            element, notes = Ref(self._named(inner.layout, declared, field)), Notes()
+            element = Ref(self._named(inner.layout, declared.record.name or field.name))
             size, unpacking = inner.layout.record_length, inner.unpacking
-        elif kind_of(declared) == "ENUM":
-            element, symbols = self._enumeration(declared.get_declaration(), field, path)
+            notes = notes if self._has_all_notes else Notes()
+        elif declared.kind == "ENUM":
+            element, symbols = self._enumeration(declared, field, path)
             notes = replace(notes, symbols=symbols)
-        elif dims and kind_of(declared) in ("CHAR_S", "CHAR_U"):
+        elif dims and declared.kind in ("CHAR_S", "CHAR_U"):
             element = CHAR
         else:
             element = self._number(declared, field, path)
-        extents = tuple(dim or f"{field.spelling}_count" for dim in dims)
-        made = Field(field.spelling, Array(element, extents) if dims else element, notes)
-        return _Member(made, bit, size, prod(dims), field.get_bitfield_width() if field.is_bitfield() else 0, unpacking)
+        if self._has_all_notes:
+            notes = replace(notes, bits=field.width or None, constants=() if notes.symbols else declared.constants)
+        extents = tuple(dim or f"{field.name}_count" for dim in dims)
+        made = Field(field.name, Array(element, extents) if dims else element, notes)
+        return _Member(made, bit, size, prod(dims), field.width, unpacking)
 
-    def _is_flexible(self, field: Cursor, path: str) -> bool:
+    def _is_flexible(self, field: CField, path: str) -> bool:
         """Whether a member is `x[]` or `x[0]` at the end of a record whose length is known."""
-        declared = field.type.get_canonical()
-        kind, parent = kind_of(declared), field.semantic_parent
-        is_open = kind == "INCOMPLETEARRAY" or (kind == "CONSTANTARRAY" and not declared.element_count)
-        if not (is_open and self._header.has_length and "." not in path) or kind_of(parent) == "UNION_DECL":
-            return False
-        return bool(parent.hash == self._top and list(parent.type.get_fields())[-1].spelling == field.spelling)
+        is_open = field.type.kind in ("CONSTANTARRAY", "INCOMPLETEARRAY") and not field.type.count
+        is_last = "." not in path and not self._top.is_union and field is self._top.fields[-1]
+        return is_open and is_last and self._header.has_length
 
-    def _number(self, declared: CType, field: Cursor, path: str) -> Basic:
-        kind = kind_of(declared)
+    def _number(self, declared: CType, field: CField, path: str) -> Basic:
+        kind = declared.kind
         if kind == "POINTER":
             self._refuse(field, path, "a pointer, whose target is not in the record")
         if kind in ("CONSTANTARRAY", "INCOMPLETEARRAY"):
             self._refuse(field, path, "an array of no fixed length, which only the last member with cLength can be")
-        if kind not in _KINDS or declared.get_size() > 8:
+        if kind not in _KINDS or declared.size > 8:
             self._refuse(field, path, f"of type {declared.spelling}, which no column can hold")
-        return Basic(_KINDS[kind], declared.get_size())
+        return Basic(_KINDS[kind], declared.size)
 
-    def _enumeration(self, enum: Cursor, field: Cursor, path: str) -> tuple[Basic, tuple[tuple[str, int], ...]]:
+    def _enumeration(self, enum: CType, field: CField, path: str) -> tuple[Basic, tuple[tuple[str, int], ...]]:
         """The type and the symbols of an enum. Formats have no negative symbols: such an enum is an integer."""
-        number = self._number(enum.enum_type.get_canonical(), field, path)
-        constants = [one for one in enum.get_children() if kind_of(one) == "ENUM_CONSTANT_DECL"]
-        names = {one.enum_value: one.spelling for one in reversed(constants)}  # the first name of a value counts
+        number = self._number(enum.element or enum, field, path)
+        names = {value: name for name, value in reversed(enum.constants)}  # the first name of a value counts
         if self._header.enums_as == "number" or min(names, default=-1) < 0:
             return number, ()
         return Basic(Kind.ENUMERATION, number.size), tuple((names[value], value) for value in sorted(names))
 
-    def _named(self, layout: StructLayout, declared: CType, field: Cursor) -> str:
+    def _named(self, layout: StructLayout, wanted: str) -> str:
         """The name of an inner struct in the format; other choices of members make another struct."""
-        wanted = field.spelling if declared.get_declaration().is_anonymous() else declared.get_declaration().spelling
         wanted += "_t" if wanted.lower() in BASE_TYPES else ""
         taken = {name for name, known in self.layouts.items() if known != replace(layout, name=name)}
         name = unused_name(wanted, taken | {self._name})
         self.layouts[name] = replace(layout, name=name)
         return name
 
-    def _refuse(self, field: Cursor, path: str, what: str) -> NoReturn:
+    def _refuse(self, field: CField, path: str, what: str) -> NoReturn:
         raise PbioError(
             "PBIO_UNSUPPORTED_TYPE",
             f"{path} is {what}",
-            file=place_of(field, self._header),
+            file=field.place,
             format=self._name,
             field=f"$.{path}",
             hint=f"leave it out with {_SKIP}: {path}",
         )
 
 
-def _is_anonymous(field: Cursor) -> bool:
-    """Whether a member is a struct or a union without a name; libclang describes it in place of one."""
-    is_record = kind_of(field.type.get_canonical()) == "RECORD"
-    return is_record and (not field.spelling or "(" in field.spelling)
-
-
-def _names(field: Cursor) -> Iterator[str]:
+def _names(field: CField) -> Iterator[str]:
     """The names by which C reaches a member."""
-    if _is_anonymous(field):
-        for inner in field.type.get_canonical().get_fields():
+    if not field.name and field.type.record is not None:
+        for inner in field.type.record.fields:
             yield from _names(inner)
-    elif field.spelling:
-        yield field.spelling
+    elif field.name:
+        yield field.name
 
 
 def _lay_out_flexible(members: Sequence[_Member], pointer_size: int) -> _Laid:

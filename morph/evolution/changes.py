@@ -157,7 +157,8 @@ def type_text(field: Field) -> str:
     looks, notes = shape(field.type), field.notes
     core = "structure" if isinstance(looks.core, str) else str(looks.core)
     text = "*" * str(field.type).startswith("*") + core + "".join(f"[{dim or ''}]" for dim in looks.dims)
-    said = notes.logical or ", ".join(f"{name}={number}" for name, number in notes.symbols)
+    text += f" : {notes.bits}" if notes.bits else ""
+    said = notes.logical or ", ".join(f"{name}={number}" for name, number in notes.symbols or notes.constants)
     return f"{text} ({said})" if said else text
 
 
@@ -168,11 +169,17 @@ def _type_loss(old: Field, new: Field) -> str:
     if isinstance(shape(old.type).core, str):
         return ""
     if old.notes.symbols and new.notes.symbols:  # which are read by their names
-        gone = [name for name, _ in old.notes.symbols if name not in dict(new.notes.symbols)]
+        kept = {name for name, number in new.notes.symbols if number.bit_length() <= (new.notes.bits or 64)}
+        gone = [name for name, _ in old.notes.symbols if name not in kept]
         return f"narrowed: old readers no longer get {', '.join(gone)}" if gone else ""
     if old.notes.symbols:
         return "old readers lose the names of the values"
-    if not _holds(old, new):
+    if old.notes.constants and (numbers := dict(new.notes.constants or new.notes.symbols)):
+        if moved := [name for name, number in old.notes.constants if numbers.get(name, number) != number]:
+            return f"old readers would misread the numbers of {', '.join(moved)}"
+        if gone := [name for name, _ in old.notes.constants if name not in numbers]:
+            return f"narrowed: old readers no longer get {', '.join(gone)}"
+    if not _holds(replace(old, notes=replace(old.notes, bits=None)), new):  # readers get the type of a bit field
         return TOO_WIDE
     return "" if _holds(new, old) else "narrowed: old readers lose range or precision"
 
@@ -203,4 +210,7 @@ def _range(field: Field, core: Basic) -> tuple[int, int, int]:
             return -most, most, digits[1]
     if core.kind is Kind.BOOLEAN:
         return 0, 1, 0
+    if bits := field.notes.bits:
+        least = -(1 << bits - 1) if core.kind is Kind.INTEGER else 0
+        return least, least + (1 << bits) - 1, 0
     return *limits(core), 0

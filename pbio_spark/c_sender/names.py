@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import unicodedata
 
+from pbio_spark.c_sender.library import MACROS, TYPES
 from pbio_spark.formats.layout import unused_name
 
 _RESERVED = frozenset(
@@ -25,8 +26,8 @@ _OF_HEADERS = re.compile(
 )
 
 
-def identifier(name: str, taken: set[str]) -> str:
-    """The name as an identifier that is not taken yet, and now is.
+def identifier(name: str, taken: set[str], *, is_type: bool = False) -> str:
+    """The name as an identifier that is not taken yet, and now is. That of a type avoids the library's types too.
 
     >>> taken = set()
     >>> [identifier(name, taken) for name in ("load", "unit price", "unit-price", "class", "2nd", "größe", "*/")]
@@ -36,7 +37,8 @@ def identifier(name: str, taken: set[str]) -> str:
     word = "_".join(re.findall(r"\w+", plain))
     if not re.match(r"[A-Za-z]|_[a-z0-9]", word):
         word = "f_" + word.lstrip("_")
-    word = unused_name(word + "_" if word in _RESERVED or _OF_HEADERS.fullmatch(word) else word, taken)
+    is_reserved = word in _RESERVED or word in MACROS or (is_type and word in TYPES) or _OF_HEADERS.fullmatch(word)
+    word = unused_name(word + "_" if is_reserved else word, taken)
     taken.add(word)
     return word
 

@@ -38,6 +38,7 @@ class _Table:
         self._images = images_of(form)
         self._first: dict[str, int] = {}
         """The first member of each struct, whose place is reserved while the members are made: they may point to it."""
+        self._plain: dict[str, bool] = {}
         self.nodes = [WalkNode("BYTES", 0, 0)]
         self.nodes[0] = self._node(Ref(form.name), 0, self._images.top)
 
@@ -65,9 +66,11 @@ class _Table:
             case Array():
                 return not type_.is_dynamic and self._is_plain(type_.element)
             case Ref(name):
-                struct = self._images.struct(name)
-                is_full = sum(self._images.size(field.type) for field in struct.fields) == struct.length
-                return is_full and all(self._is_plain(field.type) for field in struct.fields)
+                if name not in self._plain:
+                    struct = self._images.struct(name)
+                    is_full = sum(self._images.size(field.type) for field in struct.fields) == struct.length
+                    self._plain[name] = is_full and all(self._is_plain(field.type) for field in struct.fields)
+                return self._plain[name]
         return isinstance(type_, Basic) and type_ != STRING
 
     def _members(self, struct: StructImage) -> int:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from typing import Annotated, Any
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Annotated
 
 import typer
 
@@ -21,24 +21,23 @@ from pbio_spark.cli.matching import (
     chosen_in_file,
     declared_format,
     formats_beside,
+    named_header,
     parse_transform,
+    said_names,
     split_spec,
 )
-from pbio_spark.cli.query import OF_LOGS, TableFlags, with_query
+from pbio_spark.cli.query import OF_TABLES, TableFlags, with_query
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.c.header import CLists
 from pbio_spark.formats.formats_to_graph import formats_to_graph
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.options import values
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
 
 BREAKING, MISUSE = 1, 2
-_LISTS = {f"c_{name}" for name in CLists.__annotations__}
 
 
-@with_query("columns", "predicate", "c_header", "truncated_tail", "reader_format", "transforms", *OF_LOGS)
+@with_query(*OF_TABLES)
 def check(
     old: Annotated[str, typer.Argument(metavar="OLD", help="What readers know.")],
     new: Annotated[str, typer.Argument(metavar="NEW", help="What will be written.")],
@@ -63,8 +62,7 @@ def check(
     """
     machine = query.pop("machine", "native")
     try:
-        of_c = {name.removeprefix("c_"): _names(text) if name in _LISTS else text for name, text in query.items()}
-        gate = _Gate(_formats(old, machine, of_c), _formats(new, machine, of_c), _names(allow))
+        gate = _open_gate(old, new, machine, query, said_names(allow))
         if transform is not None:
             gate.add_transform(parse_transform(transform))
         lines = list(gate.lines(suggest=suggest))
@@ -77,23 +75,28 @@ def check(
         raise typer.Exit(BREAKING)
 
 
-def _names(text: str) -> tuple[str, ...]:
-    try:
-        return values.names(text)
-    except ValueError as error:
-        raise PbioError("PBIO_BAD_OPTION", f"{text[:80]!r}: {error}", hint=f"give {values.names.__doc__}") from None
+def _open_gate(old: str, new: str, machine: str, query: TableFlags, allowed: Sequence[str]) -> _Gate:
+    """Two headers are compared with all their notes, which stored formats lack."""
+    from pbio_spark.formats.c.structs import header_to_format
+
+    headers = [header for said in (old, new) if (header := named_header(said, machine, query)) is not None]
+    if len(headers) < 2:
+        return _Gate(_formats(old, machine, query), _formats(new, machine, query), allowed, {})
+    before, after = (header_to_format(header, has_all_notes=True) for header in headers)
+    ids = {before: header_to_format(headers[0]).id, after: header_to_format(headers[1]).id}
+    return _Gate(([before], [before]), ([after], [after]), allowed, ids)
 
 
 _Side = tuple[Sequence[Format], Sequence[Format]]
 """The chosen formats of an argument, and all that it has."""
 
 
-def _formats(said: str, machine: str, of_c: dict[str, Any]) -> _Side:
+def _formats(said: str, machine: str, query: TableFlags) -> _Side:
     from pbio_spark.formats.store import FORMATS
     from pbio_spark.kafka.address import is_kafka
     from pbio_spark.kafka.stores import open_store
 
-    if (declared := declared_format(said, machine, **of_c)) is not None:
+    if (declared := declared_format(said, machine, query)) is not None:
         return [declared], [declared]
     path = split_spec(said)[0].rstrip("/").removesuffix(f"/{FORMATS}")
     is_store = is_kafka(path)
@@ -108,14 +111,17 @@ def _formats(said: str, machine: str, of_c: dict[str, Any]) -> _Side:
 class _Gate:
     """Each old record type against each new one that its readers would get.
 
+    Args:
+        ids: to show for some formats, in place of their own.
+
     Attributes:
         losses: how many were reported.
     """
 
-    def __init__(self, old: _Side, new: _Side, allowed: Sequence[str]) -> None:
+    def __init__(self, old: _Side, new: _Side, allowed: Sequence[str], ids: Mapping[Format, bytes]) -> None:
         formats = tuple(dict.fromkeys((*new[1], *old[1])))
         self._graph = formats_to_graph(formats)
-        self._old, self._new, self._allowed = old[0], new[0], allowed
+        self._old, self._new, self._allowed, self._ids = old[0], new[0], allowed, ids
         self.losses = 0
         known = {".".join(path) for form in self._old for path in record_to_paths(form.record)} if allowed else set()
         for name in sorted(set(allowed) - known):
@@ -163,7 +169,7 @@ class _Gate:
         return {self._graph.known(key).name for key in self._graph.routes(form.id.hex())}
 
     def _label(self, form: Format) -> str:
-        return f"{form.name} ({form.id.hex()})"
+        return f"{form.name} ({self._ids.get(form, form.id).hex()})"
 
     def _report(self, old: Format, new: Format) -> Iterator[str]:
         found = compatibility(old.id.hex(), new.id.hex(), self._graph)

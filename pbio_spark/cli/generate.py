@@ -8,7 +8,8 @@ from typing import Annotated
 import typer
 
 from pbio_spark.cli.console import printable
-from pbio_spark.cli.matching import TRANSFORM_HELP, declared_format, one_format, parse_transform
+from pbio_spark.cli.matching import TRANSFORM_HELP, declared_format, named_header, one_format, parse_transform
+from pbio_spark.cli.query import OF_TABLES, TableFlags, with_query
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.chosen import split_choice
@@ -17,6 +18,7 @@ app = typer.Typer(help="Generate code for other languages.", no_args_is_help=Tru
 
 
 @app.command("c")
+@with_query(*OF_TABLES, "machine")
 def c_sender(
     type_: Annotated[str, typer.Argument(metavar="TYPE", help="The record type.")],
     output: Annotated[
@@ -24,7 +26,7 @@ def c_sender(
     ] = None,
     machine: Annotated[str, typer.Option("--machine", help="The machine that the program is compiled for.")] = "native",
     name: Annotated[
-        str | None, typer.Option("--name", help="The name of the struct in C; by default that of the type.")
+        str | None, typer.Option("--name", help="The name of the struct to declare; by default that of the type.")
     ] = None,
     older: Annotated[
         list[str] | None, typer.Option("--older", metavar="TYPE", help="An older type; one for each --transform.")
@@ -33,12 +35,15 @@ def c_sender(
         list[str] | None,
         typer.Option("--transform", metavar="CHANGES", help=TRANSFORM_HELP),
     ] = None,
+    *,
+    query: TableFlags,
 ) -> None:
     """Write one C99 header with the struct of a record type, and functions that write its records to a file, a gateway
     or a callback. It needs no library and allocates nothing.
 
     TYPE is JSON, a file of JSON, a C header (FILE.h or FILE.h#STRUCT), or a file of records (FILE, FILE#NAME or
-    FILE#ID), whose format keeps its transforms.
+    FILE#ID), whose format keeps its transforms. The sender of a C header writes the header's own struct, and is
+    included after it; with --name, it declares a struct of its own.
 
     \b
     Examples:
@@ -51,11 +56,12 @@ def c_sender(
 
     if len(older or ()) != len(transform or ()):
         raise typer.BadParameter("give one --transform for each --older")
-    form = _format(type_, machine)
+    form = _format(type_, machine, query)
     for old, code in zip(older or (), transform or (), strict=True):
         given = parse_transform(code)
-        form = evolve(_format(old, machine), form, given.ecode, changes=given.changes, upgrade=given.upgrade)
-    text = format_to_header(form, machine, name=name)
+        form = evolve(_format(old, machine, query), form, given.ecode, changes=given.changes, upgrade=given.upgrade)
+    header = None if name else named_header(type_, machine, query)
+    text = format_to_header(form, machine, name=name, header=header)
     if output is None:
         print(text, end="")
         return
@@ -67,6 +73,6 @@ def c_sender(
     print(f"{printable(output)}: a sender of {printable(form.name)} for the machine {machine}")
 
 
-def _format(spelling: str, machine: str) -> Format:
+def _format(spelling: str, machine: str, query: TableFlags) -> Format:
     """The format of a TYPE, with its history as far as its file describes it."""
-    return declared_format(spelling, machine) or one_format(spelling)
+    return declared_format(spelling, machine, query) or one_format(spelling)

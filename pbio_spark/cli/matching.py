@@ -9,8 +9,9 @@ from __future__ import annotations
 import math
 import os
 import re
+from collections.abc import Mapping
 from functools import cache
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
@@ -23,10 +24,12 @@ from morph.evolution.lineages import labels_of
 from morph.evolution.renames import suspected_renames
 from morph.explain import describe
 from morph.transforms import record_to_meaning
+from pbio_spark.c_parser.declarations import CPP_SUFFIXES
 from pbio_spark.cli.console import Files, each_file, printable, printable_lines, said_text, said_type, table
 from pbio_spark.cli.formats import FoundFormats, logical
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.c.header import CHeader, make_header
 from pbio_spark.formats.chosen import only_choice, split_choice, unknown_choice
 from pbio_spark.formats.formats_to_graph import formats_to_graph, versions
 from pbio_spark.formats.history import with_histories, without_history
@@ -168,14 +171,39 @@ def formats_beside(spec: str) -> tuple[Format, ...]:
     return _formats(split_spec(spec)[0])
 
 
-def declared_format(said: str, machine: str, struct: str | None = None, **of_c: Any) -> Format | None:
-    """The format of JSON, a file of JSON or a C header; None for another name. `of_c` is for `Format.from_c`."""
+def declared_format(said: str, machine: str, query: Mapping[str, str]) -> Format | None:
+    """The format of JSON, a file of JSON or a C header; None for another name. `query` has the flags for headers."""
     if said.lstrip().startswith(("{", "@")):
         return Format.of(said_type(said), machine)
     if said.endswith(".json"):
         return Format.of(said_type(f"@{said}"), machine)
+    if (header := named_header(said, machine, query)) is None:
+        return None
+    from pbio_spark.formats.c.structs import header_to_format
+
+    return header_to_format(header)
+
+
+def named_header(said: str, machine: str, query: Mapping[str, str]) -> CHeader | None:
+    """The header of FILE.h or FILE.h#STRUCT with the flags of `query`; None for another name."""
+    if said.lstrip().startswith(("{", "@")):
+        return None
     path, which = split_spec(said)
-    return Format.from_c(path, which or struct, machine=machine, **of_c) if path.endswith((".h", ".c")) else None
+    if not path.lower().endswith((".h", ".c", *CPP_SUFFIXES)):
+        return None
+    flags = {name.removeprefix("c_"): text for name, text in query.items()}
+    struct, enums_as = flags.pop("struct", None), flags.pop("enums_as", "name")
+    return make_header(path, which or struct, machine, enums_as, {name: said_names(one) for name, one in flags.items()})
+
+
+def said_names(text: str) -> tuple[str, ...]:
+    """The names in the value of a flag. Raises PBIO_BAD_OPTION."""
+    from pbio_spark.options import values
+
+    try:
+        return values.names(text)
+    except ValueError as error:
+        raise PbioError("PBIO_BAD_OPTION", f"{text[:80]!r}: {error}", hint=f"give {values.names.__doc__}") from None
 
 
 def chosen_in_file(spec: str) -> list[Format]:

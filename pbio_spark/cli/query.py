@@ -43,7 +43,7 @@ _FLAGS = {
     "record_count": ("EXPR", "The number of raw records in each file."),
     "machine": ("NAME", "The machine that wrote the raw records."),
     "skip_bytes": ("BYTES", "The bytes before the first raw record of each file."),
-    "c_include_path": ("A,B", "The folders that #include reads."),
+    "c_include_path": ("A,B", "The folders that #include searches."),
     "c_defines": ("A,B=1", "Macros for the header, as the compiler's -D takes them."),
     "c_union_members": ("A,B", "The members of unions to read."),
     "c_skip_fields": ("A,B", "The members of the struct to leave out."),
@@ -54,9 +54,9 @@ _FLAGS = {
 }
 _MAY_BE_FILES = ("c_header", "c_struct", "reader_format", "transforms")
 
-
-OF_LOGS = ("c_frame", "c_sync", "c_length", "c_tag", "c_file_header", "record_count", "skip_bytes")
-"""The flags that say where raw records are, and not what they are."""
+_OF_TYPES = ("c_struct", "machine", "c_include_path", "c_defines", "c_union_members", "c_skip_fields", "c_enums_as")
+OF_TABLES = tuple(name for name in _FLAGS if name not in _OF_TYPES)
+"""The flags that a command lacks if it takes headers as types, and reads no records."""
 
 
 def with_query(*without: str) -> Callable[[Callable[..., None]], Callable[..., None]]:

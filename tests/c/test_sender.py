@@ -278,8 +278,71 @@ def test_names_and_notes_stay_text(generate, tmp_path) -> None:
 def test_a_type_may_be_a_header_which_is_never_replaced(pbio, tmp_path) -> None:
     header = tmp_path / "frame.h"
     header.write_text(text := "typedef struct { char id[4]; float t; /* unit: K */ } frame_t;")
-    out = pbio("generate", "c", header).out
+    out = pbio("generate", "c", header, "--name", "frame_t").out
     assert "struct frame_t {\n    char id[4];\n    float t; /* unit: K */\n};\n\ntypedef struct frame_t frame_t;" in out
     assert "PBIO_BAD_PATH" in pbio("generate", "c", header, "-o", header).err
     assert header.read_text() == text
     assert pbio("generate", "c", header, "--older", header).code == 2
+
+
+OWN = """
+#include <stdint.h>
+#include <axes.h>
+#pragma pack(push, 1)
+struct pack {
+    uint8_t armed : 1; int level : 5;
+    void *next;
+    enum { OFF, ON = 7 } state;
+    struct { char name[3]; int16_t mv[2][AXES]; } cells[2];
+    union { float volts; uint32_t raw; };
+};
+#pragma pack(pop)
+"""
+
+
+@pytest.mark.parametrize("compiler", ["gcc -std=c11 -Wconversion -Wshadow", "g++ -std=c++11"])
+@pytest.mark.parametrize("has_guard", [False, True])
+def test_the_sender_of_a_header_writes_its_own_struct(generate, tmp_path, compiler, has_guard) -> None:
+    (tmp_path / "include").mkdir()
+    (tmp_path / "include/axes.h").write_text("#define AXES 2\n")
+    (tmp_path / "log.h").write_text(f"/* log */\n#ifndef LOG_H\n#define LOG_H\n{OWN}#endif\n" if has_guard else OWN)
+    flags = ("--c-include-path", tmp_path / "include", "--c-skip-fields", "next", "--c-union-members", "volts")
+    generate(tmp_path / "log.h", "sender.h", *flags)
+    source = """#include "sender.h"
+    static struct pack one;
+    int main(void) {
+        struct pbio_writer w;
+        one.armed = 1; one.level = -3; one.cells[1].name[0] = 'b'; one.cells[1].mv[1][0] = -9; one.volts = 1.5f;
+        return pbio_open(&w, pbio_to_file, stdout) || pack_write(&w, &one);
+    }"""
+    source = source if has_guard else f'#include "log.h"\n{source}'
+    (tmp_path / "a.ffs").write_bytes(run(needed(*compiler.split(), "-Iinclude", *STRICT), source, tmp_path))
+    cells = [{"name": "", "mv": [[0, 0], [0, 0]]}, {"name": "b", "mv": [[0, 0], [-9, 0]]}]
+    row = {"armed": 1, "level": -3, "state": "OFF", "cells": cells, "volts": 1.5}
+    assert pbio_spark.read_arrow(tmp_path / "a.ffs").to_pylist() == [row]
+
+
+def test_the_sender_of_a_struct_in_a_namespace(generate, tmp_path) -> None:
+    header = "namespace gps { enum class Mode : char { A, B }; struct Fix { Mode mode = Mode::B; int lat = 5; }; }\n"
+    (tmp_path / "fix.hpp").write_text(header)
+    generate(tmp_path / "fix.hpp", "sender.h")
+    source = """#include "fix.hpp"
+    #include "sender.h"
+    int main() { gps::Fix fix; pbio_writer w; return pbio_open(&w, pbio_to_file, stdout) || Fix_write(&w, &fix); }"""
+    (tmp_path / "a.ffs").write_bytes(run(needed("g++", *STRICT), source, tmp_path))
+    assert pbio_spark.read_arrow(tmp_path / "a.ffs").to_pylist() == [{"mode": "B", "lat": 5}]
+
+
+@pytest.mark.parametrize("name", ["iovec", "key_t", "EINTR"])
+def test_names_of_the_c_library_are_avoided(generate, tmp_path, name) -> None:
+    generate({name: dict.fromkeys(("EAGAIN", "SOCK_RAW", "BIG_ENDIAN", "MSG_ID", "linger"), "int8")}, "made.h")
+    source = f'#define PBIO_SOCKETS\n#include "made.h"\nint main() {{ {name}_ r{{}}; return r.MSG_ID + r.linger; }}'
+    assert run(needed("g++", *STRICT), source, tmp_path) == b""
+
+
+def test_structs_that_share_others_are_generated_once(pbio, tmp_path) -> None:
+    levels = {f"s{n}": dict.fromkeys("xy", f"s{n + 1}") for n in range(24)}
+    assert pbio("generate", "c", json.dumps({**levels, "s24": {"x": "int8"}})).out.count("\n") < 1000
+    text = "".join(f"struct s{n + 1} {{ struct s{n} x, y; }};" for n in range(20))
+    (tmp_path / "a.h").write_text("struct s0 { char x; };" + text)
+    assert "members to copy" in pbio("generate", "c", tmp_path / "a.h").err

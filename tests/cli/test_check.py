@@ -193,3 +193,37 @@ def test_what_cannot_be_compared_is_not_breaking(pbio, tmp_path) -> None:
     for arguments in wrong:
         ran = pbio("check", typed(), *arguments)
         assert (ran.code, ran.out, bool(ran.err)) == (2, "", True), arguments
+
+
+STATE = "enum s {{ {} }}; struct r {{ enum s state; }};"
+ACCEL = "struct v {{ float x; }};\nstruct r {{\n struct v accel[2]; // unit: {}\n}};"
+BITS = "struct r {{ struct {{ {}; }} in; }};"
+
+
+@pytest.mark.parametrize(
+    ("header", "old", "new", "loss"),
+    [
+        (BITS, "short adc : 12", "short adc : 4", "in.adc: int16 : 12 -> int16 : 4; narrowed"),
+        (BITS, "short adc", "short adc : 15", "lose range"),
+        (BITS, "short adc : 4", "short adc : 12", None),
+        (BITS, "short adc : 12", "int adc : 12", None),
+        (BITS, "enum { A, B = 3 } e : 2", "enum { A, B = 3 } e : 1", "no longer get B"),
+        (STATE, "BAD = -1, OFF, ON", "BAD = -1, OFF, WARM, ON", "misread the numbers of ON"),
+        (STATE, "BAD = -1, OFF, ON", "BAD = -1, OFF", "no longer get ON"),
+        (STATE, "BAD = -1, OFF", "BAD = -1, OFF, ON", None),
+        (STATE, "OFF, ON", "OFF, WARM, ON", None),
+        (ACCEL, "g", "m/s2", "accel: unit g -> m/s2"),
+    ],
+)
+def test_headers_are_compared_with_widths_constants_and_units(pbio, tmp_path, header, old, new, loss) -> None:
+    (tmp_path / "old.h").write_text(header.format(old))
+    (tmp_path / "new.h").write_text(header.format(new))
+    ran = pbio("check", tmp_path / "old.h", tmp_path / "new.h")
+    assert (ran.code, (loss or "compatible") in ran.out) == (1 if loss else 0, True), ran.out
+    assert pb.Format.from_c(tmp_path / "old.h").id.hex() in ran.out
+
+
+def test_an_enum_that_is_read_as_numbers_must_keep_them(pbio, tmp_path) -> None:
+    (tmp_path / "old.h").write_text(STATE.format("OFF, ON"))
+    (tmp_path / "new.h").write_text(STATE.format("ON, OFF"))
+    assert pbio("check", tmp_path / "old.h", tmp_path / "new.h", "--c-enums-as", "number").code == 1

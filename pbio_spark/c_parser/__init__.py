@@ -1,6 +1,6 @@
 """A C or C++ header -> its structs as plain values, laid out by libclang in a child process.
 
-declarations  `Source`: a header and its compiler; `Declarations`: the result
+declarations  `CSource`: a header and its compiler; `Declarations`: the result
 process       the child process, its limits, and the results that are remembered
 front_end     the ways in which a header is tried: as C or C++, with the system's headers or built-in ones
 compiler      one way -> a translation unit without errors

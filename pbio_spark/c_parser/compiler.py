@@ -20,7 +20,7 @@ from typing import Any, TypeAlias
 from clang import cindex
 from clang.cindex import Cursor, Diagnostic, TranslationUnit
 
-from pbio_spark.c_parser.declarations import Source
+from pbio_spark.c_parser.declarations import CSource
 from pbio_spark.c_parser.process import beyond_limits
 from pbio_spark.c_parser.standard import IMPLIED, STANDARD_HEADERS
 from pbio_spark.errors import PbioError
@@ -82,7 +82,7 @@ class Setting:
         has_implied: whether the header comes after what compilers, and the headers before it, commonly provide.
     """
 
-    source: Source
+    source: CSource
     is_cpp: bool
     has_system: bool
     has_implied: bool
@@ -99,6 +99,7 @@ class Compilation:
         whole: the unit before anything was taken out.
         causes: by the name of what was taken out, the error that began it.
         messages: the errors and warnings of `whole`.
+        flaw: the first of those errors.
         files: that it includes from the disk.
 
     Raises PBIO_BAD_HEADER.
@@ -112,14 +113,18 @@ class Compilation:
         self._texts = {self.main: _with_newlines(self.source.text.encode("utf-8", "replace")), **(texts or {})}
         self._changed = dict(self._texts)
         self.causes: dict[str, PbioError] = {}
+        self._dropped: dict[str, PbioError] = {}
         self.unit = self.whole = self._parse()
         self.files = {name for one in self.whole.get_includes() if not (name := one.include.name).startswith(_STANDARD)}
         self._check_files()
         self.messages: list[Diagnostic] = list(self.whole.diagnostics)
+        self.flaw = next((self._cause_of(one) for one in self.messages if one.severity >= _ERROR), None)
         while errors := [one for one in self.unit.diagnostics if one.severity >= _ERROR]:
             if not self._take_out(errors):
                 break
             self.unit = self._parse()
+        if setting.is_cpp and (self.causes or self._dropped):
+            self._check_namesakes()
 
     def text_of(self, name: str) -> bytes:
         """The text of a file, before anything was taken out."""
@@ -155,6 +160,19 @@ class Compilation:
                 reason, hint = f"the included file {name} is not named like a header", "add its folder to cIncludePath"
                 raise PbioError("PBIO_BAD_HEADER", reason, file=self.source.name, hint=hint)
 
+    def _check_namesakes(self) -> None:
+        """Where a declaration was taken out of a namespace, its name must not mean one of an outer scope instead."""
+        for _, one in declarations_in(self.unit.cursor):
+            if one.spelling in self._dropped:
+                raise self._dropped[one.spelling]
+        before, after = (
+            {(prefix, one.spelling) for prefix, one in declarations_in(unit.cursor) if one.spelling in self.causes}
+            for unit in (self.whole, self.unit)
+        )
+        for prefix, name in sorted(before - after):
+            if name and any(name == other and prefix.startswith(outer) for outer, other in after):
+                raise self.causes[name]
+
     def _take_out(self, errors: Sequence[Diagnostic]) -> bool:
         """Blank the declarations with errors. Returns False if all errors are harmless, and raises if none can go."""
         for error in errors:
@@ -172,6 +190,8 @@ class Compilation:
                 is_harmless = all(one is not None and _is_beside_data(one, at, text) for *_, one in around)
             else:  # clang has dropped the declaration, so that its uses are errors too
                 is_harmless = self.setting.is_cpp and bool(_UNKNOWN_NAME.search(error.spelling))
+                if alias := re.search(rb"\busing\s+(\w+)\s*=[^;]*$", text[max(at - 400, 0) : at]):
+                    self._dropped.setdefault(alias[1].decode(), self._cause_of(error))
             if is_harmless:
                 continue
             serious.append(error)

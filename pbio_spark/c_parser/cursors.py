@@ -16,6 +16,8 @@ from pbio_spark.c_parser.units import unit_at
 from pbio_spark.errors import PbioError
 
 _PACK = re.compile(rb"^\s*#\s*pragma\s+pack\b", re.MULTILINE)
+_OF_LIBRARY = re.compile(r"(?:const |volatile )*std::(?:__\w+::)?(array<)?")
+"""Each C++ library has its own members in its classes; only `std::array` is the same in all."""
 _UNSIGNED = ("CHAR16", "CHAR32")
 
 
@@ -96,9 +98,10 @@ class Structs:
                 constants = tuple((one.spelling, one.enum_value) for one in _parts(enum, "ENUM_CONSTANT_DECL"))
                 return replace(plain, element=self._type(enum.enum_type), constants=constants)
             case "RECORD":
-                record = self._record(type_)
-                is_array = re.match(r"(const |volatile )*std::(\w+::)?array<", plain.spelling)
-                return record.fields[0].type if is_array and record.fields else replace(plain, record=record)
+                if not (of_library := _OF_LIBRARY.match(plain.spelling)):
+                    return replace(plain, record=self._record(type_))
+                elements = next(type_.get_fields(), None) if of_library[1] else None
+                return plain if elements is None else self._type(elements.type)
             case "WCHAR":
                 return replace(plain, kind="INT" if plain.size == 4 else "USHORT")
         return replace(plain, kind="UINT") if plain.kind in _UNSIGNED else plain

@@ -10,7 +10,7 @@ CPP_SUFFIXES = (".hpp", ".hh", ".hxx", ".h++", ".cpp", ".cc", ".cxx", ".ino")
 
 
 @dataclass(frozen=True, slots=True)
-class Source:
+class CSource:
     """A header and how it is compiled.
 
     Attributes:
@@ -113,7 +113,7 @@ class Declarations:
         default: the only struct that no other contains, or why there is none.
         failure: why there may be more structs than those with a name here.
         files: that were read, apart from the header.
-        is_whole: whether it compiled as it is, without anything taken out.
+        flaw: the first error, even if it kept no struct from being read; None if the header compiled as it is.
     """
 
     default: Declared | PbioError
@@ -121,4 +121,4 @@ class Declarations:
     refusals: dict[str, PbioError] = field(default_factory=dict)
     failure: PbioError | None = None
     files: set[str] = field(default_factory=set)
-    is_whole: bool = False
+    flaw: PbioError | None = None

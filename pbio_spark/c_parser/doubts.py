@@ -68,6 +68,8 @@ def _check_ignored(compilation: Compilation) -> None:
         if name and b"scalar_storage_order" in name[0]:
             hint = "remove it, and name a machine of that byte order"
             raise compilation.refuse("scalar_storage_order is not supported", warning, hint)
+        if "gcc_struct" in warning.spelling and re.search("mingw|windows", "".join(compilation.source.target)):
+            raise compilation.refuse("gcc_struct is not supported", warning, "remove it, and name a machine with Linux")
         if name and name[0] != b"warn_if_not_aligned":
             hint = "say it with #pragma pack or __attribute__((aligned(n))), or remove it"
             raise compilation.refuse(f"{name[0].decode()} may change the layout, and is not understood", warning, hint)
@@ -120,7 +122,10 @@ def _macros_as_names(compilation: Compilation) -> Iterator[Doubt]:
             error = compilation.refuse(f"the macro {name} is not defined", one, hint)
             if (_MACRO_AS_VARIABLE if kind == "VAR_DECL" else _MACRO_AS_TAG).fullmatch(name):
                 raise error
-            yield Doubt(error, (f"-D{name}{'(...)' * (kind == 'FUNCTION_DECL')}={_PACKED}",))
+            after = compilation.text_of(one.location.file.name)[one.location.offset + len(name) :][:80].lstrip()
+            arguments = "(...)" if kind != "TYPEDEF_DECL" and after.startswith(b"(") else ""
+            meaning = "__attribute__((aligned(256)))" if arguments or "align" in name.lower() else _PACKED
+            yield Doubt(error, (f"-D{name}{arguments}={meaning}",))
 
 
 def _suspect(one: Cursor, compilation: Compilation) -> str | None:
@@ -133,11 +138,12 @@ def _suspect(one: Cursor, compilation: Compilation) -> str | None:
     if inner is None:
         return None
     tag = "" if inner.is_anonymous() else str(inner.spelling)
-    is_namesake = bool(tag) and (_stem(tag) in _stem(name) or _stem(name) in _stem(tag))
+    shorter, longer = sorted((_stem(tag), _stem(name)), key=len)
+    is_namesake = shorter == longer or (len(shorter) > 2 and shorter in longer)
     if kind == "TYPEDEF_DECL":
         return tag if _ATTRIBUTE.fullmatch(tag) and _stem(tag) not in _stem(name) else None
     text = compilation.text_of(one.location.file.name)
-    is_bare = re.fullmatch(rb"\s*\w+\s*(\(\s*\))?", text[inner.extent.end.offset : one.extent.end.offset])
+    is_bare = re.fullmatch(rb"\s*\w+\s*(\([^()]*\))?", text[inner.extent.end.offset : one.extent.end.offset])
     if not is_bare or re.match(rb"static|extern", text[one.extent.start.offset :][:6]):
         return None
     if kind == "FIELD_DECL":
@@ -159,6 +165,9 @@ def _macros_alone(compilation: Compilation) -> Iterator[Doubt]:
         rest = text[at + len(name) :][:200].lstrip()
         is_first = not text[text.rfind(b"\n", 0, at) + 1 : at].strip()
         is_alone = re.match(rb";|(typedef|struct|union)\b", rest)
+        if re.match(rb"\(\s*(typedef\s+)?(struct|union)[\w\s]*\{", rest):
+            hint = f"define it with cDefines, such as {name}(x)=x {_PACKED}"
+            raise compilation.refuse(f"the macro {name} is not defined", message, hint)
         if name and is_first and not _HARMLESS.search(name) and (is_alone or _OPENS.search(name) or PACKS.search(name)):
             hint = f'define it with cDefines, such as {name}=_Pragma("pack(push,1)"); or as nothing, {name}='
             error = compilation.refuse(f"the macro {name} is not defined", message, hint)

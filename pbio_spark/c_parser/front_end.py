@@ -11,7 +11,7 @@ from contextlib import suppress
 
 from pbio_spark.c_parser.compiler import Compilation, Setting, system_folders
 from pbio_spark.c_parser.cursors import Structs, struct_names
-from pbio_spark.c_parser.declarations import CPP_SUFFIXES, CRecord, Declarations, Declared, Source
+from pbio_spark.c_parser.declarations import CPP_SUFFIXES, CRecord, CSource, Declarations, Declared
 from pbio_spark.c_parser.doubts import find_doubts
 from pbio_spark.errors import PbioError
 
@@ -23,19 +23,19 @@ _IMPLIED_NAME = re.compile(r"int\w*_t|(size|ptrdiff|wchar)_t|bool|true|false|NUL
 _SHOWN = 12
 
 
-def read_declarations(source: Source) -> Declarations:
+def read_declarations(source: CSource) -> Declarations:
     """The structs of a header, as C and, unless that gives them all, as C++."""
     is_cpp = source.name.lower().endswith(CPP_SUFFIXES)
     first = _in_language(source, is_cpp)
     has_none = not any(one.is_own for one in first.structs.values()) and "__cplusplus" in source.text
-    if first.failure is None and (is_cpp or (first.is_whole and not has_none)):
+    if first.failure is None and (is_cpp or (first.flaw is None and not has_none)):
         return first
     second = _in_language(source, not is_cpp)
-    looks_cpp = has_none or second.is_whole or _CPP.search(_NO_CODE.sub("", source.text)) is not None
+    looks_cpp = has_none or second.flaw is None or _CPP.search(_NO_CODE.sub("", source.text)) is not None
     return _merged(first, second, prefers_later=looks_cpp and not is_cpp)
 
 
-def _in_language(source: Source, is_cpp: bool) -> Declarations:
+def _in_language(source: CSource, is_cpp: bool) -> Declarations:
     """With the system's headers if the machine is this one, and with the built-in ones if those do not do."""
     if source.target or not system_folders(is_cpp):
         return _with_libraries(source, is_cpp, has_system=False)
@@ -46,7 +46,7 @@ def _in_language(source: Source, is_cpp: bool) -> Declarations:
     return _merged(first, second, prefers_later=second.failure is None)
 
 
-def _with_libraries(source: Source, is_cpp: bool, has_system: bool) -> Declarations:
+def _with_libraries(source: CSource, is_cpp: bool, has_system: bool) -> Declarations:
     first = _in_setting(Setting(source, is_cpp, has_system, has_implied=False))
     if first.failure is None:
         may_help = any(_IMPLIED_NAME.search(error.reason) for error in first.refusals.values())
@@ -65,8 +65,7 @@ def _merged(first: Declarations, later: Declarations, *, prefers_later: bool) ->
     structs = later.structs | first.structs
     refusals = {name: error for name, error in (other.refusals | preferred.refusals).items() if name not in structs}
     default = next((one.default for one in (first, later) if isinstance(one.default, Declared)), preferred.default)
-    files, is_whole = first.files | later.files, first.is_whole or later.is_whole
-    return Declarations(default, structs, refusals, preferred.failure, files, is_whole)
+    return Declarations(default, structs, refusals, preferred.failure, first.files | later.files, preferred.flaw)
 
 
 def _in_setting(setting: Setting) -> Declarations:
@@ -74,7 +73,7 @@ def _in_setting(setting: Setting) -> Declarations:
         compilation = Compilation(setting)
         doubts = find_doubts(compilation)
     except PbioError as error:
-        return Declarations(error, failure=error)
+        return Declarations(error, failure=error, flaw=error)
     structs = Structs(compilation)
     outcomes: dict[str, Declared | PbioError] = {**structs.declared}
     for doubt in doubts:
@@ -85,8 +84,9 @@ def _in_setting(setting: Setting) -> Declarations:
     lost, direct = _lost(compilation, structs)
     own_spellings = [*(spelling for spelling, one in structs.declared.items() if one.is_own), *lost]
     candidates = [spelling for spelling in own_spellings if spelling in direct] or own_spellings
-    declarations = Declarations(_default(candidates, structs, outcomes, lost, setting.source), files=compilation.files)
-    declarations.is_whole = compilation.unit is compilation.whole
+    flaw = compilation.flaw
+    default = flaw if flaw and not candidates else _default(candidates, structs, outcomes, lost, setting.source)
+    declarations = Declarations(default, files=compilation.files, flaw=flaw)
     for name, outcome in _by_any_name(outcomes | lost, setting.source):
         if isinstance(outcome, Declared):
             declarations.structs[name] = outcome
@@ -109,7 +109,7 @@ def _lost(compilation: Compilation, structs: Structs) -> tuple[dict[str, PbioErr
 
 
 def _by_any_name(
-    outcomes: Mapping[str, Declared | PbioError], source: Source
+    outcomes: Mapping[str, Declared | PbioError], source: CSource
 ) -> Iterable[tuple[str, Declared | PbioError]]:
     """A tag may lack its keyword unless a typedef has its name, and a name its outer namespaces if it is unique."""
     named = dict(outcomes)
@@ -132,7 +132,7 @@ def _default(
     structs: Structs,
     outcomes: Mapping[str, Declared | PbioError],
     lost: Mapping[str, PbioError],
-    source: Source,
+    source: CSource,
 ) -> Declared | PbioError:
     """The only one of some structs that no other contains."""
     for cause in (lost[spelling] for spelling in candidates if spelling in lost):

@@ -10,7 +10,7 @@ import tempfile
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
-from pbio_spark.c_parser.declarations import Declarations, Source
+from pbio_spark.c_parser.declarations import CSource, Declarations
 from pbio_spark.errors import PbioError
 from pbio_spark.extras import require
 
@@ -22,10 +22,10 @@ MEMORY = 1 << 30
 _START = "import sys; sys.path[:] = sys.argv[1:]; from pbio_spark.c_parser.process import serve; serve()"
 _REMEMBERED = 32
 _Stamps = dict[str, tuple[int, int, int] | None]
-_recent: dict[Source, tuple[Declarations, _Stamps]] = {}
+_recent: dict[CSource, tuple[Declarations, _Stamps]] = {}
 
 
-def parse_header(source: Source) -> Declarations:
+def parse_header(source: CSource) -> Declarations:
     """The structs of a header. They are remembered until a file that it includes changes.
 
     Raises what `parse_headers` raises.
@@ -42,7 +42,7 @@ def parse_header(source: Source) -> Declarations:
     return declarations
 
 
-def parse_headers(sources: Sequence[Source]) -> list[Declarations]:
+def parse_headers(sources: Sequence[CSource]) -> list[Declarations]:
     """The structs of each header, from one child process. Raises PBIO_BAD_HEADER, PBIO_MISSING_EXTRA."""
     require("clang.cindex", "c")
     with tempfile.TemporaryDirectory() as scratch:
@@ -59,7 +59,7 @@ def parse_headers(sources: Sequence[Source]) -> list[Declarations]:
     return results
 
 
-def beyond_limits(source: Source, how: str) -> PbioError:
+def beyond_limits(source: CSource, how: str) -> PbioError:
     """The error for a header on which libclang does not come to an end."""
     hint = f"it has {CPU_SECONDS} s of CPU time and {MEMORY >> 20} MB; leave out what the struct does not need"
     return PbioError("PBIO_BAD_HEADER", f"libclang fails on the header: {how}", file=source.name, hint=hint)

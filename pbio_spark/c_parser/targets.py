@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from pbio_spark.c_parser.declarations import Declared, Source
+from pbio_spark.c_parser.declarations import CSource, Declared
 
 AVR = ("--target=avr", "-fpack-struct=1", "-Xclang", "-fno-bitfield-type-align")
 """Unlike clang, avr-gcc aligns no `short`, and lets a bit field cross any byte."""
@@ -46,7 +46,7 @@ def describe_target(triple: str) -> tuple[bool, int, int] | None:
 
     if not _TRIPLE.fullmatch(triple):
         return None
-    probe = parse_header(Source(_PROBE, triple, target=target_flags(triple))).default
+    probe = parse_header(CSource(_PROBE, triple, target=target_flags(triple))).default
     if not isinstance(probe, Declared):
         return None
     sizes = {member.name: member.type.size for member in probe.record.fields}

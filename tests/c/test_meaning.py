@@ -50,6 +50,13 @@ def test_the_macros_of_the_library_are_those_of_the_machine(include, condition) 
         (BY_ORDER.format("!defined __LITTLE_ENDIAN__"), {"machine": "arm"}, "disagree on __LITTLE_ENDIAN__"),
         ("#if VERSION > 1 // late\n#define N 2\n#else\n#define N 1\n#endif\nstruct a { int x[N]; };", {}, "VERSION"),
         (f"struct a {PADDED} tight;", {}, "macro tight"),
+        ("struct a { int x; } boundary(8);", {}, "boundary"),
+        ("struct a { int x; } aligned16;", {}, "macro aligned16"),
+        (f"typedef struct {PADDED} WIRE a;", {"struct": "a"}, "WIRE"),
+        (f"PACKED(struct a {PADDED});", {"struct": "a"}, "PACKED"),
+        (f"typedef wire struct {PADDED} a;", {"struct": "a"}, "wire"),
+        ("using T = char; namespace n { using T = real; struct a { T x; }; }", {}, "'real'"),
+        ("struct __attribute__((gcc_struct)) a { int x; };", {"machine": "i686-w64-mingw32"}, "gcc_struct"),
         (f"struct a {PADDED} WIRE();", {}, "macro WIRE"),
         (f"typedef struct attr_packed {PADDED} a;", {}, "macro attr_packed"),
         (f"struct a {{ struct {PADDED} attr_packed; }};", {}, "macro attr_packed"),
@@ -252,3 +259,11 @@ def test_a_header_cannot_wait_for_ever(monkeypatch, tmp_path) -> None:
     monkeypatch.setattr(process, "WALL_SECONDS", 1)
     os.mkfifo(tmp_path / "pipe.h")
     assert "no end after 1 s" in refusal("#include <pipe.h>", include_path=[tmp_path])
+
+
+def test_a_class_of_the_cpp_library_is_skipped_by_its_member(tmp_path) -> None:
+    (tmp_path / "string").write_text("namespace std { struct string { long size; }; }")
+    header = "#include <string>\nstruct a { std::string name; int x; };"
+    with pytest.raises(PbioError, match=r"(?s)name is of type std::string.*cSkipFields: name"):
+        Format.from_c(header, include_path=[tmp_path])
+    assert [*offsets(header, include_path=[tmp_path], skip_fields="name")] == ["x"]

@@ -191,4 +191,4 @@ def test_version_0_has_its_limits() -> None:
 
 def test_an_unknown_machine_gets_a_hint() -> None:
     with pytest.raises(PbioError, match=r"(?s)PBIO_UNKNOWN_MACHINE.*hint.*'x86-64'"):
-        record_to_format(record("r", [Field("a", INT32)]), "x86_64")
+        record_to_format(record("r", [Field("a", INT32)]), "x86-46")

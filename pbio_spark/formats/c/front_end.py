@@ -7,7 +7,7 @@ import os
 import re
 
 from ecode.suggest import did_you_mean
-from pbio_spark.c_parser.declarations import Declarations, Declared, Source
+from pbio_spark.c_parser.declarations import CSource, Declarations, Declared
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.c.header import CHeader
 from pbio_spark.formats.machine import compiler_flags
@@ -15,7 +15,7 @@ from pbio_spark.formats.machine import compiler_flags
 _SHOWN = 12
 
 
-def header_to_source(header: CHeader, *flags: str) -> Source:
+def header_to_source(header: CHeader, *flags: str) -> CSource:
     """What the compiler needs of a header; the same for all its structs.
 
     Raises PBIO_PATH_NOT_FOUND, PBIO_BAD_OPTION, PBIO_UNKNOWN_MACHINE.
@@ -26,7 +26,7 @@ def header_to_source(header: CHeader, *flags: str) -> Source:
             hint = "name folders on the local disk of the driver"
             raise PbioError("PBIO_PATH_NOT_FOUND", "the folder of headers does not exist", file=folder, hint=hint)
     macros = map(_macro_to_flag, header.defines)
-    return Source(header.text, header.name, header.path, compiler_flags(header.machine), folders, (*macros, *flags))
+    return CSource(header.text, header.name, header.path, compiler_flags(header.machine), folders, (*macros, *flags))
 
 
 def find_struct(header: CHeader, declarations: Declarations) -> Declared:
@@ -38,6 +38,8 @@ def find_struct(header: CHeader, declarations: Declarations) -> Declared:
     name = " ".join((header.struct or "").split()).removeprefix("::")
     if header.struct is not None:
         outcome = declarations.structs.get(name) or declarations.refusals.get(name) or declarations.failure
+        if outcome is None and re.search(rf"\b{re.escape(name)}(\s+\w+)?\s*[;{{:]", header.text):
+            outcome = declarations.flaw
     if isinstance(outcome, Declared):
         return outcome
     if outcome is not None:

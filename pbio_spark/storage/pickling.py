@@ -16,5 +16,5 @@ def pickled_as_call(cls: C) -> C:
     def reduce(self: Any, protocol: int) -> Any:
         return (cls, values(self)) if type(self) is cls else object.__reduce_ex__(self, protocol)  # a subclass
 
-    cls.__reduce_ex__ = reduce  # type: ignore[assignment, misc]
+    cls.__reduce_ex__ = reduce  # type: ignore[assignment]
     return cls

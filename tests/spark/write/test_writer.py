@@ -50,7 +50,11 @@ def test_a_folder_of_files(spark: SparkSession, tmp_path: Path) -> None:
     numbers(spark, 10, 2).write.format("pbio").mode("append").option("formatName", "reading").save(str(tmp_path))
     files = files_in(tmp_path)
     assert len(files) == 2
-    assert sorted(path.name for path in tmp_path.iterdir()) == ["_SUCCESS", *(file.name for file in files)]
+    assert sorted(path.name for path in tmp_path.iterdir()) == [
+        "_SUCCESS",
+        "_pbio_summary",
+        *(file.name for file in files),
+    ]
     assert sorted(record["n"] for record in records_in(*files)) == list(range(10))
     scanner = Scanner(files[0].read_bytes())
     next(scanner.items())
@@ -269,7 +273,7 @@ def test_abort_after_a_commit_that_failed_keeps_what_is_published(tmp_path: Path
     writer = PbioWriter(str(tmp_path), Options(), pa.schema([("n", pa.int32())]), overwrite=False)
     fs = fsspec.filesystem("file")
     files = [
-        writer.job.output(fs, f"{tmp_path}/{writer.job.staging}", name, writer.job.format).close()
+        writer.job.finish(writer.job.output(fs, f"{tmp_path}/{writer.job.staging}", name, writer.job.format))
         for name in ("a", "b")
     ]
     (tmp_path / writer.job.staging / "b").unlink()
@@ -351,5 +355,4 @@ def test_other_file_systems() -> None:
     writer = PbioWriter("memory://written", Options(), pa.schema([("n", pa.int32())]), overwrite=False)
     writer.commit([])
     names = [path.rpartition("/")[2] for path in fsspec.filesystem("memory").find("/written")]
-    assert len(names) == 2
-    assert "_SUCCESS" in names
+    assert sorted(name.rpartition(".")[2] for name in names) == ["_SUCCESS", "ffs", "segment"]

@@ -17,6 +17,7 @@
     commits    the contents of one commit
     batcher    collects events, and commits them in batches
     layout     the files of a space
+    lifetime   what happens when the process forks or ends
     named      a channel as callers name it: by name, or as an open object
     position   the position of an event in a space
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Iterable, Mapping
 from datetime import timedelta
-from functools import cached_property
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Literal, Self, Unpack
 
@@ -21,6 +21,7 @@ from pbio_spark.channels.derive.modulator import Modulator, ModulatorOptions, to
 from pbio_spark.channels.derive.reports import DerivationReport, state_to_reports
 from pbio_spark.channels.derive.source import Source
 from pbio_spark.channels.layout import LIVE
+from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.channels.live.tcp import LiveTcp
 from pbio_spark.channels.log.files import Folder, Path
 from pbio_spark.channels.log.history import History
@@ -93,6 +94,8 @@ class ChannelSpace:
         self._control = Control(self.history, formats, self._deriver, self._info)
         self.publisher = Publisher(folder, self.history, formats, self._deriver)
         self._through = ConcentratorPublisher(self.publisher, self.preparer, space, concentrator, concentrator_timeout)
+        self._live: LiveSource | None = None
+        self._joining = fork_safe(threading.Lock())
 
     @classmethod
     def create(
@@ -364,12 +367,15 @@ class ChannelSpace:
             announce(self.folder, self.id, self.tcp)
         return version
 
-    @cached_property
+    @property
     def live(self) -> LiveSource:
         """Sends the events of live channels; its first use makes this process one of their sources."""
-        from pbio_spark.channels.live.source import LiveSource
+        if self._live is None:
+            from pbio_spark.channels.live.source import LiveSource
 
-        return LiveSource(self.publisher, self.id, self.tcp)
+            with self._joining:
+                self._live = self._live or LiveSource(self.publisher, self.id, self.tcp)
+        return self._live
 
     @suggesting
     def record(self, live: AnyChannel, durable: AnyChannel, *, capacity: Size = "64 MiB") -> Recording:

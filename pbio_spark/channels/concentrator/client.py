@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import os
 import socket
 import struct
 import sys
@@ -19,6 +18,7 @@ from pbio_spark.channels.concentrator.frames import PROTOCOL, FrameError, Words,
 from pbio_spark.channels.concentrator.serialize import prepared_to_message
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.source import Source
+from pbio_spark.channels.lifetime import reset_in_child
 from pbio_spark.channels.publish.publisher import Published
 from pbio_spark.errors import PbioError
 
@@ -186,10 +186,13 @@ class ConcentratorClient:
         self._is_silent = False
         """Whether the last connection ended in silence."""
         self._idle: deque[ConcentratorConnection] = deque()
-        self._process = os.getpid()
+        reset_in_child(self._forget_connections)
         self._refused_until = 0.0
         self._why = ""
         """Why the concentrator cannot be used; empty if none was there."""
+
+    def _forget_connections(self) -> None:
+        self._idle = deque()
 
     def connection(self, *, again: bool = False) -> ConcentratorConnection | None:
         """A connection that no other thread uses; None if no concentrator is there, or it refuses this program.
@@ -197,9 +200,6 @@ class ConcentratorClient:
         Args:
             again: whether to try even a concentrator that has just refused.
         """
-        if self._process != os.getpid():
-            # The parent's connections remain the parent's.
-            self._idle, self._process = deque(), os.getpid()
         with suppress(IndexError):
             return self._idle.pop()
         if not again and time.monotonic() < self._refused_until:

@@ -25,6 +25,7 @@ from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.services import as_first_derived, has_effect
 from pbio_spark.channels.derive.source import Source, declared
 from pbio_spark.channels.derive.step import Came, Lying, NativeStep, Stage, StageStep, Statics, Tally, compiled, select
+from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.types import channel_format
 from pbio_spark.columns import Encoded
@@ -35,7 +36,7 @@ from pbio_spark.formats.store import FormatStore
 _LEAST_KEPT = 256
 _FORMATS_KEPT = 4
 """How many formats of its parent's events each derived channel keeps compiled steps for."""
-_CACHING = threading.Lock()
+_CACHING = fork_safe(threading.Lock())
 """Held while a cache of steps is used; a lock of its own would keep a deriver from being pickled."""
 
 

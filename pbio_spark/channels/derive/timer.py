@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping
 from typing import TypeAlias
 
 from pbio_spark.channels import times
+from pbio_spark.channels.lifetime import reset_in_child
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.errors import PASSING
 
@@ -30,6 +31,10 @@ class PeriodTimer:
 
     def __init__(self, run: Callable[[list[Period]], object]) -> None:
         self._run = weakref.WeakMethod(run)
+        self._reset()
+        reset_in_child(self._reset)
+
+    def _reset(self) -> None:
         self._due: dict[Period, float] = {}
         self._changed = threading.Condition()
         self._thread: threading.Thread | None = None

@@ -7,7 +7,6 @@ the node's own thread reads. That thread also watches the links and the director
 from __future__ import annotations
 
 import logging
-import os
 import threading
 import time
 import weakref
@@ -15,13 +14,13 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from itertools import count
-from multiprocessing.util import Finalize
 from typing import Protocol, TypeAlias, TypeVar
 
 import zmq
 from msgspec import MsgspecError
 
 from ecode.errors import valid_text
+from pbio_spark.channels import lifetime
 from pbio_spark.channels.live.directory import Directory, Entry, Role, processes
 from pbio_spark.channels.live.messages import Answer, Bye, Events, Message, Ping, Want, decode, encode
 from pbio_spark.channels.live.sockets import Link, Receiver
@@ -105,7 +104,8 @@ class LiveNode:
         self.stopping = threading.Event()
         self._thread = threading.Thread(target=self._serve, name="pbio live", daemon=True)
         self._thread.start()
-        self._at_exit = Finalize(None, self.close, exitpriority=10)  # children of multiprocessing skip atexit
+        lifetime.close_at_exit(self.close, lifetime.Stage.NODE)
+        lifetime.reset_in_child(self._disown)
 
     def part(self, role: Role, kind: type[P]) -> P:
         """Take a role. The first time, enter the directory, and wait until the peers there have met this process.
@@ -392,7 +392,11 @@ class LiveNode:
             self._thread.join()  # also if it is the one that closes: the process must not end before it
         if not was_stopping:
             self._leave()
-            self._at_exit.cancel()
+            lifetime.forget(self.close)
+
+    def _disown(self) -> None:
+        self.is_closed, self.epoch = True, self.epoch + 1
+        _forget(self)
 
     def _leave(self) -> None:
         self.directory.remove(self.id, with_files=False)
@@ -416,7 +420,7 @@ class LiveNode:
         self.directory.remove(self.id, with_files=True)
 
 
-_lock = threading.Lock()
+_lock = lifetime.fork_safe(threading.Lock())
 _nodes: dict[tuple[str, str, LiveTcp | None], LiveNode] = {}
 
 
@@ -441,15 +445,3 @@ def _forget(node: LiveNode) -> bool:
     for key in keys:
         del _nodes[key]
     return bool(keys)
-
-
-def _after_fork() -> None:
-    """The sockets and threads are the parent's."""
-    global _lock
-    _lock = threading.Lock()
-    for node in _nodes.values():
-        node.is_closed, node.epoch = True, node.epoch + 1
-    _nodes.clear()
-
-
-os.register_at_fork(after_in_child=_after_fork)

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import threading
 from itertools import groupby
-from multiprocessing.util import Finalize
 from typing import TYPE_CHECKING, Self
 
 import numpy as np
 
+from pbio_spark.channels import lifetime
 from pbio_spark.channels.batcher import Batcher
 from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
 from pbio_spark.channels.live.feed import MALFORMED, OVERHEAD, Arrival
@@ -54,13 +54,15 @@ class Recording:
         self._unsigned: set[Receipt] = set()
         self._failure: Exception | None = None
         self._thread = threading.Thread(target=self._run, name="pbio recording", daemon=True)
-        self._at_exit = Finalize(None, self.close, exitpriority=15)  # after senders, and before the node
+        lifetime.close_at_exit(self.close, lifetime.Stage.RECORDING)
         self._thread.start()
 
     def wait(self, timeout: Duration | None = None) -> None:
         """Wait until the recording has ended, or for some time. Raises what has ended it: the errors of `submit`, or
         PBIO_UNKNOWN_CHANNEL if a channel is dropped."""
         self._thread.join(seconds_of(timeout))
+        if not self._thread.is_alive():
+            lifetime.forget(self.close)
         if self._failure is not None:
             raise self._failure
 
@@ -94,7 +96,6 @@ class Recording:
         for receipt in self._unsigned:
             receipt.sign(False)
         self.subscription.abandon()
-        self._at_exit.cancel()
 
     def _add(self, arrival: Arrival) -> None:
         assert arrival.events is not None

@@ -11,7 +11,7 @@ from typing import Any, TypeAlias
 
 import numpy as np
 
-from pbio_spark.channels import times
+from pbio_spark.channels import lifetime, times
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
 from pbio_spark.channels.derive.check import check_derivation
@@ -83,14 +83,19 @@ class LiveSource:
     def __init__(self, publisher: Publisher, space: str, tcp: LiveTcp | None) -> None:
         self._folder, self._history, self._deriver = publisher.folder, publisher.history, publisher.deriver
         self._space, self._tcp = space, tcp
-        self._flows: dict[int, _Flow] = {}
         self._writers: dict[Format, RowWriter] = {}
+        self._timer = PeriodTimer(self._run_periods)
+        self._reset()
+        lifetime.reset_in_child(self._reset)
+        self._join()
+
+    def _reset(self) -> None:
+        """A forked child is a new source."""
+        self._flows: dict[int, _Flow] = {}
         self._derived, self._control = Derived(), 0
         self._code: dict[int, tuple[object, object]] = {}
         """By ordered channel, its code and what that keeps."""
         self._refusals: set[tuple[int, str]] = set()
-        self._timer = PeriodTimer(self._run_periods)
-        self._join()
 
     def catch_up(self, info: ChannelInfo) -> None:
         """Read the log, if another program has announced a change to channels. Raises PBIO_UNKNOWN_CHANNEL."""

@@ -18,6 +18,7 @@ import msgspec
 from pbio_spark.channels.commits.checked import Size, bad, parse, typed
 from pbio_spark.channels.commits.commit_json import digest_of, json_to_prior
 from pbio_spark.channels.layout import fold_path
+from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.errors import PbioError
 from pbio_spark.versions import FOLD
@@ -110,7 +111,7 @@ class Folds:
 
     def __init__(self, folder: Folder) -> None:
         self._folder = folder
-        self._lock = RLock()
+        self._lock = fork_safe(RLock())
         self._known: list[Fold] = []
 
     def find(self, version: int) -> Fold | None:

@@ -15,6 +15,7 @@ from pbio_spark.channels.commits.commit import Commit, Data, DataFile
 from pbio_spark.channels.commits.commit_json import digest_of, json_to_commit, json_to_states, sizes_of
 from pbio_spark.channels.commits.groups import Group, Groups, Int64s, bound, json_to_groups
 from pbio_spark.channels.layout import commit_path
+from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.channels.log.blocks import FoldBlock, fold_to_block
 from pbio_spark.channels.log.folds import Fold, prior_of
 from pbio_spark.channels.log.log import FolderLog
@@ -33,7 +34,7 @@ class Chain:
 
     def __init__(self) -> None:
         self._digests: FIFOCache[int, str] = FIFOCache(4096)
-        self._lock = Lock()
+        self._lock = fork_safe(Lock())
 
     def join(self, version: int, digest: str, prior: str | None) -> None:
         """Take note of a commit that was read.
@@ -63,7 +64,7 @@ class LogReader:
     def __init__(self, log: FolderLog, space: str) -> None:
         self._log = log
         self._space = space
-        self.lock = RLock()
+        self.lock = fork_safe(RLock(), is_awaited=True)
         self._directory: tuple[str, Groups] = "", Groups()
         self._chain = Chain()
         self._joined: Fold | None = None

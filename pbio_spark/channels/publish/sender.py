@@ -2,24 +2,22 @@
 
 from __future__ import annotations
 
-import os
 import threading
-import weakref
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from itertools import accumulate, groupby
-from multiprocessing.util import Finalize
 from typing import Any, Self, TypeAlias
 
 import numpy as np
 
+from pbio_spark.channels import lifetime
 from pbio_spark.channels.batcher import Batcher
 from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.publisher import Published, Unless
-from pbio_spark.channels.times import to_microseconds
+from pbio_spark.channels.times import to_datetime, to_microseconds
 from pbio_spark.columns import RowWriter, with_row
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -34,6 +32,12 @@ _Item: TypeAlias = "bytes | bytearray | tuple[bytes | bytearray, int]"
 _TRIES = 3
 _FORKED = Exception()
 """The failure of a sender that a child process has inherited, without its thread."""
+
+
+class _TimedValues(dict[str, Any]):
+    """The values of an event that was not stored, with the time that it was sent with."""
+
+    event_time: datetime
 
 
 class NotStoredError(PbioError):
@@ -51,10 +55,15 @@ class NotStoredError(PbioError):
     _lost: tuple[Format, Sequence[_Item]]
 
     def events(self) -> Iterator[dict[str, Any]]:
-        """The values of the events that are not stored, for another sender."""
+        """The values of the events that are not stored, for another sender, which keeps their event times."""
         form, items = self._lost
         shown = Shown(form)
-        return (shown.shown(decode(form, _data(item)[ITEM_HEAD:], empty=True)) for item in items)
+        for item in items:
+            values = shown.shown(decode(form, _data(item)[ITEM_HEAD:], empty=True))
+            if isinstance(item, tuple):
+                values = _TimedValues(values)
+                values.event_time = to_datetime(item[1])
+            yield values
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +82,8 @@ class SenderOptions:
 class Sender:
     """Queues events for a channel, and publishes them in batches, in their order. `Channel.sender` creates it.
 
-    Threads may share one. If it is still open when the program ends, it is closed then.
+    Threads may share one. If it is still open when the program ends, it is closed then, and a failure makes the
+    exit code 120.
 
     Attributes:
         stored: how many events it has published, or for a live channel sent.
@@ -104,8 +114,13 @@ class Sender:
         self._batcher: Batcher[_Item] = Batcher(
             self._commit, linger=options.linger, size=options.batch_size, capacity=options.capacity
         )
-        self._at_exit = Finalize(None, self.close, exitpriority=20)  # children of multiprocessing skip atexit
-        _senders.add(self)
+        self._is_last = lifetime.is_ending()
+        """Whether nothing will close it, so that each event is committed at once."""
+        lifetime.close_at_exit(self.close, lifetime.Stage.SENDER)
+        lifetime.reset_in_child(self._disown)
+
+    def _disown(self) -> None:
+        self._failure = _FORKED
 
     def _use(self, form: Format) -> None:
         self._admission.store(form)
@@ -131,6 +146,8 @@ class Sender:
         """
         if self._failure is not None:
             self.flush()
+        if type(event) is _TimedValues:
+            event, event_time = dict(event), event_time or event.event_time
         try:
             if self._choose is not None:
                 self._choose_format(event)
@@ -145,6 +162,8 @@ class Sender:
         room = self._batcher.add(item if event_time is None else (item, to_microseconds(event_time)), len(item))
         if room is not None and not self._batcher.is_caller:
             room.result()
+        if self._is_last and not self._batcher.is_caller:
+            self.flush()
 
     def flush(self) -> None:
         """Wait until all events so far are committed, or for a live channel sent. Raises NotStoredError."""
@@ -159,8 +178,8 @@ class Sender:
         if self._failure is _FORKED:
             return
         self._check_caller()
-        self._at_exit.cancel()
         self._batcher.close()
+        lifetime.forget(self.close)
         if not self._is_told:
             self.flush()
 
@@ -234,17 +253,6 @@ class Sender:
         error.first, error.count, error.sequence = first, count, sequence
         error._lost = self._options.format, list(self._lost)
         return error
-
-
-_senders: weakref.WeakSet[Sender] = weakref.WeakSet()
-
-
-def _after_fork() -> None:
-    for sender in _senders:
-        sender._failure = _FORKED
-
-
-os.register_at_fork(after_in_child=_after_fork)
 
 
 def sole_sender(first: Prepared) -> Unless:

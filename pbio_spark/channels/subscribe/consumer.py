@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any, NamedTuple, TypeAlias
 
 from ecode.types import Record
+from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
@@ -74,7 +75,7 @@ class Consumer:
         self.stages = [ChannelStage(info, 0, [(0, None)])]
         self.closes, self.has_left = 0, False
         self.refusals = CodeRefusals(info.name.partition(subscribers.ANONYMOUS)[0])
-        self._presence_lock = threading.Lock()
+        self._presence_lock = fork_safe(threading.Lock())
         by_type = handlers if isinstance(handlers, Mapping) else {} if handlers is None else {None: handlers}
         check_handlers(by_type)
         types = [type_ for type_ in by_type if type_ is not None]

@@ -1,0 +1,149 @@
+"""What happens to channels when their process forks or ends: the one hook for each."""
+
+from __future__ import annotations
+
+import atexit
+import concurrent.futures.thread  # noqa: F401 - its hook must run after ours: a commit may need its lock
+import logging
+import multiprocessing.util
+import os
+import sys
+import threading
+import time
+import weakref
+from collections.abc import Callable
+from contextlib import suppress
+from enum import IntEnum
+from types import MethodType
+from typing import Any, TextIO, TypeVar
+
+log = logging.getLogger("pbio_spark.channels")
+
+FAILED = 120
+"""The exit code if something cannot be closed: Python's own for output that it cannot write at exit."""
+_LONGEST_COMMIT = 10.0
+"""The seconds for which a fork waits for the commits of other threads."""
+
+AnyLock = TypeVar("AnyLock")
+
+
+class Stage(IntEnum):
+    """The order of closing: each hands its events to those after it."""
+
+    SENDER = 1
+    BACKLOG = 2
+    RECORDING = 3
+    NODE = 4
+
+
+_locks: weakref.WeakKeyDictionary[Any, bool] = weakref.WeakKeyDictionary()
+_resets: weakref.WeakKeyDictionary[object, Callable[..., object]] = weakref.WeakKeyDictionary()
+_forking = threading.local()
+_open: dict[Callable[[], object], Stage] = {}
+_watched = 0
+"""The number of the worker of `multiprocessing` whose end is watched for."""
+
+
+def fork_safe(lock: AnyLock, *, is_awaited: bool = False) -> AnyLock:
+    """A lock that is free in a forked child. With `is_awaited`, an `RLock`, a fork first lets its holder finish."""
+    _locks[lock] = is_awaited
+    return lock
+
+
+def reset_in_child(method: Callable[[], object]) -> None:
+    """Call a method in each forked child, as long as its object exists."""
+    assert isinstance(method, MethodType)
+    _resets[method.__self__] = method.__func__
+
+
+def close_at_exit(close: Callable[[], object], stage: Stage) -> None:
+    """Call a function when this process ends, after its other threads. If it raises, the process fails."""
+    global _watched
+    _open[close] = stage
+    # Workers of multiprocessing skip atexit, and finalize before they wait for their threads.
+    if multiprocessing.parent_process() is not None and _watched != os.getpid():
+        _watched = os.getpid()
+        watch = threading.Thread(target=_end_worker, name="pbio exit", daemon=False)
+        if multiprocessing.util.is_exiting():
+            watch.start()
+        else:
+            multiprocessing.util.Finalize(None, watch.start, exitpriority=0)
+
+
+def forget(close: Callable[[], object]) -> None:
+    """Undo `close_at_exit`."""
+    _open.pop(close, None)
+
+
+def is_ending() -> bool:
+    """Whether the caller is a handler of `atexit`, after which nothing may be closed any more."""
+    return threading.current_thread() is threading.main_thread() and not threading.main_thread().is_alive()
+
+
+def _before_fork() -> None:
+    deadline, _forking.held = time.monotonic() + _LONGEST_COMMIT, []
+    for lock in (reference() for reference in _locks.keyrefs()):
+        if lock is not None and _locks[lock] and lock.acquire(timeout=max(deadline - time.monotonic(), 0)):
+            _forking.held.append(lock)
+
+
+def _in_parent() -> None:
+    while _forking.held:
+        _forking.held.pop().release()
+
+
+def _in_child() -> None:
+    for lock in set(_locks).difference(_forking.held):
+        lock._at_fork_reinit()  # as the standard library does with its own
+    _in_parent()
+    _open.clear()
+    for owner, reset in list(_resets.items()):
+        reset(owner)
+
+
+def _close_all() -> bool:
+    """Returns whether all went well."""
+    is_sound = True
+    while waiting := _open.copy():
+        forget(close := min(waiting, key=waiting.__getitem__))
+        try:
+            close()
+        except Exception as error:
+            log.error("at exit: %s", error)
+            is_sound = False
+    return is_sound
+
+
+def _end_worker() -> None:
+    own = threading.current_thread()
+    while others := [one for one in threading.enumerate() if one is not own and not one.daemon and one.is_alive()]:
+        others[0].join()
+    if not _close_all():
+        for stream in (sys.stdout, sys.stderr):
+            with suppress(Exception):
+                stream.flush()
+        os._exit(FAILED)
+
+
+class _FailingStream:
+    """A stream whose last flush fails: the only way to change the exit code that skips no other cleanup."""
+
+    def __init__(self, stream: TextIO) -> None:
+        self._stream = stream
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._stream, name)
+
+    def flush(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        self._stream.flush()
+        if is_finalizing():
+            raise OSError("events were not stored")
+
+
+def _end_program() -> None:
+    if not _close_all():
+        sys.stderr = _FailingStream(sys.stderr)
+
+
+os.register_at_fork(before=_before_fork, after_in_parent=_in_parent, after_in_child=_in_child)
+atexit.register(_end_program)  # runs before multiprocessing waits for children, which may wait for events

@@ -4,15 +4,18 @@
     subscription  `LiveSubscription`: a subscription whose feed is a socket
     feed          `SocketFeed`: the queue of one subscriber, its gaps, and the calls of its handlers
     source        `LiveSource`: submissions -> messages, through the code of derived channels
-    inlet         a process as a sink: what it asks of sources, and which subscription gets a message
+    inlet         a process as a sink: what it asks of sources and grants them, and where they stand
     outlet        a process as a source: who wants which channel, and the numbering of events
     node          a process among its peers: reading, answers, the life and death of links
     sockets       the listener of a process, and its link to one peer
-    directory     the processes of a space, and where they listen
-    counts        how many events a source has numbered, for sinks that outlive it
+    directory     the processes of a space, where they listen, and what they subscribe to
+    counts        how many events a source has numbered, for sinks that get no answer or outlive it
+    descriptors   the open files of the process
+    news          waiting without a lock
     tcp           `LiveTcp`: an address and CURVE keys
     messages      what travels
 
 Each imports only those below it. Loss is found in one way: a source numbers the events of each channel, and a
-subscriber compares the numbers of what arrives, or of what the source says it has sent, with those that it has had.
+subscriber compares the numbers of what arrives, or of what the source has counted, with those that it has had. Neither
+needs an answer for that on one machine: a sink's entry says what to count, and a source's counts say how far it is.
 """

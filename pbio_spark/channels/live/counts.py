@@ -6,7 +6,9 @@ import mmap
 import os
 from array import array
 from contextlib import suppress
-from typing import BinaryIO
+
+BELL = 0
+"""In the place of a channel's ID, the first slot: a sink changes it when the source has not answered."""
 
 _PAGE = 1 << 16
 _SLOT = 16
@@ -35,14 +37,16 @@ class Counts:
         self._file.close()
 
 
-def open_counts(path: str) -> BinaryIO | None:
-    """The file of a source, which stays readable when it is removed; None if it is not on this machine."""
-    with suppress(OSError):
-        return open(path, "rb", buffering=0)
+def read_counts(path: str) -> dict[int, int] | None:
+    """By channel, how many events a source has numbered; None if it is not on this machine."""
+    with suppress(OSError), open(path, "rb") as file:
+        numbers = array("q", file.read())
+        return dict(zip(numbers[::2], numbers[1::2], strict=False))
     return None
 
 
-def read_counts(file: BinaryIO) -> dict[int, int]:
-    """By channel, how many events the source has numbered."""
-    numbers = array("q", os.pread(file.fileno(), os.fstat(file.fileno()).st_size // _SLOT * _SLOT, 0))
-    return dict(zip(numbers[::2], numbers[1::2], strict=True))
+def ring(path: str) -> bool:
+    """Make a source ask its sinks and the log before its next event; False if it has no bell on this machine."""
+    with suppress(OSError), open(path, "rb+", buffering=0) as file:
+        return file.read(8) == array("q", [BELL]).tobytes() and bool(file.write(os.urandom(8)))
+    return False

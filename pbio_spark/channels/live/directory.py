@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import socket
+import time
 import uuid
 from contextlib import suppress
 from typing import Annotated, Literal, TypeAlias
@@ -16,11 +18,17 @@ from pbio_spark.channels.concentrator.address import make_private, socket_path, 
 from pbio_spark.channels.layout import LIVE, live_path, name_to_live
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.errors import PbioError
+from pbio_spark.storage.errors import translated
 from pbio_spark.versions import LIVE_ENTRY
 
 CODE = "PBIO_LIVE"
 Role: TypeAlias = Literal["source", "sink"]
-ROLES: tuple[Role, ...] = ("source", "sink")
+ROLES: tuple[Role, ...] = ("sink", "source")
+MOST_CHANNELS = 500
+"""How many an entry names; all releases read only its first 10,000 bytes."""
+RENEWAL = 60.0
+"""Seconds after which a process writes its entries again."""
+_FORGOTTEN = 10 * RENEWAL
 
 
 class Entry(Struct, frozen=True):
@@ -29,11 +37,17 @@ class Entry(Struct, frozen=True):
     Attributes:
         machine: the same for processes that share the folder of sockets.
         tcp, key: its address and its public key, if it has asked for TCP.
+        protocol: see `PACED`.
+        channels: those that it subscribes to, for sources that get no answer; None if it does not say.
+        is_full: whether it has too few descriptors left for a peer that it has not chosen.
     """
 
     machine: str
     tcp: Annotated[str, Meta(pattern=r"\Atcp://[0-9a-f.:\[\]]+:\d+\Z")] | None = None
     key: Annotated[str, Meta(pattern=r"\A[!-~]{40}\Z")] | None = None
+    protocol: int = 1
+    channels: tuple[int, ...] | None = None
+    is_full: bool = False
 
 
 class Directory:
@@ -59,6 +73,53 @@ class Directory:
         """The path of its `Counts`."""
         return f"{self._sockets}/{process}.counts"
 
+    def inbox(self, source: str = "", sink: str | None = None) -> str:
+        """Where a sink, by default this process, keeps the counts of a source, which stay when that has gone."""
+        return f"{self._sockets}/{sink or self.id}.inbox/{source}"
+
+    def make_inbox(self) -> None:
+        with translated(self.inbox()):
+            os.makedirs(self.inbox(), exist_ok=True)
+
+    def share_counts(self, source: str, sink: str) -> None:
+        """Link the counts of a source into the inbox of a sink, if both are on this machine."""
+        with suppress(OSError):
+            os.link(self.counts(source), self.inbox(source, sink))
+
+    def list_inbox(self) -> list[str]:
+        with suppress(OSError):
+            return os.listdir(self.inbox())
+        return []
+
+    def clear_inbox(self, source: str) -> None:
+        with suppress(OSError):
+            os.unlink(self.inbox(source))
+
+    def is_dead(self, process: str, *, is_local: bool = False) -> bool:
+        """Whether a process was on this machine, and listens no more; one that is stopped still does."""
+        try:
+            with socket.socket(socket.AF_UNIX) as probe:
+                probe.setblocking(False)
+                probe.connect(self.socket(process))
+        except OSError as error:
+            return isinstance(error, ConnectionRefusedError) or (is_local and isinstance(error, FileNotFoundError))
+        return False
+
+    def is_forgotten(self, sink: str) -> bool:
+        """Whether a sink has not renewed its entry for long: it has died where nobody could see it."""
+        try:
+            return time.time() - self._folder.modified(live_path(sink, "sink")) > _FORGOTTEN
+        except FileNotFoundError:
+            return True
+
+    def channels_of(self, sink: str) -> frozenset[int] | None:
+        """Those that a sink subscribes to; None if its entry does not say."""
+        try:
+            entry = self.read(sink)
+        except PbioError:
+            return None
+        return frozenset() if entry is None else None if entry.channels is None else frozenset(entry.channels)
+
     def enter(self, role: Role, entry: Entry) -> None:
         self._folder.replace(live_path(self.id, role), json.dumps(LIVE_ENTRY.marked(structs.asdict(entry))).encode())
 
@@ -80,10 +141,12 @@ class Directory:
         for path in (self.socket(process), self.counts(process)) if with_files else ():
             with suppress(OSError):
                 os.unlink(path)
+        if with_files:
+            shutil.rmtree(self.inbox("", process), ignore_errors=True)
 
     def refresh(self) -> None:
         """Keep the files of this process from looking forgotten: systems remove old ones from /tmp."""
-        for path in (self.socket(self.id), self.counts(self.id)):
+        for path in (self.socket(self.id), self.counts(self.id), self.inbox()):
             with suppress(OSError):
                 os.utime(path)
 

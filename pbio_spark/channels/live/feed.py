@@ -1,4 +1,8 @@
-"""`SocketFeed`: the messages of a live channel -> events of the type that a subscriber wants, and gaps."""
+"""`SocketFeed`: the messages of a live channel -> events of the type that a subscriber wants, and gaps.
+
+For each source, `starts` has the number of the next event. It moves only when events are delivered or a gap is counted,
+from the source's position at the start to that at the end. So submitted = delivered + reported.
+"""
 
 from __future__ import annotations
 
@@ -13,9 +17,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from itertools import pairwise
 
-from pbio_spark.channels.live.inlet import Inlet, Receipt
-from pbio_spark.channels.live.messages import Events, Refusal
-from pbio_spark.channels.live.node import node_of
+from pbio_spark.channels import lifetime
+from pbio_spark.channels.live.inlet import UNKNOWN, Inlet, Receipt
+from pbio_spark.channels.live.messages import OVERHEAD, Events, Refusal
+from pbio_spark.channels.live.news import News
+from pbio_spark.channels.live.node import PATIENCE, node_of
 from pbio_spark.channels.live.tcp import LiveTcp
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import NOWHERE, Position
@@ -44,8 +50,6 @@ MALFORMED = frozenset(
 )
 """The errors of records that no source of this package sends."""
 
-OVERHEAD = 300
-"""About how many bytes a queued message takes beside its records."""
 _AT_ONCE = 200
 """How many events are made of a batch at a time: more would keep the garbage collector busy."""
 _LOOK = 1.0
@@ -54,6 +58,8 @@ _SLICE = 0.1
 """Seconds between two looks of a thread that waits for room at whether the process is leaving."""
 _GAPS_KEPT = 1000
 _DROPPED = "a queue was full, or the link was broken"
+_CLOSED = "the subscription was closed"
+_UNANSWERED = "it had not answered when the subscription began"
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +68,7 @@ class Gap:
 
     Attributes:
         source: the ID of its process, which begins with the process number.
-        size: how many events; None if a source on another machine has vanished, so that nobody can tell.
+        size: how many events; None if nobody can tell, as when a source on another machine has vanished.
         reason: why, in words.
     """
 
@@ -88,6 +94,7 @@ class Arrival:
     events: Events | None
     receipt: Receipt | None = None
     reason: str = ""
+    is_decoded: bool = False
 
 
 class SocketFeed:
@@ -102,13 +109,15 @@ class SocketFeed:
         self.position = NOWHERE
         self.lost, self.gaps = 0, deque[Gap](maxlen=_GAPS_KEPT)
         self.max_wait, self.serial, self.starts = live.max_wait, 0, dict[str, int]()
-        self._capacity, self._on_gap = live.capacity, live.on_gap
+        self.capacity, self.debts, self._on_gap = live.capacity, dict[str, int](), live.on_gap
         self._lock, self._running = threading.Lock(), threading.RLock()
-        self._room = threading.Condition(self._lock)
+        self._room, self._moved = News(), 0.0
+        """`_moved` is when the queue has last become full, or has given up a message while it was."""
+        self._ends: dict[str, int] | None = None
         self._queue, self._marks = deque[Arrival](), dict[str, Arrival]()
         """`_marks` has the last arrival of each source, if that is without events."""
         self._size = self._local = self._taken = self._handled = 0
-        self._is_stalled = self._is_handling = self._is_waiting = self._is_full = self._has_failed = False
+        self._is_stalled = self._is_handling = self._is_waiting = self._has_failed = False
         self._batches, self._pending = deque[Delivery](), deque[Event]()
         self._arrival: Arrival | None = None
         """The one that these belong to."""
@@ -119,8 +128,28 @@ class SocketFeed:
         self._check_dropped()
         self._node = node_of(consumer.folder, space, tcp, self)
         self._inlet = self._node.part("sink", Inlet)
-        with self._running:  # until the sources say where it starts, events for an earlier one would look like its own
-            self._inlet.add(self._channel.id, self)
+        lifetime.reset_in_child(self._disown)
+        try:
+            with self._holding_handlers():  # until it has its starts, events for an earlier one would look like its own
+                self._inlet.add(self._channel.id, self, is_derived=self._channel.derivation is not None)
+        except BaseException:
+            self._ends = {}
+            self.leave()
+            raise
+
+    def _disown(self) -> None:
+        """In a forked child, the subscription and its code at the sources stay the parent's."""
+        self._is_closed = self._consumer.has_left = True
+
+    @contextmanager
+    def _holding_handlers(self) -> Iterator[None]:
+        with self._running:
+            was_handling = self._is_handling
+            try:
+                self._is_handling = True
+                yield
+            finally:
+                self._is_handling = was_handling
         self.call_handlers()
 
     def events(self, timeout: Duration | None) -> Iterator[Event]:
@@ -135,7 +164,7 @@ class SocketFeed:
 
     def deliveries(self, timeout: Duration | None) -> Iterator[Delivery]:
         for _ in self._news(timeout, is_pulled=True):
-            while self._batches or self._decode_next(as_rows=False):
+            while not self._is_closed and (self._unread_batches() or self._decode_next(as_rows=False)):
                 try:
                     if self._batches:
                         yield self._batches.popleft()
@@ -150,10 +179,15 @@ class SocketFeed:
                 yield arrival
 
     def last_arrivals(self) -> Iterator[Arrival]:
-        """Leave the channel, and give the messages that have come until then."""
-        self._node.wait(lambda: False, 0)
-        self._inlet.remove(self._channel.id, self)
-        return iter(self._take, None)
+        """The messages up to the sources' present positions, as long as some come; `leave` reports the rest."""
+        ends = self._fix_ends()
+
+        def is_behind() -> bool:
+            return any(self.starts.get(source, 0) < end for source, end in ends.items())
+
+        while is_behind() and not self._is_closed and self._node.wait(lambda: self._queue, PATIENCE):
+            if (arrival := self._take()) is not None:
+                yield arrival
 
     def run(self, timeout: Duration | None) -> int:
         for _ in self._news(timeout):
@@ -164,17 +198,13 @@ class SocketFeed:
 
     def call_handlers(self) -> None:
         """Implements `Recipient`: handle the events of this process now; a handler that is running goes on to them."""
-        while self._consumer.handlers and self._local and self._running.acquire(False):
-            try:
-                if self._is_handling or self._is_closed:
-                    return
+        while self._consumer.handlers and self._local and not (self._is_handling or self._is_closed):
+            with self._running:
                 self._handle(is_direct=True)
-            finally:
-                self._running.release()
 
     def _handle(self, *, is_direct: bool) -> None:
-        self._is_handling = True
         try:
+            self._is_handling = True
             while not is_direct or self._local or self._pending or self._batches:
                 try:
                     if (event := self._next()) is None:
@@ -200,10 +230,9 @@ class SocketFeed:
 
     @contextmanager
     def replacing_code(self) -> Iterator[None]:
-        with self._running:  # events of the new code wait for their demodulator
+        with self._holding_handlers():  # events of the new code wait for their demodulator
             yield
             self._decoders = {}
-        self.call_handlers()
 
     def acknowledge(self, position: Position) -> None:
         """A live channel keeps no positions."""
@@ -212,20 +241,48 @@ class SocketFeed:
         raise no_past_to_error(self._channel, "seek")
 
     def leave(self) -> None:
-        self._is_closed = True
-        if not self._consumer.leave():
-            return
-        if not self._node.is_closed:
+        was_closed, self._is_closed = self._is_closed, True
+        try:
+            if not (was_closed or self._node.is_closed):
+                self._report_rest()
+        finally:
+            self._consumer.leave()
+            if not was_closed:
+                self._node.users.discard(self)
+
+    def _fix_ends(self) -> dict[str, int]:
+        """By source, the position at which the subscription ends."""
+        if self._ends is None:
+            ends = self._inlet.ends(self._channel.id)
+            with self._lock:  # sources that have gone have left their last positions in the queue
+                queued = {one.source: one.events.number + one.events.count for one in self._queue if one.events}
+                self._ends = queued | {one.source: UNKNOWN for one in self._queue if one.events is None} | ends
+        return self._ends
+
+    def _report_rest(self) -> None:
+        """Leave the channel; the events before the ends that have not been delivered are gaps."""
+        try:
+            ends = self._fix_ends()
+        finally:
             self._inlet.remove(self._channel.id, self)
-            with self._room:
-                left = [arrival for arrival in (self._arrival, *self._queue) if arrival is not None]
-                self._arrival = None
-                self._queue.clear()
-                self._room.notify_all()
-            for receipt in filter(None, (arrival.receipt for arrival in left)):
-                receipt.sign(not self._has_failed)  # nobody waits for a subscriber that has left
-            self._node.wake()
-        self._node.users.discard(self)
+        with self._lock:
+            begun, self._arrival = self._arrival, None
+            left = [arrival for arrival in (begun, *self._queue) if arrival is not None]
+            self._queue.clear()
+            starts = {source: self.starts.get(source, 0) for source in ends}
+        sizes = {key: None if UNKNOWN in (end, starts[key]) else max(end - starts[key], 0) for key, end in ends.items()}
+        if begun is not None and begun.events is not None and (size := sizes.get(begun.source, 0)) is not None:
+            unread = len(self._pending) + sum(len(batch.ordinals) for batch in tuple(self._batches))
+            sizes[begun.source] = size + (unread if begun.is_decoded else begun.events.count)
+        for receipt in filter(None, (arrival.receipt for arrival in left)):
+            receipt.sign(not self._has_failed)  # nobody waits for a subscriber that has left
+        self._room.tell()
+        self._node.wake()
+        for source, size in sizes.items():
+            if size != 0:
+                self._count(gap := Gap(source, size, _CLOSED))
+                if self._on_gap is not None:
+                    self._on_gap(gap)
 
     def abandon(self) -> None:
         """`leave`, and tell the sources that wait for events in the queue that these are lost."""
@@ -233,7 +290,15 @@ class SocketFeed:
         self.leave()
 
     def tick(self) -> None:
-        """Implements `Recipient`: keep `vacuum` from taking the code for that of a dead subscriber."""
+        """Implements `Recipient`: hold no source back for longer than `max_wait`, and keep `vacuum` from taking the
+        code for that of a dead subscriber."""
+        with self._lock:
+            debtors = list(self.debts)
+            if debtors and time.monotonic() - self._moved > self.max_wait:
+                self._is_stalled = True
+                self.debts.clear()
+        for source in debtors:
+            self._inlet.grant(source, self._channel.id, is_prompt=True)
         how = self._channel.derivation
         if how is not None and how.is_temporary and time.monotonic() - self._stayed > PRESENCE.total_seconds() / 60:
             self._stayed = time.monotonic()
@@ -241,19 +306,30 @@ class SocketFeed:
 
     # The queue
 
-    def put(self, source: str, events: Events, receipt: Receipt | None, reason: str = "") -> None:
-        """Implements `Recipient`. One that has not made room in time is not waited for until it has caught up."""
+    @property
+    def room(self) -> float:
+        """Implements `Recipient`: the bytes that it takes before a source has to wait."""
+        return self.capacity - self._size if self.max_wait and not self._is_stalled else math.inf
+
+    def put(self, source: str, events: Events, receipt: Receipt | None, reason: str = "", paced: bool = False) -> None:
+        """Implements `Recipient`. A full queue holds a `paced` source back by a debt, and any other by waiting here.
+        One that has not made room in time holds none back, and loses events, until it has caught up."""
+        if events.count and self._size >= self.capacity and not (paced or self._is_stalled):
+            self._is_stalled = not self._wait_for_room()
         with self._lock:
-            if events.count and self._size >= self._capacity and not self._is_stalled:
-                self._is_stalled = not self._wait_for_room()
-            is_taken = events.count and self._size < self._capacity and not self._is_closed
+            is_patient = self.max_wait and not self._is_stalled
+            is_taken = events.count and (is_patient or self._size < self.capacity) and not self._is_closed
             if is_taken:
-                self._queue.append(Arrival(source, events, receipt))
-                self._size += len(events.items) + OVERHEAD
+                size = len(events.items) + OVERHEAD
+                self._size += size
                 self._local += source == self._node.id
+                self._queue.append(Arrival(source, events, receipt))
                 self._marks.pop(source, None)
-            elif (mark := self._marks.get(source)) is not None and not reason:
-                mark.events = Events(events.channel, events.number + events.count)
+                if self._size > self.capacity and paced and is_patient:
+                    self._moved = self._moved if self.debts else time.monotonic()
+                    self.debts[source] = self.debts.get(source, 0) + min(size, self._size - self.capacity)
+            elif (mark := self._marks.get(source)) is not None and mark.events and reason in ("", mark.reason):
+                mark.events = Events(events.channel, max(mark.events.number, events.number + events.count))
             else:
                 self._marks[source] = mark = Arrival(source, Events(events.channel, events.number + events.count))
                 mark.reason = reason
@@ -265,11 +341,10 @@ class SocketFeed:
 
     def _wait_for_room(self) -> bool:
         deadline = time.monotonic() + self.max_wait
-        while self._size >= self._capacity and not self._is_closed:
+        while self._size >= self.capacity and not self._is_closed:
             if (left := deadline - time.monotonic()) <= 0 or self._node.stopping.is_set():
                 return False
-            self._is_full = True
-            self._room.wait(min(left, _SLICE))
+            self._room.wait(lambda: self._size < self.capacity, min(left, _SLICE))
         return True
 
     def lose(self, source: str, reason: str) -> None:
@@ -313,16 +388,18 @@ class SocketFeed:
     def _has_news(self) -> object:
         return self._queue or self._is_closed or self._error
 
-    def _take(self) -> Arrival | None:
-        """The next message with events, after reporting the gaps before it."""
-        while self._queue:
+    def _take(self, *, is_kept: bool = False) -> Arrival | None:
+        """The next message with events, after reporting the gaps before it; if it `is_kept`, it becomes `_arrival`."""
+        while self._queue and not self._is_closed:
             with self._lock:
                 if not self._queue:
                     break
-                arrival = self._queue[0]
-                missed = self._advance(arrival)
+                arrival, debtors = self._queue[0], list(self.debts) if self.debts else ()
+                missed = self._advance(arrival, is_kept)
+            for source in debtors:
+                self._inlet.grant(source, self._channel.id)
             if missed is None or missed > 0:
-                self.report(Gap(arrival.source, missed, arrival.reason or _DROPPED))
+                self.report(Gap(arrival.source, missed, arrival.reason or (_DROPPED if missed else _UNANSWERED)))
             elif missed == 0 and arrival.events is not None and arrival.events.count:
                 self._taken += 1
                 return arrival
@@ -330,34 +407,53 @@ class SocketFeed:
                 arrival.receipt.sign()  # it was sent before this subscription began
         return None
 
-    def _advance(self, first: Arrival) -> int | None:
+    def _advance(self, first: Arrival, is_kept: bool) -> int | None:
         """Move past the first arrival, or only past the gap before its events. Returns the size of that gap."""
         if (events := first.events) is None:
             self._pop()
             return None
-        missed = events.number - self.starts.setdefault(first.source, events.number)
-        if missed >= 0:
-            self.starts[first.source] = events.number if missed else events.number + events.count
+        if (start := self.starts.get(first.source, 0)) == UNKNOWN:
+            self.starts[first.source] = events.number
+            return None
+        if (missed := events.number - start) > 0:
+            self.starts[first.source] = events.number
+        elif missed == 0 and events.count:
+            self.starts[first.source], self._arrival = start + events.count, first if is_kept else None
         if missed <= 0 or not events.count:
             self._pop()
         return missed
 
     def _pop(self) -> None:
-        arrival = self._queue.popleft()
-        if arrival.events is not None and arrival.events.count:
-            self._size -= len(arrival.events.items) + OVERHEAD
+        arrival = self._queue[0]
+        size = len(arrival.events.items) + OVERHEAD if arrival.events is not None and arrival.events.count else 0
+        del self._queue[0]
+        if size:
+            self._size -= size
             self._local -= arrival.source == self._node.id
-            self._is_stalled = self._is_stalled and self._size > self._capacity // 2
-            if self._is_full:
-                self._is_full = False
-                self._room.notify_all()
+            self._is_stalled = self._is_stalled and self._size > self.capacity // 2
+            if self.debts:
+                self._repay(size)
+            if self._room.waiters:
+                self._room.tell()
         elif self._marks.get(arrival.source) is arrival:
             del self._marks[arrival.source]
 
-    def report(self, gap: Gap) -> None:
-        """Count a gap, and tell the subscriber in the way that it has chosen."""
+    def _repay(self, size: int) -> None:
+        """Give the room of a message to the sources in turn, so that none waits for the whole debt of another."""
+        self._moved = time.monotonic()
+        while size > 0 and self.debts:
+            debt = self.debts.pop(source := next(iter(self.debts)))
+            if debt > size:
+                self.debts[source] = debt - size
+            size -= debt
+
+    def _count(self, gap: Gap) -> None:
         self.lost += gap.size or 0
         self.gaps.append(gap)
+
+    def report(self, gap: Gap) -> None:
+        """Count a gap, and tell the subscriber in the way that it has chosen."""
+        self._count(gap)
         size = "any later events" if gap.size is None else numbered(gap.size, "event")
         message = f"channel {self._channel.name}: lost {size} of process {gap.source[:40]!r}: {gap.reason}"
         if self._on_gap is not None:
@@ -377,6 +473,8 @@ class SocketFeed:
     # Decoding
 
     def _next(self) -> Event | None:
+        if self._arrival is not None and not self._arrival.is_decoded:
+            self._decode_next(as_rows=True)
         while not self._pending:
             if self._batches:
                 self._batch_to_events()
@@ -384,27 +482,46 @@ class SocketFeed:
                 return None
         return None if self._is_closed else self._pending.popleft()
 
+    def _unread_batches(self) -> deque[Delivery]:
+        """The rest of the present message, also the part that has already been made into single events."""
+        if (arrival := self._arrival) is not None and not arrival.is_decoded:
+            self._decode_next(as_rows=False)
+        elif self._pending and arrival is not None and arrival.events is not None:
+            first = self._pending[0].position.ordinal
+            batches = [
+                (batch, int(batch.ordinals.searchsorted(first))) for batch in self._to_deliveries(arrival.events)
+            ]
+            self._batches = deque(batch.part(slice(at, None)) for batch, at in batches if at < len(batch.ordinals))
+            self._pending.clear()
+        return self._batches
+
     def _sign(self, is_done: bool = True) -> None:
-        arrival, self._arrival = self._arrival, None
-        if arrival is not None and arrival.receipt is not None:
-            arrival.receipt.sign(is_done)
+        if (arrival := self._arrival) is not None and arrival.is_decoded:
+            self._arrival = None
+            if arrival.receipt is not None:
+                arrival.receipt.sign(is_done)
 
     def _decode_next(self, *, as_rows: bool) -> bool:
         """Decode the next message, if there is one. Raises what a filter or a type raises; its events are then lost."""
         self._sign()
-        self._arrival = arrival = self._take()
-        if arrival is None or (events := arrival.events) is None:
+        if (arrival := self._arrival) is not None:  # Ctrl-C has come in between
+            self._pending.clear()
+            self._batches.clear()
+        if (arrival := arrival or self._take(is_kept=True)) is None or (events := arrival.events) is None:
             return False
         try:
             if not (as_rows and self._rows_to_events(events)):
                 self._batches += list(self._to_deliveries(events))
-        except PbioError as error:
+            arrival.is_decoded = True
+        except Exception as error:
+            arrival.is_decoded = True
+            self._pending.clear()
             self._sign(False)
-            if error.code not in MALFORMED:
-                self.lost += events.count
-                self.gaps.append(Gap(arrival.source, events.count, error.reason))
-                raise error.at(file=f"channel {self._channel.name}") from None
-            self.expel(arrival, error)
+            if isinstance(error, PbioError) and error.code in MALFORMED:
+                self.expel(arrival, error)
+                return True
+            self._count(Gap(arrival.source, events.count, getattr(error, "reason", repr(error))))
+            raise error.at(file=f"channel {self._channel.name}") if isinstance(error, PbioError) else error from None
         return True
 
     def _rows_to_events(self, events: Events) -> bool:

@@ -1,18 +1,28 @@
-"""`Inlet`: a process as a sink. It tells sources what its subscriptions want, and hands these what comes."""
+"""`Inlet`: a process as a sink. It tells sources what its subscriptions want, grants them bytes, finds their
+positions, and hands the subscriptions what comes."""
 
 from __future__ import annotations
 
+import sys
 import threading
-from typing import BinaryIO, Protocol
+from dataclasses import dataclass, field
+from typing import Protocol
 
-from pbio_spark.channels.live.counts import open_counts, read_counts
+from pbio_spark.channels.live.counts import read_counts, ring
 from pbio_spark.channels.live.directory import processes
-from pbio_spark.channels.live.messages import Events, Hello, Message, Refusal, Starts, Want
+from pbio_spark.channels.live.messages import OVERHEAD, Events, Grant, Hello, Message, Refusal, Starts, Want
 from pbio_spark.channels.live.node import LiveNode, node_of, note_change
 from pbio_spark.channels.live.outlet import Outlet
 from pbio_spark.channels.live.sockets import Link
 from pbio_spark.channels.live.tcp import LiveTcp
 from pbio_spark.channels.log.files import Folder
+
+UNKNOWN, NEVER = -1, sys.maxsize
+"""The position of a source that has not said it; the start of one that had ended before the subscription began."""
+
+_LEAST_WINDOW = 1 << 20
+"""The bytes that may be on their way to subscribers that hold no source back."""
+_UNLINKED = "there was no link to it"
 
 
 class Receipt:
@@ -34,11 +44,17 @@ class Recipient(Protocol):
     """A subscription, as its inlet sees it."""
 
     max_wait: float
+    capacity: int
     serial: int
     starts: dict[str, int]
-    """By source, the number of the next event."""
+    """By source, the number of the next event; 0 for one that has begun after the subscription."""
+    debts: dict[str, int]
+    """By source, its bytes beyond the capacity, which are not granted again until there is room."""
 
-    def put(self, source: str, events: Events, receipt: Receipt | None, reason: str = "") -> None:
+    @property
+    def room(self) -> float: ...
+
+    def put(self, source: str, events: Events, receipt: Receipt | None, reason: str = "", paced: bool = False) -> None:
         """Queue events; without any, note that the source has come so far, and why the rest is missing."""
 
     def lose(self, source: str, reason: str) -> None:
@@ -51,6 +67,31 @@ class Recipient(Protocol):
     def tick(self) -> None: ...
 
 
+@dataclass(slots=True)
+class _Credit:
+    """The bytes of one source and channel: all that have come, how far they are granted, and when to look again."""
+
+    received: int = 0
+    limit: int = 0
+    due: int = 0
+
+
+@dataclass(slots=True)
+class _Source:
+    """A process whose events must be accounted for.
+
+    Attributes:
+        link: None if it cannot be reached now.
+        credits, numbers: by channel; `numbers` are its last positions, each with the serial that has asked for it.
+        counts: those that were last read while it had no link.
+    """
+
+    link: Link | None = None
+    credits: dict[int, _Credit] = field(default_factory=dict)
+    numbers: dict[int, tuple[int, int]] = field(default_factory=dict)
+    counts: dict[int, int] = field(default_factory=dict)
+
+
 class Inlet:
     """Implements `NodePart`.
 
@@ -59,107 +100,222 @@ class Inlet:
     """
 
     def __init__(self, node: LiveNode) -> None:
-        self._node, self._lock, self._serial = node, threading.RLock(), 0
+        self._node, self._directory, self._lock, self._serial = node, node.directory, threading.RLock(), 0
         self.sinks: dict[int, tuple[Recipient, ...]] = {}
-        self._sources: dict[str, tuple[Link, BinaryIO | None]] = {}
+        self._starting: set[Recipient] = set()
+        self._sources: dict[str, _Source] = {}
+        self._directory.make_inbox()
+        node.on_events = self.receive_events
 
-    def add(self, channel: int, sink: Recipient) -> None:
-        """Returns when the sources know."""
+    # Starts and ends
+
+    def add(self, channel: int, sink: Recipient, *, is_derived: bool = False) -> None:
+        """Returns when each source has a start, from which it sends or at least counts the events."""
         with self._lock:
-            sink.serial = self._serial = self._serial + 1
-            links = self._change(channel, (*self.sinks.get(channel, ()), sink))
-        # As for other sources: every event from the count that is read after the change comes to the sink.
-        outlet = self._node.parts.get("source")
-        sink.starts.setdefault(self._node.id, outlet.count(channel) if isinstance(outlet, Outlet) else 0)
-        self._node.ping(links)
+            self._starting.add(sink)
+            sink.serial = serial = self._change(channel, (*self.sinks.get(channel, ()), sink))
+        self._node.advertise(lambda: list(self.sinks))
+        self.survey()
+        late = self._node.ping(self._links())
+        with self._lock:
+            # A source that cannot be told to run the code makes events that nobody counts.
+            unlinked = {process for process, source in self._sources.items() if source.link is None}
+            deaf = {process for process in late | unlinked if not ring(self._directory.inbox(process)) and is_derived}
+            for process, position in self._positions(channel, serial).items():
+                sink.starts.setdefault(process, UNKNOWN if process in deaf else position)
+            self._starting.discard(sink)
+
+    def ends(self, channel: int) -> dict[str, int]:
+        """How far the sources have come on a channel; without those that were never reached."""
+        with self._lock:
+            serial = self._change(channel, self.sinks.get(channel, ()))
+            self._read_inbox()
+        self._node.ping([link for link in self._links() if not link.is_local])
+        with self._lock:
+            positions = self._positions(channel, serial).items()
+            return {process: end for process, end in positions if end != UNKNOWN or self._sources[process].link}
 
     def remove(self, channel: int, sink: Recipient) -> None:
         with self._lock:
-            self._change(channel, tuple(one for one in self.sinks.get(channel, ()) if one is not sink))
+            self._starting.discard(sink)
+            self._change(channel, tuple(other for other in self.sinks.get(channel, ()) if other is not sink))
+        self._node.advertise(lambda: list(self.sinks), is_needed=False)
 
-    def _change(self, channel: int, sinks: tuple[Recipient, ...]) -> list[Link]:
+    def _positions(self, channel: int, serial: int) -> dict[str, int]:
+        outlet = self._node.parts.get("source")
+        positions = {self._node.id: outlet.count(channel) if isinstance(outlet, Outlet) else 0}
+        for process, source in self._sources.items():
+            if (counts := read_counts(self._directory.inbox(process))) is not None:
+                positions[process] = counts.get(channel, 0)
+            else:
+                asked, number = source.numbers.get(channel, (0, UNKNOWN))
+                positions[process] = number if asked >= serial else UNKNOWN
+        return positions
+
+    def _change(self, channel: int, sinks: tuple[Recipient, ...]) -> int:
+        """Tell the sources; returns the serial of their answers."""
         self.sinks[channel] = sinks
         if not sinks:
             del self.sinks[channel]
         self._node.epoch += 1
-        links = [link for link, _ in self._sources.values()]
-        for link in links:
-            link.tell(Want(self._serial, {channel: _wait_of(sinks)}))
-        return links
+        self._serial += 1
+        for process in self._sources:
+            self._want(process, [channel], is_all=False)
+        return self._serial
 
-    def deliver(self, source: str, events: Events) -> tuple[Recipient, ...]:
-        """Queue events for their subscriptions, and return these."""
+    def _want(self, process: str, channels: list[int], *, is_all: bool) -> None:
+        if (link := self._sources[process].link) is not None:
+            waits = {key: max((sink.max_wait for sink in self.sinks.get(key, ())), default=None) for key in channels}
+            limits = {channel: self._renew(process, channel) for channel in channels}
+            link.tell(Want(self._serial, waits, is_all, limits))
+
+    def _links(self) -> list[Link]:
+        return [source.link for source in list(self._sources.values()) if source.link is not None]
+
+    # Events and grants
+
+    def deliver(self, source: str, events: Events, paced: bool = False) -> tuple[Recipient, ...]:
+        """Queue events for their subscriptions, and return these. Unless they were granted, it may wait for room."""
         sinks, receipt = self.sinks.get(events.channel, ()), None
         if events.ticket:
             receipt = Receipt(self._node, source, events.ticket, len(sinks) + 1)
         for sink in sinks:
-            sink.put(source, events, receipt)
+            sink.put(source, events, receipt, "", paced)
         if receipt is not None:
             receipt.sign()
         return sinks
 
-    def meet(self, link: Link, *, is_new: bool = False) -> None:
-        with self._lock:
-            if link.id not in self._sources:
-                counts = open_counts(self._node.directory.counts(link.id)) if link.is_local else None
-                self._sources[link.id] = link, counts
-            link.tell(Want(self._serial, {channel: _wait_of(own) for channel, own in self.sinks.items()}, True))
+    def receive_events(self, process: str, events: Events) -> None:
+        source = self._sources.get(process)
+        if source is None or source.link is None or not source.link.is_paced:
+            self.deliver(process, events)
+            return
+        self.deliver(process, events, True)
+        if (credit := source.credits.get(events.channel)) is not None:
+            if events.spent is None:
+                credit.received += len(events.items) + OVERHEAD
+            else:
+                credit.received, credit.due = events.spent, 0  # a broken connection may have lost some
+            if credit.received >= credit.due:
+                self.grant(process, events.channel)
 
-    def knows(self, process: str) -> bool:
-        return process in self._sources
+    def grant(self, process: str, channel: int, *, is_prompt: bool = False) -> None:
+        """Tell a source how far it may send: if that has moved by a quarter of its window, or `is_prompt` at all."""
+        with self._lock:
+            source = self._sources.get(process)
+            if source is not None and source.link is not None and (credit := source.credits.get(channel)):
+                step = 0 if is_prompt else self._window(channel) // 4
+                if abs(self._limit(process, channel, credit) - credit.limit) > step:
+                    source.link.tell(Grant(channel, self._renew(process, channel)))
+
+    def _renew(self, process: str, channel: int) -> int:
+        credit = self._sources[process].credits.setdefault(channel, _Credit())
+        credit.limit, credit.due = self._limit(process, channel, credit), credit.received + self._window(channel) // 4
+        return credit.limit
+
+    def _limit(self, process: str, channel: int, credit: _Credit) -> int:
+        debt = max((sink.debts.get(process, 0) for sink in self.sinks.get(channel, ())), default=0)
+        return max(credit.received - debt + self._window(channel), 0)
+
+    def _window(self, channel: int) -> int:
+        """The bytes that one source may have on their way: all sources share about one more capacity."""
+        sizes = (
+            sink.capacity if sink.max_wait else max(sink.capacity, _LEAST_WINDOW)
+            for sink in self.sinks.get(channel, ())
+        )
+        return min(min(sizes, default=_LEAST_WINDOW), 1 << 40) // (len(self._sources) + 1) + 1
 
     def receive(self, process: str, message: Message) -> None:
         match message:
-            case Events():
-                self.deliver(process, message)
-            case Hello(is_new) if (link := self._node.link(process)) is not None:
-                with self._lock:
-                    for sink in (sink for own in self.sinks.values() for sink in own) if is_new else ():
-                        sink.starts.setdefault(process, 0)
-                    self.meet(link)
-            case Starts(serial, numbers):
-                for channel, number in numbers.items():
-                    for sink in self.sinks.get(channel, ()):
-                        if sink.serial <= serial:
-                            sink.starts.setdefault(process, number)
+            case Hello() if (link := self._node.link(process)) is not None:
+                self.meet(link)
+            case Starts(serial, numbers) if (source := self._sources.get(process)) is not None:
+                source.numbers |= {channel: (serial, number) for channel, number in numbers.items()}
             case Refusal(channel):
                 for sink in self.sinks.get(channel, ()):
                     sink.refused(message)
 
+    # The life of sources
+
+    def survey(self) -> list[Link]:
+        listed, links = self._node.listed("source"), []
+        for process in listed:
+            if process in self._sources and self._sources[process].link is not None:
+                continue
+            if (link := self._node.link(process)) is not None:
+                self.meet(link)
+                links.append(link)
+            else:
+                with self._lock:
+                    self._directory.share_counts(process, self._node.id)
+                    self._sources.setdefault(process, _Source())
+        self._read_inbox()
+        return links
+
+    def _read_inbox(self) -> None:
+        """A source puts its counts there before its first event, even if this process does not respond."""
+        with self._lock:
+            for process in self._directory.list_inbox():
+                self._sources.setdefault(process, _Source())
+
+    def meet(self, link: Link) -> None:
+        with self._lock:
+            self._directory.share_counts(link.id, self._node.id)
+            self._sources.setdefault(link.id, _Source()).link = link
+            self._want(link.id, list(self.sinks), is_all=True)
+
     def lose(self, process: str, reason: str) -> None:
         with self._lock:
-            link, file = self._sources.pop(process, (None, None))
-            sinks = [(channel, sink) for channel, own in self.sinks.items() for sink in own] if link else []
-        counts = None if file is None else read_counts(file)
-        for channel, sink in sinks:
-            if counts is not None:
-                sink.put(process, Events(channel, counts.get(channel, 0)), None, reason)
-            elif reason:
-                sink.lose(process, reason)
-        if file is not None:
-            file.close()
+            if process not in self._sources:
+                return
+            counts, source = read_counts(self._directory.inbox(process)), self._sources.pop(process)
+            self._directory.clear_inbox(process)
+            if counts is None and reason:
+                self._sources[process] = _Source()  # it may return, and later subscriptions have no start for it
+            for channel, sinks in self.sinks.items():
+                for sink in sinks:
+                    if sink in self._starting:
+                        sink.starts.update({} if process in self._sources else {process: NEVER})
+                    elif counts is not None:
+                        sink.put(process, Events(channel, counts.get(channel, 0)), None, reason)
+                    elif reason and source.link is not None:
+                        sink.lose(process, reason)
 
     def tick(self) -> None:
-        for own in list(self.sinks.values()):
-            for sink in own:
+        with self._lock:
+            self._read_inbox()
+            for process, source in list(self._sources.items()):
+                if source.link is None and (counts := read_counts(self._directory.inbox(process))) is not None:
+                    self._count_unlinked(process, source, counts)
+        for sinks in list(self.sinks.values()):
+            for sink in sinks:
                 sink.tick()
 
+    def _count_unlinked(self, process: str, source: _Source, counts: dict[int, int]) -> None:
+        """Nothing is on its way from a source without a link, so all that it has counted is lost."""
+        if self._directory.is_dead(process, is_local=True):
+            self.lose(process, _UNLINKED)
+            self._directory.remove(process, with_files=True)
+            return
+        for channel, count in counts.items() - source.counts.items():
+            for sink in self.sinks.get(channel, ()):
+                sink.put(process, Events(channel, count), None, _UNLINKED)
+        source.counts = counts
+
     def close(self) -> None:
-        for _, file in self._sources.values():
-            if file is not None:
-                file.close()
+        """Its inbox goes with the files of the process."""
 
 
 def announce(folder: Folder, space: str, tcp: LiveTcp | None) -> None:
-    """Wait until the sources know that the log has changed. Those that cannot be reached see it within SURVEY."""
+    """Wait until the sources know that the log has changed. Those of this machine that do not answer see it before
+    their next event, and those of others within SURVEY."""
     if processes(folder, "source"):
         node = node_of(folder, space, tcp, user := threading.Event())
         note_change()
         if not node.parts:
             node.part("sink", Inlet)  # only a process in the directory can be answered
-        node.ping(node.listed("source"))
+        listed = node.listed("source")
+        links = [link for process in listed if (link := node.link(process)) is not None]
+        for process in set(listed) - ({link.id for link in links} - node.ping(links)):
+            ring(node.directory.counts(process))
         del user
-
-
-def _wait_of(sinks: tuple[Recipient, ...]) -> float | None:
-    return max((sink.max_wait for sink in sinks), default=None)

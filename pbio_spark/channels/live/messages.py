@@ -21,6 +21,10 @@ LARGEST_MESSAGE = LARGEST_EVENT + (1 << 20)
 """ZeroMQ ends a connection that brings more."""
 MESSAGE_BYTES = 1 << 20
 """More events than this are divided."""
+OVERHEAD = 300
+"""About how many bytes a queued message takes beside its records; grants count them."""
+PACED = 2
+"""The protocol in which sinks grant bytes. Release 0.10.0 has 1, and ends a link that brings a `Grant`."""
 LONGEST_WAIT = 60.0
 """The most seconds for which a subscriber may hold a source back."""
 
@@ -42,6 +46,7 @@ class Events(_Message, tag=1):
         time: when they were submitted, in microseconds since 1970 UTC.
         ticket: to be answered once the handlers have run; 0 for none.
         producer, sequence, event_time, derivation, sequences, event_times: as in `Group`.
+        spent: without events, the bytes of the channel that the sink has been sent.
     """
 
     channel: Size
@@ -57,6 +62,7 @@ class Events(_Message, tag=1):
     derivation: Size | None = None
     sequences: list[Annotated[int, Meta(ge=0, le=2**62)]] | None = None
     event_times: list[_Moment] | None = None
+    spent: Size | None = None
 
     def offsets(self) -> list[int]:
         """Where each item starts, then where the last one ends. Raises PBIO_BAD_ITEM unless they are as announced."""
@@ -93,13 +99,15 @@ class Want(_Message, tag=3):
     """By channel, the seconds for which a sink may hold the source back, or None if it wants no more.
 
     Attributes:
-        serial: grows with each subscription of the sink.
+        serial: grows with each wish of the sink.
         is_all: whether it wants no other channels.
+        limits: by channel, as in `Grant`; without one, the source sends until the connection is full.
     """
 
     serial: Size
     channels: dict[Size, Annotated[float, Meta(ge=0, le=LONGEST_WAIT)] | None]
     is_all: bool = False
+    limits: dict[Size, Size] = {}
 
 
 class Starts(_Message, tag=4):
@@ -138,7 +146,14 @@ class Bye(_Message, tag=8):
     reason: _Text = ""
 
 
-Message: TypeAlias = Events | Hello | Want | Starts | Refusal | Ping | Answer | Bye
+class Grant(_Message, tag=9):
+    """The source may send on a channel while all the bytes that it has sent the sink there are fewer than `limit`."""
+
+    channel: Size
+    limit: Size
+
+
+Message: TypeAlias = Events | Hello | Want | Starts | Refusal | Ping | Answer | Bye | Grant
 
 encode = msgspec.msgpack.Encoder().encode
 decode = msgspec.msgpack.Decoder(Message).decode

@@ -1,7 +1,8 @@
 """`LiveNode`: a process among the others that use the live channels of a space.
 
 A thread that waits for events or answers reads the socket itself, which saves a third of a round trip. While none does,
-the node's own thread reads. That thread also watches the links and the directory.
+the node's own thread reads. That thread also watches the links and the directory. Locks are held only in `with`, so
+that Ctrl-C leaks none, and no socket is waited for with one, except by the thread that reads.
 """
 
 from __future__ import annotations
@@ -17,12 +18,14 @@ from itertools import count
 from typing import Protocol, TypeAlias, TypeVar
 
 import zmq
-from msgspec import MsgspecError
+from msgspec import MsgspecError, structs
 
 from ecode.errors import valid_text
 from pbio_spark.channels import lifetime
-from pbio_spark.channels.live.directory import Directory, Entry, Role, processes
-from pbio_spark.channels.live.messages import Answer, Bye, Events, Message, Ping, Want, decode, encode
+from pbio_spark.channels.live.descriptors import PER_LINK, count_spare, disown_sockets
+from pbio_spark.channels.live.directory import MOST_CHANNELS, RENEWAL, Directory, Entry, Role, processes
+from pbio_spark.channels.live.messages import PACED, Answer, Bye, Events, Grant, Message, Ping, Want, decode, encode
+from pbio_spark.channels.live.news import News
 from pbio_spark.channels.live.sockets import Link, Receiver
 from pbio_spark.channels.live.tcp import LiveTcp
 from pbio_spark.channels.log.files import Folder
@@ -39,7 +42,9 @@ SURVEY = 5.0
 _TICK, _SLICE, _STAND_BY = 0.2, 0.05, 0.02
 """Seconds between two looks at the links; of one wait for the socket; before the node's thread takes over reading."""
 _MOST_SHUNNED = 10_000
-_OTHER: dict[Role, Role] = {"source": "sink", "sink": "source"}
+_RECOUNT = 1.0
+"""Seconds between two counts of the open files."""
+_FILES = "raise the limit of open files (ulimit -n): each peer takes up to 8"
 _TCP = "open the space with tcp=LiveTcp(host, key) in both processes, with keys that trust each other"
 
 Awaited: TypeAlias = tuple[int, str]
@@ -51,10 +56,11 @@ class NodePart(Protocol):
 
     def __init__(self, node: LiveNode) -> None: ...
 
-    def meet(self, link: Link, *, is_new: bool = False) -> None:
-        """Begin or begin again with a peer; `is_new` while this process takes the role."""
+    def survey(self) -> list[Link]:
+        """Meet the peers in the directory that it does not know; returns their links."""
 
-    def knows(self, process: str) -> bool: ...
+    def meet(self, link: Link) -> None:
+        """Begin or begin again with a peer."""
 
     def receive(self, process: str, message: Message) -> None: ...
 
@@ -76,27 +82,36 @@ class LiveNode:
         id: of the process.
         epoch: grows whenever the log or the wishes of subscribers may have changed.
         parts: by role.
-        users: those who need it.
+        on_events: takes the events of other processes.
+        users, uses: those who need it, and how many there have been.
         stopping: is set when it begins to leave.
     """
 
     def __init__(self, folder: Folder, space: str, tcp: LiveTcp | None) -> None:
         self._folder, self._space = folder, space
         self._keys = None if tcp is None else tcp.keys()
+        if count_spare() < 2 * PER_LINK:
+            raise PbioError("PBIO_LIVE", "this process has too many open files", hint=_FILES)
         self.directory = Directory(folder)
         self.id, self.epoch, self.is_closed = self.directory.id, 0, False
         self._listener = Receiver(self.directory.socket(self.id), None if tcp is None else tcp.endpoint(), self._keys)
-        self._entry = Entry(self.directory.machine, self._listener.tcp, self._keys and self._keys.public.decode())
+        key = self._keys and self._keys.public.decode()
+        self._entry = Entry(self.directory.machine, self._listener.tcp, key, PACED, ())
+        self.on_events: Callable[[str, Events], None] = lambda process, events: None
         self.parts: dict[Role, NodePart] = {}
         self.users: weakref.WeakSet[object] = weakref.WeakSet()
+        self.uses, self._flush_at = 0, 0.0
+        self._joined: set[Role] = set()
         self._links: dict[str, Link] = {}
         self._shunned: dict[str, None] = {}
         """The last processes that have left, cannot be reached, or have sent what is no message."""
-        self._expelled = deque[str](maxlen=_MOST_SHUNNED)
+        self._expelled, self._warned = deque[str](maxlen=_MOST_SHUNNED), deque[str](maxlen=_MOST_SHUNNED)
         self._joining, self._linking, self._reading = threading.Lock(), threading.RLock(), threading.Lock()
-        self._news = threading.Condition(threading.Lock())
-        self._waiting, self._is_attended, self._is_attended_now = 0, False, False
-        """How many threads wait for another to read; whether one has waited lately; whether one reads."""
+        self._entering, self._news = threading.Lock(), News()
+        self._is_attended = self._is_attended_now = self._is_read = False
+        """Whether a thread has waited lately; whether such a thread reads; whether any does."""
+        self._is_shaken = False
+        """Whether Ctrl-C may have cost a message."""
         self._reads = self._last_idle = 0
         self._ending: dict[str, int] = {}
         """By peer that is gone, the number of the read that has last brought something of it."""
@@ -113,48 +128,81 @@ class LiveNode:
         A peer enters before it lists the others, as this one does: so at least one of two finds the other.
         """
         with self._joining:
-            if role not in self.parts:
-                self.parts[role] = made = kind(self)
-                try:
+            if role not in self._joined:
+                if role not in self.parts:
+                    self.parts[role] = kind(self)
+                with self._entering:
                     self.directory.enter(role, self._entry)
-                    links = self.listed(_OTHER[role])
-                except BaseException:
-                    self.parts.pop(role).close()
-                    raise
-                for link in links:
-                    made.meet(link, is_new=True)
-                self.ping(links)
+                self.listed(role)  # clears away the dead, even if no process ever takes the other role
+                self.ping(self.parts[role].survey())
+                self._joined.add(role)
         found = self.parts[role]
         assert isinstance(found, kind)
         return found
 
-    def listed(self, role: Role) -> list[Link]:
-        """The links to the processes of a role in the directory."""
-        return [link for process in processes(self._folder, role) if (link := self.link(process)) is not None]
+    def advertise(self, channels: Callable[[], list[int]], *, is_needed: bool = True) -> None:
+        """Name the channels that this process subscribes to in its entry. Raises only if that `is_needed`."""
+        with self._entering, suppress(*(() if is_needed else (PbioError,))):
+            own = channels()
+            self._enter(structs.replace(self._entry, channels=tuple(own) if len(own) <= MOST_CHANNELS else None))
 
-    def link(self, process: str) -> Link | None:
-        """The link to a process; None if it cannot be reached."""
+    def _enter(self, entry: Entry, *, is_due: bool = False) -> None:
+        if (is_due or entry != self._entry) and not self.stopping.is_set():
+            for role in list(self.parts):
+                self.directory.enter(role, entry)
+            self._entry = entry
+
+    def listed(self, role: Role) -> list[str]:
+        """The other processes of a role in the directory; the dead ones of this machine are removed."""
+        others = [process for process in processes(self._folder, role) if process != self.id]
+        dead = {process for process in others if process not in self._links and self.directory.is_dead(process)}
+        for process in dead:
+            self.directory.remove(process, with_files=True)
+        return [process for process in others if process not in dead]
+
+    def link(self, process: str, *, has_spoken: bool = False) -> Link | None:
+        """The link to a process; None if it cannot be reached, or one of both has no descriptors for it."""
         link = self._links.get(process)
         if link is not None or process == self.id or process in self._shunned:
             return link
         with self._linking:
             try:
-                if process not in self._links and not self.is_closed and (entry := self.directory.read(process)):
+                entry = None if process in self._links or self.is_closed else self.directory.read(process)
+                is_local = entry is not None and entry.machine == self._entry.machine
+                if is_local and self.directory.is_dead(process, is_local=True):
+                    self.directory.remove(process, with_files=True)
+                elif entry is not None:
+                    self._check_room(is_peer_full=entry.is_full and not has_spoken)
                     self._links[process] = self._connect(process, entry)
             except (PbioError, zmq.ZMQError) as error:
-                log.warning("%s: no live events pass to or from process %s: %s", self._folder.root, process, error)
+                if process not in self._warned:
+                    self._warned.append(process)
+                    log.warning("%s: no live events pass to or from process %s: %s", self._folder.root, process, error)
                 if isinstance(error, PbioError) and error.code != "PBIO_FILE_SYSTEM":
                     self._shunned[process] = None
             return self._links.get(process)
 
+    def _check_room(self, *, is_peer_full: bool) -> None:
+        if self._note_room() or is_peer_full:
+            reason = f"{'it' if is_peer_full else 'this process'} has too many open files"
+            raise PbioError("PBIO_FILE_SYSTEM", reason, hint=_FILES)
+
+    def _note_room(self) -> bool:
+        """Whether there are too few descriptors for another link, as the entry then says."""
+        coming = sum(not link.has_spoken for link in list(self._links.values()))
+        is_full = count_spare() < PER_LINK + coming * PER_LINK // 2
+        with self._entering:
+            self._enter(structs.replace(self._entry, is_full=is_full))
+        return is_full
+
     def _connect(self, process: str, entry: Entry) -> Link:
         if entry.machine == self._entry.machine:
-            return Link(self._listener, self.id, process, f"ipc://{self.directory.socket(process)}", None)
+            return Link(self._listener, self.id, process, f"ipc://{self.directory.socket(process)}", entry, None)
         if self._keys is None or entry.tcp is None or entry.key is None:
             raise PbioError("PBIO_LIVE", "it belongs to another machine or user", hint=_TCP)
         if entry.key.encode() not in self._keys.trusted:
             raise PbioError("PBIO_LIVE", "its key is not trusted", hint=_TCP)
-        return Link(self._listener, self.id, process, entry.tcp, (self._keys, entry.key.encode()))
+        return Link(self._listener, self.id, process, entry.tcp, entry, (self._keys, entry.key.encode()))
 
     # Answers
 
@@ -201,17 +249,38 @@ class LiveNode:
 
     def _is_lost(self, link: Link) -> bool:
         self._look(link)
-        return link.is_gone or link.is_refused
+        return link.is_refused or (
+            link.is_gone and (not link.is_local or self.directory.is_dead(link.id, is_local=True))
+        )
 
-    def ping(self, links: Iterable[Link]) -> None:
-        """Wait until peers have had all that they were told; sources then follow the current log."""
+    def ping(self, links: Iterable[Link]) -> set[str]:
+        """Wait until peers have had all that they were told; sources then follow the current log. Returns those that
+        have not answered."""
         ticket, links = self.ticket(), list(links)
-        awaited = [self.expect(ticket, link.id) for link in links if not (link.is_down or link.is_silent)]
+        late = {link.id for link in links if link.is_down or link.is_silent}
+        awaited = [self.expect(ticket, link.id) for link in links if link.id not in late]
         for link in links:
             link.tell(Ping(ticket))
-        late = self.collect(awaited, PATIENCE)
+        late |= self.collect(awaited, PATIENCE)
         for link in links:
-            link.is_silent = link.is_silent or link.id in late
+            link.is_silent = link.id in late and not link.is_down
+        return late
+
+    def _flush(self, last: type[Ping | Bye], seconds: float) -> bool:
+        """Send a message after all events and their positions; returns whether the peers have answered it in time."""
+        if "source" in self.parts:
+            self.parts["source"].tick()
+        ticket, deadline = self.ticket(), time.monotonic() + seconds
+        links = [link for link in list(self._links.values()) if link.has_events and not link.is_down]
+        awaited = [self.expect(ticket, link.id) for link in links]
+        while True:
+            for link in links.copy():
+                with link.sending:
+                    if link.is_down or link.send(encode(last(ticket))):
+                        links.remove(link)
+            if not links or time.monotonic() > deadline:
+                return not self.collect(awaited, deadline - time.monotonic())
+            time.sleep(_STAND_BY)
 
     # Reading
 
@@ -223,19 +292,11 @@ class LiveNode:
             self._is_attended = True
             if self.is_closed:
                 raise PbioError("PBIO_LIVE", "this process has left the live channels", hint="subscribe again")
-            if self._reading.acquire(False):
-                self._read(left, is_over)
-            else:
-                with self._news:
-                    self._waiting += 1
-                    try:
-                        if not is_over() and self._reading.locked():
-                            self._news.wait(left)
-                    finally:
-                        self._waiting -= 1
+            if not self._read(left, is_over):
+                self._news.wait(lambda: is_over() or not self._is_read, left)
             if left:
                 continue
-            if self._last_idle == self._reads or self._reading.locked() or time.monotonic() > deadline + _SLICE:
+            if self._last_idle == self._reads or self._is_read or time.monotonic() > deadline + _SLICE:
                 return bool(is_over())
         return True
 
@@ -243,29 +304,30 @@ class LiveNode:
         """Let waiting threads look at their conditions."""
         if self._is_attended_now:
             self._listener.ring()
-        self._notify()
+        self._news.tell()
 
-    def _notify(self) -> None:
-        if self._waiting:
-            with self._news:
-                self._news.notify_all()
-
-    def _read(self, seconds: float, is_over: Callable[[], object] | None = None) -> None:
-        """Take one message, with the lock for reading, and release that."""
-        try:
-            self._is_attended_now = is_over is not None
-            if self.is_closed or (is_over is not None and is_over()):
-                return
-            found = self._listener.receive(seconds)
-            self._reads += 1
-            if found is None:
-                self._last_idle = self._reads
-            elif found[0] and found[0] not in self._shunned:
-                self._take(*found)
-        finally:
-            self._is_attended_now = False
-            self._reading.release()
-            self._notify()
+    def _read(self, seconds: float, is_over: Callable[[], object] | None = None) -> bool:
+        """Take one message; False if another thread is reading."""
+        if self._is_read:
+            return False
+        with self._reading:
+            try:
+                self._is_read, self._is_attended_now = True, is_over is not None
+                if not (self.is_closed or (is_over is not None and is_over())):
+                    found = self._listener.receive(seconds)
+                    self._reads += 1
+                    if found is None:
+                        self._last_idle = self._reads
+                    elif found[0] and found[0] not in self._shunned:
+                        self._take(*found)
+            except BaseException:
+                self._is_shaken = True
+                raise
+            finally:
+                self._is_read = self._is_attended_now = False
+        if self._news.waiters:
+            self._news.tell()
+        return True
 
     def _take(self, process: str, data: memoryview | None) -> None:
         try:
@@ -275,11 +337,11 @@ class LiveNode:
             return
         if process in self._ending:
             self._ending[process] = self._reads
-        if type(message) is Events and "sink" in self.parts:
-            self.parts["sink"].receive(process, message)
+        if type(message) is Events:
+            self.on_events(process, message)
             return
-        if (link := self.link(process)) is not None:
-            link.is_silent = False
+        if (link := self.link(process, has_spoken=True) if type(message) is not Bye else None) is not None:
+            link.is_silent, link.has_spoken = False, True
         match message:
             case Answer(ticket, is_done):
                 self.settle((ticket, process), is_done)
@@ -291,7 +353,7 @@ class LiveNode:
                     log.error("process %s has ended its link: %s", valid_text(process), valid_text(reason))
                 self.answer(ticket, process, True)
                 self._lose(process, reason, is_shunned=True)
-            case _ if (part := self.parts.get("source" if type(message) is Want else "sink")) is not None:
+            case _ if (part := self.parts.get("source" if type(message) in (Want, Grant) else "sink")) is not None:
                 part.receive(process, message)
 
     # The life of links
@@ -323,63 +385,75 @@ class LiveNode:
             link.close(0 if link.is_down else 1)
         self.wake()
 
-    def _look(self, link: Link) -> None:
-        if link.look():
-            for part in list(self.parts.values()):
-                if part.knows(link.id):
+    def _look(self, link: Link, *, is_shaken: bool = False) -> None:
+        """Begin again with a peer whose messages may have been lost."""
+        if link.look() or is_shaken:
+            for role, part in list(self.parts.items()):
+                if link.id in processes(self._folder, "sink" if role == "source" else "source"):
                     part.meet(link)
 
     def _serve(self) -> None:
-        ticked = surveyed = time.monotonic()
+        ticked = counted = surveyed = renewed = time.monotonic()
         while not self.stopping.is_set():
             try:
                 is_attended, self._is_attended = self._is_attended, False
-                if is_attended or not self._reading.acquire(False):
+                if is_attended or not self._read(_TICK):
                     self.stopping.wait(_STAND_BY)
-                else:
-                    self._read(_TICK)
                 if (now := time.monotonic()) - ticked >= _TICK:
                     ticked = now
                     self._tick()
                 if now - surveyed >= SURVEY:
                     surveyed = now
-                    self._survey()
+                    renewed = now if now - renewed >= RENEWAL else renewed
+                    self._survey(is_renewal=renewed == now)
+                if now - counted >= _RECOUNT:
+                    counted = now
+                    self._note_room()
             except Exception as error:  # the thread must go on; a file system may come back
                 log.warning("%s: live channels: %s", self._folder.root, error)
 
     def _tick(self) -> None:
         # What a dead peer has sent comes before the news of its death. ZeroMQ takes from each connection in turn.
         drained = max(self._last_idle, self._reads - 8 * len(self._links))
+        is_shaken, self._is_shaken = self._is_shaken, False
         for link in list(self._links.values()):
-            self._look(link)
+            self._look(link, is_shaken=is_shaken)
             if link.is_refused:
                 log.warning("%s: process %s does not trust this one; %s", self._folder.root, link.id, _TCP)
                 self._lose(link.id, "it does not trust this process", is_shunned=True)
-            elif not link.is_gone:
+            elif not self._is_lost(link):
                 self._ending.pop(link.id, None)
             elif self._ending.setdefault(link.id, self._reads) < drained:
                 self.directory.remove(link.id, with_files=link.is_local)
                 self._lose(link.id, "it has died" if link.is_local else "it cannot be reached", is_shunned=False)
         for part in list(self.parts.values()):
             part.tick()
+        if not self.users and time.monotonic() >= self._flush_at:
+            self._retire()
+
+    def _retire(self) -> None:
+        """Close, once all events have arrived: those of a later node of this process must not pass them."""
+        uses = self.uses
+        if not self._flush(Ping, _TICK):
+            self._flush_at = time.monotonic() + SURVEY
+            return
         with _lock:
-            is_unused = not self.users and _forget(self)
+            is_unused = not self.users and uses == self.uses and _forget(self)
         if is_unused:
             self.close()
 
-    def _survey(self) -> None:
+    def _survey(self, *, is_renewal: bool) -> None:
         self.epoch += 1
         self.directory.refresh()
         with self._linking:
             self._shunned = dict.fromkeys(list(self._shunned)[-_MOST_SHUNNED:])
         if self.is_closed or read_id(self._folder) != self._space:
             return
-        for role, part in list(self.parts.items()):
-            if self.id not in processes(self._folder, role):
-                self.directory.enter(role, self._entry)
-            for link in self.listed(_OTHER[role]):
-                if not part.knows(link.id):
-                    part.meet(link)
+        is_missing = any(self.id not in processes(self._folder, role) for role in list(self.parts))
+        with self._entering:
+            self._enter(self._entry, is_due=is_renewal or is_missing)
+        for part in list(self.parts.values()):
+            part.survey()
 
     def close(self) -> None:
         """Leave the directory, and wait a bounded time until the peers have what was sent."""
@@ -395,20 +469,20 @@ class LiveNode:
             lifetime.forget(self.close)
 
     def _disown(self) -> None:
+        if not self.is_closed:
+            own = f"ipc://{self.directory.socket(self.id)}", self._listener.tcp
+            disown_sockets({*own, *(link.address for link in self._links.values())}.__contains__)
         self.is_closed, self.epoch = True, self.epoch + 1
         _forget(self)
 
     def _leave(self) -> None:
-        self.directory.remove(self.id, with_files=False)
-        ticket, links = self.ticket(), list(self._links.values())
-        awaited = [self.expect(ticket, link.id) for link in links if link.has_events and not link.is_down]
-        for link in links:
+        with self._entering:
+            self.directory.remove(self.id, with_files=False)
+        with suppress(PbioError):
+            self._flush(Bye, 3 * PATIENCE)
+        for link in list(self._links.values()):
             if not link.has_events:
                 link.tell(Bye())
-            elif not link.send(encode(Bye(ticket)), PATIENCE):
-                self.settle((ticket, link.id), False)
-        with suppress(PbioError):
-            self.collect(awaited, 2 * PATIENCE)
         self.is_closed, self.epoch = True, self.epoch + 1
         self.wake()
         with self._reading, self._linking:
@@ -431,6 +505,7 @@ def node_of(folder: Folder, space: str, tcp: LiveTcp | None, user: object) -> Li
         if key not in _nodes:
             _nodes[key] = LiveNode(folder, space, tcp)
         _nodes[key].users.add(user)
+        _nodes[key].uses += 1
         return _nodes[key]
 
 

@@ -2,19 +2,54 @@
 
 from __future__ import annotations
 
+import math
 import threading
-from collections.abc import Iterator
+import time
 from dataclasses import dataclass, field
 
-from pbio_spark.channels.live.counts import Counts
+from pbio_spark.channels.live.counts import BELL, Counts
 from pbio_spark.channels.live.directory import CODE
-from pbio_spark.channels.live.messages import Events, Hello, Message, Refusal, Starts, Want, encode
-from pbio_spark.channels.live.node import Awaited, LiveNode
+from pbio_spark.channels.live.messages import OVERHEAD, Events, Grant, Hello, Message, Refusal, Starts, Want, encode
+from pbio_spark.channels.live.node import SURVEY, Awaited, LiveNode
 from pbio_spark.channels.live.sockets import Link
 from pbio_spark.errors import PbioError
 
 _SLACK = 0.5
-"""The seconds that a full link is waited for beyond its subscribers' wish: it may be full only for a moment."""
+"""The seconds that a grant is waited for beyond the subscribers' wish: it may be on its way."""
+_POLL = 0.001
+"""Seconds between two attempts to send to a sink that grants nothing, and is full."""
+
+
+@dataclass(slots=True, eq=False)
+class Tap:
+    """The way of one channel to one sink.
+
+    Attributes:
+        seconds: how long to wait for room; None while the sink does not want the channel.
+        spent, limit: the bytes that were ever sent, and up to where the sink has granted them.
+        told: the position that the sink was last told.
+        is_full: whether room has been waited for in vain; it is not waited for again until there was some.
+    """
+
+    link: Link
+    seconds: float | None = None
+    spent: int = 0
+    limit: float = math.inf
+    told: int = -1
+    is_full: bool = False
+
+    def send(self, data: bytes, size: int) -> bool:
+        """Never waits. A message may exceed the grant, so that any can pass."""
+        with self.link.sending:
+            if self.spent >= self.limit or not self.link.send(data):
+                return False
+            self.spent += size
+            self.is_full = False
+            return True
+
+    def is_ready(self) -> bool:
+        """Whether there is no grant to wait for."""
+        return self.spent < self.limit or self.seconds is None or self.link.is_down
 
 
 @dataclass(slots=True)
@@ -23,26 +58,38 @@ class Route:
 
     Attributes:
         count: its one element is the number of the next event.
-        sinks: the links of the processes that want it, with the seconds to wait for each.
+        position: the events before it have been sent, or never will be.
+        taps: of the processes that want it; never changed in place.
         lock: held while events are numbered and sent.
     """
 
     count: memoryview
-    sinks: dict[Link, float] = field(default_factory=dict)
+    position: int = 0
+    taps: tuple[Tap, ...] = ()
     lock: threading.RLock = field(default_factory=threading.RLock)
 
 
 class Outlet:
-    """Implements `NodePart`. Raises PBIO_LIVE."""
+    """Implements `NodePart`. Raises PBIO_LIVE.
+
+    Attributes:
+        bell, rung: the one element of `bell` differs from `rung` if a sink has had no answer: `catch_up` is due.
+    """
 
     def __init__(self, node: LiveNode) -> None:
         self._node, self._path = node, node.directory.counts(node.id)
-        self._lock = threading.RLock()
+        self._lock, self._catching_up = threading.RLock(), threading.Lock()
         self._routes: dict[int, Route] = {}
-        self._told: dict[str, tuple[Link, dict[int, int]]] = {}
-        """By sink and channel that it wants, the count that it was last told."""
+        self._taps: dict[str, dict[int, Tap]] = {}
+        self._heard: set[str] = set()
+        """The sinks that have said all that they want."""
+        self._unheard: dict[str, frozenset[int] | None] = {}
+        """The others, with the channels of their entries; None for any. These are counted, though not sent."""
+        self._missed: dict[str, float] = {}
+        """Sinks that have gone out of reach, and until when they may enter the directory again."""
         try:
             self._counts = Counts(self._path)
+            self.bell, self.rung = self._counts.slot(BELL), 0
         except OSError as error:
             raise self._cannot_count(error) from None
 
@@ -61,8 +108,17 @@ class Outlet:
         return 0 if route is None else int(route.count[0])
 
     def is_wanted(self, channel: int) -> bool:
-        """Whether another process subscribes to a channel."""
-        return channel in self._routes and bool(self._routes[channel].sinks)
+        """Whether another process subscribes to a channel, or may."""
+        return bool((channel in self._routes and self._routes[channel].taps) or self._unserved(channel))
+
+    def _unserved(self, channel: int) -> list[str]:
+        """The sinks that subscribe to a channel, or may, and are not sent it."""
+        with self._lock:
+            served = {tap.link.id for tap in self._routes[channel].taps} if channel in self._routes else set()
+            wishes = self._unheard.items()
+            return [sink for sink, own in wishes if (own is None or channel in own) and sink not in served]
+
+    # Sending
 
     def send(self, route: Route, events: Events, awaited: list[Awaited]) -> None:
         """Number events and send them to other processes, with the lock of the route.
@@ -70,74 +126,117 @@ class Outlet:
         Args:
             awaited: grows by the answers to come, if the events have a ticket.
         """
-        events.number = route.count[0]
-        # Counted before the sinks are looked at: a new sink gets at least the events from the count that it is told.
-        route.count[0] += events.count
-        if sinks := route.sinks:
-            data = encode(events)
-            for link, seconds in sinks.items():
-                if events.ticket:
-                    awaited.append(self._node.expect(events.ticket, link.id))
-                if not link.send(data, seconds) and events.ticket:
-                    self._node.settle(awaited[-1], False)
+        node, events.number = self._node, route.count[0]
+        try:
+            # Counted before the taps are looked at: a new sink gets at least the events from the count that it reads.
+            route.count[0] += events.count
+            if taps := route.taps:
+                data, size = encode(events), len(events.items) + OVERHEAD
+                for tap in taps:
+                    if events.ticket:
+                        awaited.append(node.expect(events.ticket, tap.link.id))
+                    if not (tap.send(data, size) or self._send_later(tap, data, size)) and events.ticket:
+                        node.settle(awaited[-1], tap.seconds is None and not tap.link.is_down)
+        finally:
+            route.position = route.count[0]
+        for sink in self._unserved(events.channel) if events.ticket else ():
+            awaited.append(node.expect(events.ticket, sink))
+            node.settle(awaited[-1], False)
+
+    def _send_later(self, tap: Tap, data: bytes, size: int) -> bool:
+        deadline = time.monotonic() + (tap.seconds or 0)
+        while not (tap.is_full or tap.link.is_down or tap.seconds is None):
+            if tap.is_ready():
+                time.sleep(_POLL)
+            else:
+                self._node.wait(tap.is_ready, deadline - time.monotonic())
+            if tap.send(data, size):
+                return True
+            tap.is_full = time.monotonic() >= deadline
+        return False
 
     def refuse(self, refusal: Refusal) -> None:
-        for link in self.route(refusal.channel).sinks:
-            link.tell(refusal)
-
-    def meet(self, link: Link, *, is_new: bool = False) -> None:
-        with self._lock:
-            told = self._told.setdefault(link.id, (link, {}))[1]
-            told |= dict.fromkeys(told, -1)
-        link.tell(Hello(is_new))
-
-    def knows(self, process: str) -> bool:
-        return process in self._told
-
-    def receive(self, process: str, message: Message) -> None:
-        if not isinstance(message, Want) or (link := self._node.link(process)) is None:
-            return
-        with self._lock:
-            told = self._told.setdefault(process, (link, {}))[1]
-            wishes = (dict.fromkeys(told) if message.is_all else {}) | message.channels
-            self._change(link, told, wishes)
-            starts = {channel: self.count(channel) for channel, seconds in wishes.items() if seconds is not None}
-        link.tell(Starts(message.serial, starts))
-
-    def _change(self, link: Link, told: dict[int, int], wishes: dict[int, float | None]) -> None:
-        for channel, seconds in wishes.items():
-            route = self.route(channel)
-            others = {other: own for other, own in route.sinks.items() if other is not link}
-            # A new one, since senders walk the old one.
-            route.sinks = others if seconds is None else others | {link: seconds + _SLACK}
-            if seconds is None:
-                told.pop(channel, None)
-            else:
-                told.setdefault(channel, 0)
-        self._node.epoch += 1
-
-    def lose(self, process: str, reason: str) -> None:
-        with self._lock:
-            if process in self._told:
-                link, told = self._told.pop(process)
-                self._change(link, told, dict.fromkeys(told))
+        for tap in self.route(refusal.channel).taps:
+            tap.link.tell(refusal)
 
     def tick(self) -> None:
         """Tell sinks how far each channel has come, so that they notice the loss of its last events."""
-        for link, told, channel, route in list(self._behind()):
-            if route.lock.acquire(False):
-                try:
-                    if link.send(encode(Events(channel, route.count[0])), 0) and channel in told:
-                        told[channel] = route.count[0]
-                finally:
-                    route.lock.release()
-
-    def _behind(self) -> Iterator[tuple[Link, dict[int, int], int, Route]]:
         with self._lock:
-            for link, told in self._told.values():
-                for channel, number in told.items():
-                    if (route := self._routes[channel]).count[0] != number:
-                        yield link, told, channel, route
+            routes = list(self._routes.items())
+        for channel, route in routes:
+            for tap in route.taps:
+                if tap.told != (position := route.position):
+                    with tap.link.sending:
+                        if tap.link.send(encode(Events(channel, position, spent=tap.spent))):
+                            tap.told = position
+
+    # Who wants what
+
+    def catch_up(self) -> None:
+        """Ask all sinks anew, since what one of them has said may still be on its way."""
+        with self._catching_up:
+            if (rung := self.bell[0]) != self.rung:
+                self._heard.clear()
+                self._node.ping(self.survey())
+                self._node.epoch += 1
+                self.rung = rung
+
+    def survey(self) -> list[Link]:
+        node, links = self._node, []
+        unheard: dict[str, frozenset[int] | None] = {}
+        for sink in set(node.listed("sink")) - self._heard:
+            node.directory.share_counts(node.id, sink)
+            if (link := node.link(sink)) is not None:
+                self.meet(link)
+                links.append(link)
+            if link is not None or not node.directory.is_forgotten(sink):
+                unheard[sink] = node.directory.channels_of(sink)
+        with self._lock:
+            self._missed = {sink: until for sink, until in self._missed.items() if until > time.monotonic()}
+            unheard = {sink: own for sink, own in self._unheard.items() if sink in self._missed} | unheard
+            unheard = {sink: own for sink, own in unheard.items() if sink not in self._heard}
+            if unheard != self._unheard:
+                self._unheard = unheard
+                node.epoch += 1
+        return links
+
+    def meet(self, link: Link) -> None:
+        link.tell(Hello(not any(route.position for route in list(self._routes.values()))))
+
+    def receive(self, process: str, message: Message) -> None:
+        match message:
+            case Grant(channel, limit) if (tap := self._taps.get(process, {}).get(channel)) is not None:
+                tap.limit = limit
+            case Want(serial, channels, is_all, limits) if (link := self._node.link(process)) is not None:
+                with self._lock:
+                    taps = self._taps.setdefault(process, {})
+                    for channel, seconds in ((dict.fromkeys(taps) if is_all else {}) | channels).items():
+                        tap = taps.setdefault(channel, Tap(link))
+                        tap.limit, tap.told = limits.get(channel, math.inf), -1
+                        self._switch(channel, tap, None if seconds is None else seconds + _SLACK)
+                    if is_all:
+                        self._heard.add(process)
+                        self._unheard.pop(process, None)
+                    self._node.epoch += 1
+                wanted = (channel for channel, seconds in channels.items() if seconds is not None)
+                link.tell(Starts(serial, {channel: self.count(channel) for channel in wanted}))
+
+    def _switch(self, channel: int, tap: Tap, seconds: float | None) -> None:
+        route, tap.seconds = self.route(channel), seconds
+        others = tuple(other for other in route.taps if other is not tap)
+        route.taps = others if seconds is None else (*others, tap)
+
+    def lose(self, process: str, reason: str) -> None:
+        with self._lock:
+            self._heard.discard(process)
+            self._unheard.pop(process, None)
+            taps = self._taps.pop(process, {})
+            if reason and any(not tap.link.is_local for tap in taps.values()):
+                self._missed[process] = time.monotonic() + 3 * SURVEY
+                self._unheard[process] = frozenset(channel for channel in taps if taps[channel].seconds is not None)
+            for channel, tap in taps.items():
+                self._switch(channel, tap, None)
+            self._node.epoch += 1
 
     def close(self) -> None:
         self._counts.close()

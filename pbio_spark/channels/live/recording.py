@@ -11,9 +11,9 @@ import numpy as np
 from pbio_spark.channels import lifetime
 from pbio_spark.channels.batcher import Batcher
 from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
-from pbio_spark.channels.live.feed import MALFORMED, OVERHEAD, Arrival
+from pbio_spark.channels.live.feed import MALFORMED, Arrival
 from pbio_spark.channels.live.inlet import Receipt
-from pbio_spark.channels.live.messages import Events
+from pbio_spark.channels.live.messages import OVERHEAD, Events
 from pbio_spark.channels.live.subscription import LiveSubscription
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.named import AnyChannel
@@ -67,7 +67,7 @@ class Recording:
             raise self._failure
 
     def close(self) -> None:
-        """Store what has arrived, and end. Raises as `wait` does."""
+        """Store all that has been submitted until now, or count it as lost, and end. Raises as `wait` does."""
         self._is_ending = True
         self.wait()
 

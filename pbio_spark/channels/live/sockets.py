@@ -1,4 +1,8 @@
-"""ZeroMQ sockets: a process receives everything through one `Receiver`, and sends to each peer through a `Link`."""
+"""ZeroMQ sockets: a process receives everything through one `Receiver`, and sends to each peer through a `Link`.
+
+ZeroMQ's heartbeats stay off: libzmq aborts when one waits behind a full queue and its connection ends. A local peer
+that dies closes its sockets, and for TCP the system keeps watch.
+"""
 
 from __future__ import annotations
 
@@ -12,8 +16,8 @@ import zmq.backend
 from zmq.auth.thread import ThreadAuthenticator
 from zmq.utils.monitor import recv_monitor_message
 
-from pbio_spark.channels.live.directory import CODE
-from pbio_spark.channels.live.messages import LARGEST_MESSAGE, Message, encode
+from pbio_spark.channels.live.directory import CODE, Entry
+from pbio_spark.channels.live.messages import LARGEST_MESSAGE, PACED, Message, encode
 from pbio_spark.channels.live.tcp import Keys
 from pbio_spark.errors import PbioError
 
@@ -21,11 +25,9 @@ SILENCE = 10.0
 """After how many seconds without a sign of life a connection counts as broken."""
 
 _QUEUED = 128
-"""How many messages ZeroMQ holds for a connection, at either end."""
-_QUEUED_CONTROL = 100_000
-_SLICE = 50
-"""Milliseconds between two looks at whether a peer that is waited for is still there."""
-_NOW, _IN, _OUT = int(zmq.NOBLOCK), int(zmq.POLLIN), int(zmq.POLLOUT)
+"""How many messages ZeroMQ holds for a connection at its end, and at its start if no grants limit the bytes."""
+_QUEUED_GRANTED = 1 << 18
+_NOW, _IN = int(zmq.NOBLOCK), int(zmq.POLLIN)
 _send: Any = zmq.backend.Socket.send
 """Without the checks of `zmq.Socket.send`, which double its time."""
 _REFUSED = zmq.EVENT_HANDSHAKE_FAILED_AUTH | zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL
@@ -102,7 +104,7 @@ class Receiver:
         self._socket.close()
         if self._guard is not None:
             self._guard.stop()
-        self.context.term()
+        self.context.destroy()  # also the socket of a link that Ctrl-C has left half made
 
 
 class Link:
@@ -115,18 +117,24 @@ class Link:
         is_refused: whether the peer does not trust this process.
         is_silent: whether it has not answered the last time, so that nobody waits for it.
         is_local: whether the peer is on this machine.
+        is_paced: whether the peer knows grants.
+        has_spoken: whether a message of the peer has come.
+        sending: the lock for `send`.
     """
 
-    def __init__(self, listener: Receiver, own: str, peer: str, address: str, keys: tuple[Keys, bytes] | None) -> None:
+    def __init__(
+        self, listener: Receiver, own: str, peer: str, address: str, entry: Entry, keys: tuple[Keys, bytes] | None
+    ) -> None:
         """`keys` are those of this process and the public one of the peer, for TCP. Raises ZMQError."""
-        self.id, self.is_local = peer, keys is None
-        self.is_down = self.is_gone = self.is_refused = self.is_silent = False
-        self._context, self._own, self._address, self._keys = listener.context, own, address, keys
-        self._asking, self._sending = threading.Lock(), threading.Lock()
-        self._is_full = False
+        self.id, self.address, self.is_local, self.is_paced = peer, address, keys is None, entry.protocol >= PACED
+        self.is_down = self.is_gone = self.is_refused = self.is_silent = self.has_spoken = False
+        self._context, self._own, self._keys = listener.context, own, keys
+        self._asking, self.sending = threading.Lock(), threading.Lock()
         self._events: zmq.Socket[bytes] | None = None
-        self._control = self._socket("c", _QUEUED_CONTROL)
-        self._control.heartbeat_ivl, self._control.heartbeat_timeout = int(SILENCE * 200), int(SILENCE * 1000)
+        self._control = control = self._socket("c", _QUEUED_GRANTED)
+        control.tcp_keepalive, control.tcp_maxrt = 1, int(SILENCE * 1000)
+        control.tcp_keepalive_idle = control.tcp_keepalive_intvl = max(int(SILENCE / 5), 1)
+        control.tcp_keepalive_cnt = 4
         try:
             self._monitor = self._control.get_monitor_socket(_WATCHED, f"inproc://monitor {id(self)} {time.time_ns()}")
             self._control.connect(address)
@@ -140,7 +148,7 @@ class Link:
         made.routing_id, made.connect_timeout = (self._own + kind).encode(), int(SILENCE * 500)
         if self._keys is not None:
             own, made.curve_serverkey = self._keys
-            made.curve_publickey, made.curve_secretkey, made.ipv6 = own.public, own.secret, "[" in self._address
+            made.curve_publickey, made.curve_secretkey, made.ipv6 = own.public, own.secret, "[" in self.address
         return made
 
     def tell(self, message: Message) -> None:
@@ -148,33 +156,20 @@ class Link:
         with self._asking, suppress(zmq.ZMQError):
             self._control.send(encode(message), _NOW)
 
-    def send(self, data: bytes, seconds: float) -> bool:
-        """Send events; False if no room comes in some seconds, after which it does not wait until there is some."""
-        if self.is_down or not self._sending.acquire(timeout=seconds):
-            return False
+    def send(self, data: bytes) -> bool:
+        """Send events, or what must follow them, with the lock `sending`; False if there is no room now."""
         try:
-            socket = self._events or self._connect()
-            try:
-                _send(socket, data, _NOW)
-            except zmq.Again:
-                deadline = time.monotonic() + (0 if self._is_full else seconds)
-                while not (self.is_down or time.monotonic() >= deadline or socket.poll(_SLICE, _OUT)):
-                    pass
-                self._is_full = self._is_full or seconds > 0
-                socket.send(data, _NOW)
-            self._is_full = False
-            return True
+            return not self.is_down and _send(self._events or self._connect(), data, _NOW) is None
         except zmq.ZMQError:
             return False
-        finally:
-            self._sending.release()
 
     def _connect(self) -> zmq.Socket[bytes]:
         if self._control.closed:
             raise zmq.ZMQError(zmq.ENOTSOCK)
-        self._events = self._socket("e", _QUEUED)
-        self._events.connect(self._address)
-        return self._events
+        socket = self._socket("e", _QUEUED_GRANTED if self.is_paced else _QUEUED)
+        socket.connect(self.address)
+        self._events = socket
+        return socket
 
     @property
     def has_events(self) -> bool:
@@ -196,7 +191,7 @@ class Link:
     def close(self, linger: float = 0) -> None:
         """Messages that wait have `linger` seconds to leave."""
         self.is_down = True
-        with self._sending, self._asking:
+        with self.sending, self._asking:
             if not self._control.closed:
                 self._control.disable_monitor()
             for socket in filter(None, (self._monitor, self._control, self._events)):

@@ -106,7 +106,7 @@ class LiveSource:
 
         Returns None, with nothing sent, if the event may have another version of the type.
         """
-        flow = self._flow(info)
+        flow = self._flow(info) if seconds is None else self._sure_flow(info)
         if flow.has_versions:
             return None
         if producer is not None:
@@ -139,7 +139,7 @@ class LiveSource:
 
         Raises PBIO_UNKNOWN_CHANNEL, PBIO_BAD_VALUE, PBIO_LIVE, with nothing sent; PBIO_NOT_DELIVERED.
         """
-        flow, sending = self._flow(info), _Sending(seconds is not None)
+        flow, sending = self._flow(info) if seconds is None else self._sure_flow(info), _Sending(seconds is not None)
         with flow.route.lock:
             for message in [message for one in events for message in prepared_to_messages(one, times.now())]:
                 self._send(flow.route, message, sending)
@@ -167,7 +167,7 @@ class LiveSource:
             error = NotDeliveredError(
                 "PBIO_NOT_DELIVERED",
                 f"the events are sent, but subscribers in the processes {', '.join(sorted(late)[:10])} have lost them, "
-                f"or have not handled them within {seconds:g} s",
+                f"cannot be reached, or have not handled them within {seconds:g} s",
                 file=self._folder.root,
                 hint="other subscribers have them, and would get them twice if they were submitted again",
             )
@@ -230,10 +230,12 @@ class LiveSource:
         self._node, self._outlet, self._epoch = node, node.part("source", Outlet), -1
 
     def _flow(self, info: ChannelInfo) -> _Flow:
-        if self._epoch == self._node.epoch and (flow := self._flows.get(info.id)) is not None:
+        outlet = self._outlet
+        if self._epoch == self._node.epoch and outlet.bell[0] == outlet.rung and (flow := self._flows.get(info.id)):
             return flow
         if self._node.is_closed:  # as in a forked process
             self._join()
+        self._outlet.catch_up()
         with self._history.lock:
             if self._epoch != (epoch := self._node.epoch):
                 self._forget_dropped(look(self._history, self._folder, self._space))
@@ -241,6 +243,12 @@ class LiveSource:
             now = self._history.state.named(info, self._folder.root)
             flow = self._flows[info.id] = self._make_flow(now, self._history.state)
         return flow
+
+    def _sure_flow(self, info: ChannelInfo) -> _Flow:
+        """For `sync`, which must know even of a subscriber that could not tell this source."""
+        self._flow(info)
+        self._node.ping(self._outlet.survey())
+        return self._flow(info)
 
     def _forget_dropped(self, state: State) -> None:
         if self._control != state.control:

@@ -12,6 +12,7 @@ import typer
 from pbio_spark.cli.console import duration, printable, takes
 from pbio_spark.cli.space.concentrate import until_signal
 from pbio_spark.cli.space.derive import Root
+from pbio_spark.errors import PbioError
 
 if TYPE_CHECKING:
     from pbio_spark.channels import Channel, LiveTcp, Submission
@@ -51,6 +52,8 @@ def record(
 ) -> None:
     """Store the events of a live channel in a durable one, which Spark can read, until SIGINT or SIGTERM.
 
+    It then stores the events that are on their way, and fails if any were lost.
+
     \b
     Example:
       pbio space record space ticks stored-ticks --for 0.1
@@ -72,6 +75,9 @@ def record(
                 shown = recording.events
                 show()
     show()
+    if gaps := recording.subscription.gaps:
+        reason = f"the recording has gaps; the last, of process {gaps[-1].source[:40]!r}: {gaps[-1].reason}"
+        raise PbioError("PBIO_EVENTS_GONE", reason, file=space.root, hint="all other events are stored")
 
 
 def key(path: Annotated[str, typer.Argument(metavar="NAME", help="The path of the keys, without a suffix.")]) -> None:

@@ -15,7 +15,7 @@ import pytest
 
 import ecode
 from pbio_spark import ChannelSpace, Columns, Modulator, NotDeliveredError, PbioError, Source, Submission
-from pbio_spark.channels.live.inlet import Inlet
+from pbio_spark.channels.live.inlet import Inlet, _Source
 from pbio_spark.channels.live.messages import Events, Starts
 from pbio_spark.channels.live.node import LiveNode
 from pbio_spark.channels.live.subscription import LiveSubscription
@@ -291,7 +291,7 @@ def test_sync_returns_for_an_event_that_the_filter_of_a_reader_leaves_out(live):
 
 def test_an_event_of_another_thread_during_subscribe_is_no_gap(live, monkeypatch):
     add = Inlet.add
-    monkeypatch.setattr(Inlet, "add", lambda *arguments: (live.submit(sample(0)), add(*arguments)))
+    monkeypatch.setattr(Inlet, "add", lambda *given, **named: (live.submit(sample(0)), add(*given, **named)))
     with live.subscribe() as mine:
         live.submit(sample(1))
         assert (numbers(mine.events()), mine.lost) == ([1], 0)
@@ -326,20 +326,55 @@ def test_a_handler_may_send_through_the_sender_that_calls_it_but_not_wait_for_it
     assert sender.stored == 4
 
 
-def test_events_still_on_their_way_to_an_earlier_subscription_are_no_start(live, monkeypatch):
+def test_events_still_on_their_way_to_an_earlier_subscription_are_no_start(live):
     def meanwhile(node, links):
-        inlet, other = node.parts["sink"], "1-000000000000"
-        inlet.receive(other, Events(live.id, 3))
+        monkeypatch.undo()
+        inlet.receive_events(other, Events(live.id, 3))
         pool.submit(live.submit, sample(0)).result()
         inlet.receive(other, Starts(2, {live.id: 9}))
-        inlet.receive(other, Events(live.id, 9))
+        inlet.receive_events(other, Events(live.id, 9))
+        return set()
 
-    seen = []
-    with live.subscribe(), ThreadPoolExecutor() as pool:
+    seen, other = [], "1-000000000000"
+    with live.subscribe() as first, ThreadPoolExecutor() as pool, pytest.MonkeyPatch.context() as monkeypatch:
         live.submit(sample(-1))
+        inlet = first._feed._inlet
+        inlet._sources[other] = _Source()
         monkeypatch.setattr(LiveNode, "ping", meanwhile)
         with live.subscribe(seen.append) as mine:
-            assert (numbers(seen), mine.run(), mine.lost) == ([0], 1, 0)
+            live.submit(sample(1))
+            assert (numbers(seen), mine.run(), mine.lost) == ([1], 1, 0)
+
+
+def test_single_events_and_batches_share_one_cursor(live):
+    with live.subscribe() as mine:
+        for count in (3, 500):
+            live.submit([sample(n) for n in range(count)])
+            seen = numbers([next(mine.events())])
+            seen += numbers(event for batch in mine.deliveries() for event in batch.events())
+            assert seen == list(range(count))
+
+
+def test_closing_reports_what_was_not_delivered(live):
+    gaps = []
+    with live.subscribe(on_gap=gaps.append) as mine:
+        live.submit([sample(n) for n in range(500)])
+        live.submit(sample(500))
+        next(mine.events())
+    assert ([(gap.size, gap.reason) for gap in gaps], mine.lost) == ([(500, "the subscription was closed")], 500)
+
+
+def test_ctrl_c_while_a_message_is_decoded_costs_no_event(live):
+    def interrupted(*_):
+        del mine._feed._rows_to_events
+        raise KeyboardInterrupt
+
+    with live.subscribe() as mine:
+        live.submit([sample(0), sample(1)])
+        mine._feed._rows_to_events = interrupted
+        with pytest.raises(KeyboardInterrupt):
+            next(mine.events())
+        assert numbers(mine.events()) == [0, 1]
 
 
 def test_values_have_the_same_types_alone_and_in_a_batch(space):

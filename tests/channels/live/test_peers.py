@@ -165,21 +165,22 @@ def test_a_full_queue_does_not_keep_its_process_from_ending(live, peer):
     sink = peer()
     live.submit(sample(0))
     sink("mine = live.subscribe(capacity=1); mine.max_wait = 1e6")
-    for n in range(3):
-        live.submit(sample(n))
-    sink("while not mine._feed._is_full: pass")
+    live.submit(sample(1))
+    sink("while not mine._feed.debts: pass")
     assert sink.end() == 0
 
 
 def test_a_process_that_has_dropped_its_space_still_waits_for_its_events_to_arrive(live, peer):
-    source = peer()
-    with live.subscribe(capacity=1, max_wait=60) as mine:
-        source("[live.submit(sample(n, 20_000)).events for n in range(200)]")
-        source("own = space.live._node; own.users.clear(); own.stopping.wait()")
-        source("import atexit; atexit.register(print, 1, flush=True)")
-        source.process.stdin.close()
-        source.result()
-        assert take(mine, 200) == list(range(200))
+    source, sink = peer(), peer()
+    sink("mine = live.subscribe()")
+    source("live.submit(sample(0))")
+    os.kill(sink.process.pid, signal.SIGSTOP)
+    source("[live.submit(sample(n, 20_000)).events for n in range(1, 200)]")
+    source("own = space.live._node; own.users.clear()\nwhile not own._flush_at: pass")
+    source("pbio.ChannelSpace.open(space.root).channel('live').submit(sample(200))")
+    source.process.stdin.close()
+    os.kill(sink.process.pid, signal.SIGCONT)
+    assert sink("take(mine, 201)") == list(range(201))
 
 
 def test_ctrl_c_within_a_message_costs_no_other(runtime):
@@ -332,7 +333,7 @@ def test_events_cross_a_network_and_its_failure_is_a_gap(hosts, peer, runtime, t
     sink("while len(got) + mine.lost < 10: mine.run(0.01)")
     cable("down")
     sink("while not mine.gaps: mine.run(0.01)")
-    source("while space.live._outlet.is_wanted(live.id): threading.Event().wait(0.01)")
+    source("while space.live._outlet.route(live.id).taps: threading.Event().wait(0.01)")
     source("[live.submit(sample(n)) for n in range(10, 15)]")
     cable("up")
     sink("while not mine.lost: mine.run(0.01)")

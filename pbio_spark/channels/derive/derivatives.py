@@ -26,6 +26,7 @@ class Derivatives:
         states: by channel and producer, the states after deriving in order.
         basis: the states before, on which the result depends.
         due: by channel and producer, when `period` is to run next, in microseconds since 1970 UTC.
+        waiting: by live channel, the events that `dequeue` has yet to see.
     """
 
     events: list[Prepared] = field(default_factory=list)
@@ -35,6 +36,7 @@ class Derivatives:
     states: list[tuple[int, str, Held]] = field(default_factory=list)
     basis: list[tuple[int, str, Held]] = field(default_factory=list)
     due: dict[tuple[int, str], int] = field(default_factory=dict)
+    waiting: dict[int, list[Prepared]] = field(default_factory=dict)
 
     def is_current(self, state: State, now: int) -> bool:
         """Whether the parameters and states that were used still apply, at a time in microseconds since 1970 UTC."""

@@ -38,6 +38,7 @@ class Modulator:
         state: the fields of `state` before the first event, as for parameters; lists keep their length.
         dequeue: sees each event, as `input`, when it is committed to the log, after `filter` and `transform` have seen
             all events of the commit: the last chance to drop it (return 0) or to alter it (`output`, initially a copy).
+            On a live channel, events wait for it at the source until the subscribers have room.
         period: makes events of its own for each producer, after `every`, also while that is quiet: fills `output`,
             and returns 0 for no event, 1 for one, 2 for one and to be called again (`emitted` counts).
         every: the least time between runs of `period`; a number means seconds.

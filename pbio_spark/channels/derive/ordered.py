@@ -7,7 +7,8 @@ the producer's state from the log:
 2. `period` runs, if it is due;
 3. `dequeue` sees the events from both, in order, as they are committed to the log.
 
-The resulting state is committed with the events. Channels derived from these follow.
+The resulting state is committed with the events. Channels derived from these follow. On a live channel, the
+third step is `dequeue_in_order`, when the subscribers have room.
 """
 
 from __future__ import annotations
@@ -125,10 +126,10 @@ def derive_in_order(
             idle = [producer for channel, producer in quiet if channel == child.id]
             if not (child.is_ordered and (events or idle)):
                 continue
-            try:
-                found = _Ordered(deriver, state, now, parent, child).run(events, idle, made)
-            except Exception as error:  # a subscriber's code never fails the publisher
-                made.refused[child.id] = str(error) or repr(error)
+            waits = child.is_live and child.derivation is not None and child.derivation.dequeue is not None
+            found = _run(deriver, state, now, child, ENQUEUE if waits else None, events, idle, made)
+            if waits:
+                made.waiting[child.id] = found
                 continue
             further = deriver.derive(found, state)
             made.events += found
@@ -137,15 +138,43 @@ def derive_in_order(
     return made
 
 
+def dequeue_in_order(
+    deriver: Deriver, child: ChannelInfo, events: Iterable[Prepared], state: State, now: int
+) -> Derivatives:
+    """What `dequeue` leaves of the `waiting` events of a live channel."""
+    made = Derivatives()
+    made.events += _run(deriver, state, now, child, DEQUEUE, [Arrived(one) for one in events], (), made)
+    return made
+
+
+def _run(
+    deriver: Deriver,
+    state: State,
+    now: int,
+    child: ChannelInfo,
+    only: str | None,
+    events: Sequence[Arrived],
+    idle: Iterable[str],
+    made: Derivatives,
+) -> list[Prepared]:
+    try:
+        return _Ordered(deriver, state, now, child, only).run(events, idle, made)
+    except Exception as error:  # a subscriber's code never fails the publisher
+        made.refused[child.id] = str(error) or repr(error)
+        return []
+
+
 class _Ordered:
     """One channel in one commit. Computes once what all producers share."""
 
-    def __init__(self, deriver: Deriver, state: State, now: int, parent: ChannelInfo, child: ChannelInfo) -> None:
+    def __init__(self, deriver: Deriver, state: State, now: int, child: ChannelInfo, only: str | None) -> None:
+        """`only` is ENQUEUE for all steps but the last, DEQUEUE for that, and None for all."""
         assert child.derivation is not None
-        self.deriver, self.state, self.now = deriver, state, now
+        self.deriver, self.state, self.now, self.only = deriver, state, now, only
+        parent = state.channels[child.derivation.parent]
         self.child, self.how = child, child.derivation
         self.own, self.holder = deriver.format_of(child), deriver.source.holder
-        self.enqueue, self.dequeue = deriver.enqueue(parent, child), deriver.dequeue(child)
+        self.enqueue, self.dequeue = deriver.enqueue(parent, child), None if only == ENQUEUE else deriver.dequeue(child)
 
     @cached_property
     def period(self) -> ecode.Program:
@@ -184,7 +213,8 @@ class _Ordered:
                 states.append((self.child.id, producer, after))
         self._check_sizes(states)
         whole.states += states
-        whole.report(self.child, [one.events for one in arrived], made, tally)
+        if self.only != ENQUEUE or tally.trapped or not made:  # `dequeue` may yet trap on them
+            whole.report(self.child, [one.events for one in arrived], made, tally)
         return made
 
     def _held(self, producer: str) -> Held:
@@ -229,9 +259,9 @@ class _Ordered:
     ) -> tuple[list[Prepared], Held]:
         """The results for one producer, and its state afterwards."""
         how, kept = self.how, Kept(self.how, held.text)
-        queue = self._through(self.enqueue, ENQUEUE, events, kept, tally)
+        queue = list(events) if self.only == DEQUEUE else self._through(self.enqueue, ENQUEUE, events, kept, tally)
         ran = held.ran
-        if how.period is not None:
+        if how.period is not None and self.only != DEQUEUE:
             is_due, ran = due(held.ran, how.every, self.now)
             if is_due:
                 queue += self._period(kept, producer, tally)

@@ -4,6 +4,7 @@
     subscription  `LiveSubscription`: a subscription whose feed is a socket
     feed          `SocketFeed`: the queue of one subscriber, its gaps, and the calls of its handlers
     source        `LiveSource`: submissions -> messages, through the code of derived channels
+    backlog       events that wait at their source for `dequeue`
     inlet         a process as a sink: what it asks of sources and grants them, and where they stand
     outlet        a process as a source: who wants which channel, and the numbering of events
     node          a process among its peers: reading, answers, the life and death of links

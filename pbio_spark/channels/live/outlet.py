@@ -155,6 +155,11 @@ class Outlet:
             tap.is_full = time.monotonic() >= deadline
         return False
 
+    def room(self, channel: int) -> float:
+        """The bytes of a channel that all other processes have granted; without those that are not waited for."""
+        taps = (tap for tap in self.route(channel).taps if not (tap.link.is_down or tap.is_full))
+        return min((tap.limit - tap.spent for tap in taps), default=math.inf)
+
     def refuse(self, refusal: Refusal) -> None:
         for tap in self.route(refusal.channel).taps:
             tap.link.tell(refusal)

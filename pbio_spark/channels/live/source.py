@@ -5,7 +5,11 @@ Only code that somebody subscribes to runs. Its state is in the memory of this s
 
 from __future__ import annotations
 
+import logging
+import math
+import threading
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, TypeAlias
 
@@ -16,11 +20,20 @@ from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
 from pbio_spark.channels.derive.check import check_derivation
 from pbio_spark.channels.derive.control import making
-from pbio_spark.channels.derive.ordered import Arrived, derive_in_order
+from pbio_spark.channels.derive.derivatives import Derivatives
+from pbio_spark.channels.derive.ordered import Arrived, dequeue_in_order, derive_in_order
 from pbio_spark.channels.derive.step import NativeStep
 from pbio_spark.channels.derive.timer import Period, PeriodTimer
+from pbio_spark.channels.live.backlog import MOST_BYTES, Backlog
 from pbio_spark.channels.live.inlet import Inlet, Recipient
-from pbio_spark.channels.live.messages import LARGEST_EVENT, Events, Refusal, check_size, prepared_to_messages
+from pbio_spark.channels.live.messages import (
+    LARGEST_EVENT,
+    MESSAGE_BYTES,
+    Events,
+    Refusal,
+    check_size,
+    prepared_to_messages,
+)
 from pbio_spark.channels.live.node import Awaited, LiveNode, node_of
 from pbio_spark.channels.live.outlet import Outlet, Route
 from pbio_spark.channels.live.tcp import LiveTcp
@@ -33,7 +46,11 @@ from pbio_spark.columns import RowWriter, with_row
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 
+log = logging.getLogger("pbio_spark.channels")
+
 _ONE = Published(None, 1, 0)
+_LOOK = 0.05
+"""Seconds between two looks at whether a subscriber of this process has made room for a backlog."""
 
 _Keeps: TypeAlias = "Callable[[bytes | bytearray], bool | None]"
 
@@ -96,6 +113,11 @@ class LiveSource:
         self._code: dict[int, tuple[object, object]] = {}
         """By ordered channel, its code and what that keeps."""
         self._refusals: set[tuple[int, str]] = set()
+        self._adopted: dict[int, _Flow] = {}
+        """By channel, the flow whose code has the states and the backlogs below it."""
+        self._backlogs: dict[int, tuple[ChannelInfo, Backlog]] = {}
+        """By derived channel, with the channel that it is derived from in the end; none stays empty."""
+        self._is_pumping, self._pumping = False, threading.Lock()
 
     def catch_up(self, info: ChannelInfo) -> None:
         """Read the log, if another program has announced a change to channels. Raises PBIO_UNKNOWN_CHANNEL."""
@@ -118,6 +140,8 @@ class LiveSource:
         check_size(len(item))
         sending, route = _Sending(seconds is not None), flow.route
         with route.lock:
+            if self._adopted.get(flow.channel) is not flow:
+                self._adopt(flow, sending)
             now, passed = times.now(), [] if flow.state is None else _passed(flow, item)
             self._send(route, Events(flow.channel, 0, 1, flow.format_id, item, now, producer), sending)  # type: ignore[arg-type]
             if passed is None:
@@ -141,6 +165,7 @@ class LiveSource:
         """
         flow, sending = self._flow(info) if seconds is None else self._sure_flow(info), _Sending(seconds is not None)
         with flow.route.lock:
+            self._adopt(flow, sending)
             for message in [message for one in events for message in prepared_to_messages(one, times.now())]:
                 self._send(flow.route, message, sending)
             if flow.state is not None:
@@ -177,11 +202,23 @@ class LiveSource:
     # Derived channels
 
     def _derive(self, flow: _Flow, events: Sequence[Prepared], sending: _Sending, quiet: Sequence[Period] = ()) -> None:
-        state, deriver, now = flow.state, self._deriver, times.now()
+        self._send_made(flow, self._made_of(flow, events, quiet), sending)
+        if self._backlogs:
+            self._dequeue(flow, sending, 0 if sending.is_sync else MOST_BYTES)
+
+    def _made_of(self, flow: _Flow, events: Sequence[Prepared], quiet: Sequence[Period] = ()) -> Derivatives:
+        state, deriver = flow.state, self._deriver
         assert state is not None
         made = deriver.derive(events, state)
-        ordered = derive_in_order(deriver, [Arrived(one) for one in (*events, *made.events)], state, now, quiet)
+        arrived = [Arrived(one) for one in (*events, *made.events)]
+        ordered = derive_in_order(deriver, arrived, state, times.now(), quiet)
         made.add(ordered)
+        made.due, made.waiting = ordered.due, ordered.waiting
+        return made
+
+    def _send_made(self, flow: _Flow, made: Derivatives, sending: _Sending) -> None:
+        state, deriver, now = flow.state, self._deriver, times.now()
+        assert state is not None
         messages: list[Events] = []
         for one in made.events:
             try:
@@ -190,7 +227,9 @@ class LiveSource:
                 made.refused |= dict.fromkeys(one.groups.rows["channel"].tolist(), str(error))
         versions = {number: info.version for number, info in state.channels.items()}
         self._derived.add(made.to_data(state, deriver.source.name), versions, now)
-        self._timer.set(ordered.due)
+        self._timer.set(made.due)
+        for channel, waiting in made.waiting.items():
+            self._backlogs.setdefault(channel, (state.channels[flow.channel], Backlog()))[1].add(waiting)
         self._tell_refusals(state)
         if made.traps:
             flow.filters = None  # from now on the traps in a row are counted
@@ -198,6 +237,80 @@ class LiveSource:
             route = self._outlet.route(message.channel)
             with route.lock:
                 self._send(route, message, sending)
+
+    def _adopt(self, flow: _Flow, sending: _Sending) -> None:
+        """Go on with a flow. Events that wait for code that it lacks first leave through that code."""
+        if (former := self._adopted.get(flow.channel)) is flow:
+            return
+        channels = {} if flow.state is None else flow.state.channels
+        before = {} if former is None or former.state is None else former.state.channels
+        if former is not None and any(
+            number not in channels or making(channels[number].derivation) != making(before[number].derivation)
+            for number in before.keys() & list(self._backlogs)
+        ):
+            self._dequeue(former, sending, 0)
+        for child in channels.values():
+            if child.id != flow.channel:
+                self._keep_state(child, channels)
+        self._adopted[flow.channel] = flow
+
+    def _dequeue(self, flow: _Flow, sending: _Sending, most: float) -> None:
+        """Send as much of the backlogs below a channel as has room, and leave at most some bytes in each."""
+        if (state := flow.state) is None:
+            return
+        for child in state.channels.values():  # parents first: their events may join the backlogs of others
+            if child.id == flow.channel or child.id not in self._backlogs:
+                continue
+            backlog = self._backlogs[child.id][1]
+            while events := backlog.take(max(self._room(child.id, state), min(backlog.size - most, MESSAGE_BYTES))):
+                made = dequeue_in_order(self._deriver, child, events, state, times.now())
+                self._send_made(flow, made, sending)
+                self._send_made(flow, self._made_of(flow, made.events), sending)
+            if not backlog.size:
+                del self._backlogs[child.id]
+        with self._pumping:
+            if self._backlogs and not self._is_pumping:
+                lifetime.close_at_exit(self._flush, lifetime.Stage.BACKLOG)
+                threading.Thread(target=self._pump, name="pbio backlog", daemon=True).start()
+                self._is_pumping = True
+
+    def _room(self, channel: int, state: State) -> float:
+        """The bytes that the subscribers of a channel take now, and those of the channels derived from it."""
+        inlet, channels = self._node.parts.get("sink"), (channel, *(child for child, _ in state.descendants([channel])))
+        local = [sink.room for one in channels for sink in inlet.sinks.get(one, ())] if type(inlet) is Inlet else []
+        return min(*map(self._outlet.room, channels), *local, math.inf)
+
+    def _pump(self) -> None:
+        """Follow the grants while there are backlogs."""
+
+        def has_room() -> bool:
+            flows = ((channel, self._adopted[root.id]) for channel, (root, _) in list(self._backlogs.items()))
+            return any(flow.state is not None and self._room(channel, flow.state) > 0 for channel, flow in flows)
+
+        while True:
+            try:
+                self._node.wait(has_room, _LOOK)
+                self._flush(math.inf)
+            except Exception as error:
+                log.warning("%s: events that wait for dequeue cannot be sent: %s", self._folder.root, error)
+                if self._node.stopping.wait(1):
+                    self._backlogs.clear()
+            with self._pumping:
+                if not self._backlogs:
+                    self._is_pumping = False
+                    lifetime.forget(self._flush)
+                    return
+
+    def _flush(self, most: float = 0) -> None:
+        """`_dequeue` for all channels."""
+        for root in {root.id: root for root, _ in list(self._backlogs.values())}.values():
+            flow, sending = self._adopted[root.id], _Sending(False)
+            with suppress(PbioError):  # it has been dropped
+                flow = self._flow(root)
+            with flow.route.lock:
+                self._adopt(flow, sending)
+                self._dequeue(flow, sending, most)
+            self._finish(sending, None)
 
     def _tell_refusals(self, state: State) -> None:
         """Tell the subscribers of channels that this source does not derive, and of their descendants."""
@@ -220,7 +333,8 @@ class LiveSource:
         for root, period in zip(roots, due, strict=True):
             if root is not None and (flow := self._flow(root)).state is not None and period[0] in flow.state.channels:
                 with flow.route.lock:
-                    self._derive(flow, (), sending := _Sending(False), [period])
+                    self._adopt(flow, sending := _Sending(False))
+                    self._derive(flow, (), sending, [period])
                 self._finish(sending, None)
 
     # What the log and the subscribers say
@@ -256,6 +370,10 @@ class LiveSource:
             for channel in {*self._derived.reports, *self._code} - state.channels.keys():
                 self._derived.forget(channel)
                 self._code.pop(channel, None)
+            for channel in (
+                self._adopted.keys() - state.channels.keys() - {root.id for root, _ in list(self._backlogs.values())}
+            ):
+                del self._adopted[channel]
 
     def _make_flow(self, info: ChannelInfo, known: State) -> _Flow:
         form = self._deriver.format_of(info)
@@ -267,8 +385,6 @@ class LiveSource:
             flow.state.derived = self._derived
             for one in (info, *wanted):
                 flow.state.add(replace(one, is_watched=True))
-            for child in wanted:
-                self._keep_state(child, known)
             flow.filters = self._filters(info, form, wanted)
         return flow
 
@@ -281,12 +397,12 @@ class LiveSource:
                 found += [child, *below]
         return found
 
-    def _keep_state(self, child: ChannelInfo, known: State) -> None:
+    def _keep_state(self, child: ChannelInfo, channels: dict[int, ChannelInfo]) -> None:
         """Forget the state of replaced code, unless the new code declares the same."""
         how, (code, kept) = child.derivation, self._code.get(child.id, (None, None))
         if how is not None and (how.is_ordered or code is not None) and making(how) != code:
             try:
-                parent = self._deriver.format_of(known.channels[how.parent].as_of(child.input))
+                parent = self._deriver.format_of(channels[how.parent].as_of(child.input))
                 now: object = check_derivation(parent, self._deriver.format_of(child), how).kept
             except PbioError:
                 now = None  # deriving reports it

@@ -41,10 +41,12 @@ class Share:
 
     Attributes:
         name: of the block, unique in the space at that time.
+        write_delay: the `lazy` of what modulators write to it; None if they only read it.
     """
 
     name: str
     parameters: ParameterBlock
+    write_delay: Number | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -214,6 +216,7 @@ class Data:
         states: by derived channel and producer (`""` for events without one) the state after this commit, if it
             changed.
         states_file: the file that has the states, if they are long; `states` is then empty when the commit is read.
+        writes: the shared blocks that modulators have assigned to.
     """
 
     control: Number
@@ -228,6 +231,7 @@ class Data:
     suspended: tuple[tuple[Number, str], ...] = ()
     states: tuple[tuple[int, str, Held], ...] = ()
     states_file: DataFile | None = None
+    writes: tuple[Change, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

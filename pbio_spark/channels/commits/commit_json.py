@@ -92,6 +92,8 @@ def commit_to_json(entry: Commit, version: int) -> bytes:
 
 def _least_version(change: AnyChange) -> int:
     """The first format version that has a change: a space stays open to earlier releases until it uses a later one."""
+    if (isinstance(change, Share) and change.write_delay is not None) or (isinstance(change, Data) and change.writes):
+        return 6
     if isinstance(change, Evolve):
         return 5
     return 4 if isinstance(change, Create) and change.keep == "never" else 3
@@ -131,6 +133,7 @@ def _data_to_json(data: Data) -> Object:
         "suspended": data.suspended,
         "made": [_made_to_json(one) for one in data.made],
         "states": None if data.states_file else states_to_json(data.states),
+        "writes": [_change_to_json(write) for write in data.writes],
     }
     return {"control": data.control, "files": data.files} | {name: said for name, said in optional.items() if said}
 
@@ -194,6 +197,8 @@ def _change(kind: str, body: Object, version: int) -> AnyChange:
                 body["transaction"] = _transaction(body["transaction"])
             if "states" in body:
                 body["states"] = json_to_states(body["states"], version)
+            writes = typed(body.get("writes", []), list[Object], "writes")
+            body["writes"] = [_change("change", write, version) for write in writes]
             data = typed(body | {"groups": _NO_GROUPS}, Data, kind)
             if data.directory is not None:
                 return data

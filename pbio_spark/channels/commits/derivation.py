@@ -114,6 +114,7 @@ class Derivation:
         when: see `When`.
         is_temporary: whether the channel goes with its last subscriber.
         max_traps: the number of traps in a row after which a source suspends it.
+        writes: whether its programs assign to the shared block.
     """
 
     parent: Number
@@ -131,6 +132,7 @@ class Derivation:
     when: When = "always"
     is_temporary: bool = False
     max_traps: Number = MOST_TRAPS
+    writes: bool = False
 
 
 def derivation_to_json(derivation: Derivation) -> Object:
@@ -141,7 +143,8 @@ def derivation_to_json(derivation: Derivation) -> Object:
     made |= block_to_json("parameters", derivation.parameters)
     if derivation.state:
         made |= block_to_json("state", derivation.state)
-    plain, optional = Derivation(0), ("shared", "every", "services", "is_ordered", "when", "is_temporary", "max_traps")
+    plain = Derivation(0)
+    optional = "shared", "every", "services", "is_ordered", "when", "is_temporary", "max_traps", "writes"
     return made | {name: value for name in optional if (value := getattr(derivation, name)) != getattr(plain, name)}
 
 

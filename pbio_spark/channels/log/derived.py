@@ -28,12 +28,14 @@ class SharedBlock:
     Attributes:
         id: the version of the commit that began it.
         version: of its last change.
+        write_delay: as in `Share`.
     """
 
     id: int
     name: str
     parameters: ParameterBlock
     version: int
+    write_delay: int | None = None
 
 
 @dataclass(frozen=True, slots=True)

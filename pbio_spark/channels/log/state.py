@@ -291,8 +291,8 @@ class State:
                 since = 0 if derivation is None else version
                 info = ChannelInfo(version, name, format_id, entry.time, derivation=derivation, since=since, keep=keep)
                 self.add(replace(info, first=version + 1, version=since, earlier=self._inherited(derivation)))
-            case Share(name, parameters):
-                self.derived.blocks[version] = SharedBlock(version, name, parameters, version)
+            case Share(name, parameters, write_delay):
+                self.derived.blocks[version] = SharedBlock(version, name, parameters, version, write_delay)
             case Change() as change:
                 self._change(change, version, entry.time)
             case Replace() as change:
@@ -314,6 +314,9 @@ class State:
                 self._remove(channel)
             case Data() as data:
                 self._add(version, data, entry.time)
+                for write in data.writes:
+                    self._change(write, version, entry.time, is_write=True)
+                    self.control = version
         if isinstance(entry.change, Create | Share | Change | Replace | Evolve | Watch | Drop):
             self.control = version
         self.turn = entry.change if isinstance(entry.change, Turn) else None
@@ -338,13 +341,16 @@ class State:
         """The channels that share a block of parameters."""
         return [info for info in self.channels.values() if info.derivation and info.derivation.shared == block]
 
-    def _change(self, change: Change, version: int, time: int) -> None:
+    def _change(self, change: Change, version: int, time: int, *, is_write: bool = False) -> None:
         block = self.derived.blocks.get(change.channel)
         if block is not None:
             self.derived.blocks[block.id] = replace(block, parameters=change.parameters, version=version)
         for info in [self.channels[change.channel]] if block is None else self.sharing(block.id):
             assert info.derivation is not None
             derivation = replace(info.derivation, parameters=change.parameters)
+            if is_write and derivation.writes:  # it works on the master copy, whatever its version
+                self.channels[info.id] = replace(info, derivation=derivation)
+                continue
             since, until = (info.since, time + change.lazy) if change.lazy else (version, 0)
             self.channels[info.id] = replace(
                 info, derivation=derivation, since=since, version=version, until=until, refused=None
@@ -410,6 +416,10 @@ class State:
         for channel in {*(one.channel for one in data.made), *(channel for channel, _, _ in data.states)}:
             if self._known(channel).derivation is None:
                 bad(f"the channel {channel} is not derived")
+        for write in data.writes:
+            block = self.derived.blocks.get(write.channel)
+            if block is None or block.write_delay is None or not block.parameters.has_types_of(write.parameters):
+                bad(f"there is no writable parameter block {write.channel} of these types")
         if data.transaction is not None:
             application, number = data.transaction.application, data.transaction.number
             if number <= self.transactions.get(application, (-1, 0))[0]:

@@ -48,7 +48,7 @@ class _Checkpoint(Struct, omit_defaults=True):
 def state_to_json(state: State) -> bytes:
     """A checkpoint of the state; all programs make the same one of the same version."""
     derived = state.derived
-    blocks = ((b.id, b.name, b.version, block_to_json("parameters", b.parameters)) for b in derived.blocks.values())
+    blocks = ((b.id, b.name, b.version, _block_to_json(b)) for b in derived.blocks.values())
     states = ((channel, *held) for channel, known in derived.states.items() for held in known.items())
     reports = (
         [channel, source, *astuple(report)]
@@ -65,13 +65,24 @@ def state_to_json(state: State) -> bytes:
         [(channel, producer, last) for (channel, producer), last in state.sequences.items()],
         dict(state.transactions),
         state.compactions,
-        CHECKPOINT.version if any(info.earlier for info in state.channels.values()) else 2,
+        _least_version(state),
         state.digest,
         tuple(blocks),
         tuple(states_to_json(states)),
         tuple(reports),
     )
     return msgspec.json.encode(made)
+
+
+def _least_version(state: State) -> int:
+    if any(block.write_delay is not None for block in state.derived.blocks.values()):
+        return 4
+    return 3 if any(info.earlier for info in state.channels.values()) else 2
+
+
+def _block_to_json(block: SharedBlock) -> Object:
+    delay = {} if block.write_delay is None else {"write_delay": block.write_delay}
+    return block_to_json("parameters", block.parameters) | delay
 
 
 def is_checkpoint(data: bytes, state: State, commit_at: Callable[[int], Commit | None]) -> bool:
@@ -112,7 +123,9 @@ def json_to_state(data: bytes, space: str, version: int, commit_at: Callable[[in
             bad(f"the channel {info.id} contradicts those before it")
         state.add(info)
     for number, name, changed, values in made.blocks:
-        state.derived.blocks[number] = SharedBlock(number, a_name(name), json_to_block("parameters", values), changed)
+        (delay,) = typed([values.get("write_delay")], tuple[Number | None], "blocks")
+        parameters = json_to_block("parameters", values)
+        state.derived.blocks[number] = SharedBlock(number, a_name(name), parameters, changed, delay)
     for channel, producer, held in json_to_states(made.states, version):
         state.derived.hold(channel, producer, held)
     for row in made.reports:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Iterable, Mapping
 from datetime import timedelta
+from functools import partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Literal, Self, Unpack
 
@@ -92,7 +93,8 @@ class ChannelSpace:
         self.source = source or Source()
         self._deriver = Deriver(formats, self.source)
         self._control = Control(self.history, formats, self._deriver, self._info)
-        self.publisher = Publisher(folder, self.history, formats, self._deriver)
+        self._announce = partial(_announce, folder, space, tcp)
+        self.publisher = Publisher(folder, self.history, formats, self._deriver, on_write=self._announce)
         self._through = ConcentratorPublisher(self.publisher, self.preparer, space, concentrator, concentrator_timeout)
         self._live: LiveSource | None = None
         self._joining = fork_safe(threading.Lock())
@@ -361,10 +363,7 @@ class ChannelSpace:
 
     def _announced(self, version: int) -> int:
         """The version of a commit that changes channels, once the sources of live ones know of it."""
-        if self.folder.names(LIVE):
-            from pbio_spark.channels.live.inlet import announce
-
-            announce(self.folder, self.id, self.tcp)
+        self._announce()
         return version
 
     @property
@@ -431,15 +430,25 @@ class ChannelSpace:
         """The values of the parameters of a derived channel, or of a block that channels share."""
         return self._control.parameters(name)
 
-    def create_parameters(self, name: str, values: Mapping[str, Any], *, exist_ok: bool = False) -> None:
+    def create_parameters(
+        self,
+        name: str,
+        values: Mapping[str, Any],
+        *,
+        exist_ok: bool = False,
+        writable: bool = False,
+        lazy: Duration | None = None,
+    ) -> None:
         """Create a block of parameters that derivations share: all see a change from the same commit on.
 
         Args:
             exist_ok: leave an existing block of this name and these types unchanged.
+            writable: whether modulators may assign to it; its lists then keep their lengths.
+            lazy: as for `set_parameters`, for what modulators write.
 
         Raises PBIO_CHANNEL_EXISTS, PBIO_BAD_OPTION.
         """
-        self._control.create_parameters(name, values, exist_ok=exist_ok)
+        self._control.create_parameters(name, values, exist_ok=exist_ok, writable=writable, lazy=lazy)
 
     def drop_parameters(self, name: str) -> None:
         """Drop a block of parameters. Raises PBIO_BAD_OPTION if it does not exist, or channels use it."""
@@ -534,3 +543,10 @@ class ChannelSpace:
     def backlog(self, subscriber: Subscriber) -> tuple[int, int]:
         """The numbers of commits and events that a subscriber has not acknowledged; see `subscribers.backlog`."""
         return subscribers.backlog(self.history, subscriber)
+
+
+def _announce(folder: Folder, space: str, tcp: LiveTcp | None) -> None:
+    if folder.names(LIVE):
+        from pbio_spark.channels.live.inlet import announce
+
+        announce(folder, space, tcp)

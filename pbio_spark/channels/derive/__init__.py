@@ -4,6 +4,7 @@
     modulator   `Modulator`, the part of a subscriber's handler that runs at the sources
     control     creating, changing and replacing derivations, each in one commit
     check       whether programs suit their channels, and what they require
+    writes      programs that assign to a shared block
     step        one program compiled for one format: events -> events
     plain       an interpreted step: for services in Python, and to verify kernels
     services    calls of services: guarded, and not repeated

@@ -14,6 +14,7 @@ from ecode.types import INT64, Record
 from pbio_spark.channels.commits.derivation import Derivation, block_to_record
 from pbio_spark.channels.derive.source import SERVICES, declared
 from pbio_spark.channels.derive.step import PARAMETERS_TYPE, STATE_TYPE
+from pbio_spark.channels.derive.writes import as_run
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.reading.request import PARAMETERS, STATE
@@ -42,6 +43,7 @@ def check_derivation(parent: Format, own: Format, derivation: Derivation) -> Che
 
     Raises PBIO_BAD_PROGRAM with all mistakes of a program, or with its cost; PBIO_BAD_OPTION for a service.
     """
+    stored, derivation = derivation, as_run(derivation)
     functions = tuple(map(declared, derivation.services))
     shared = shared_params(derivation)
     limits = Limits(budget=derivation.max_cost)
@@ -67,9 +69,9 @@ def check_derivation(parent: Format, own: Format, derivation: Derivation) -> Che
     }
     is_ordered = bool(kept or derivation.state or derivation.dequeue or derivation.period)
     return Checked(
-        replace(derivation, is_ordered=is_ordered),
+        replace(stored, is_ordered=is_ordered),
         programs,
-        (*sorted(kept.items()), (STATE, derivation.state.shape)),
+        (*sorted(kept.items()), (STATE, stored.state.shape)),
     )
 
 
@@ -137,6 +139,12 @@ def _compiled(
         raise PbioError("PBIO_BAD_PROGRAM", reason, hint=_hint(error, derivation)) from error
 
 
+def is_write_refused(error: BaseException | None) -> bool:
+    """Whether the compiler has refused a program for assigning to `param`."""
+    messages = (diagnostic.message for diagnostic in getattr(error, "diagnostics", ()))
+    return f"'{PARAMETERS}' can only be read" in messages
+
+
 def _hint(error: ecode.EcodeError, derivation: Derivation) -> str | None:
     """How to provide a name that a program lacks."""
     said = {diagnostic.message for diagnostic in getattr(error, "diagnostics", ())}
@@ -145,6 +153,8 @@ def _hint(error: ecode.EcodeError, derivation: Derivation) -> str | None:
         (STATE, bool(derivation.state), "give state={...}, with the values that it begins with"),
     ]
     lacking += [(name, name in derivation.services, f'give services=["{name}"]') for name in SERVICES]
+    if is_write_refused(error):
+        return "code may assign to a shared block that is made with create_parameters(name, values, writable=True)"
     for name, is_given, hint in lacking:
         if not is_given and any(f"unknown name '{name}'" in message for message in said):
             return hint

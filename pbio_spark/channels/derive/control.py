@@ -14,9 +14,10 @@ from ecode.suggest import did_you_mean
 from pbio_spark.channels.commits.checked import Keep, check_name
 from pbio_spark.channels.commits.commit import Change, Create, Drop, Replace, Share
 from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, When, derivation_to_json
-from pbio_spark.channels.derive.check import Checked, check_derivation
+from pbio_spark.channels.derive.check import Checked, check_derivation, is_write_refused
 from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.derive.modulator import Modulator, changed_block, values_to_block
+from pbio_spark.channels.derive.writes import has_lengths
 from pbio_spark.channels.log.derived import SharedBlock
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
@@ -90,7 +91,13 @@ class Control:
         own = modulator.output_format(form)
         shared = None if not isinstance(modulator.parameters, str) else self._shared(modulator.parameters)
         derivation = modulator.to_derivation(parent.id, shared, is_temporary=is_temporary, known=when)
-        return own, self.deriver.check(form, own, derivation)
+        try:
+            return own, self.deriver.check(form, own, derivation)
+        except PbioError as error:
+            block = self.history.state.derived.blocks.get(derivation.shared)
+            if block is None or block.write_delay is None or not is_write_refused(error.__cause__):
+                raise
+        return own, self.deriver.check(form, own, replace(derivation, writes=True))
 
     def replace(self, name: AnyChannel, modulator: Modulator) -> int:
         """Replace the code of a channel from the next commit on; returns the version of that commit.
@@ -134,7 +141,8 @@ class Control:
         def change(state: State) -> Change:
             info = self._holder(name, state)
             if isinstance(info, SharedBlock):
-                return Change(info.id, changed_block(info.parameters, values), microseconds)
+                block = changed_block(info.parameters, values)
+                return Change(info.id, block if info.write_delay is None else _check_lengths(block), microseconds)
             derivation = self._derivation(info)
             if derivation.shared:
                 shared = state.derived.blocks[derivation.shared]
@@ -149,8 +157,20 @@ class Control:
         assert version is not None
         return version
 
-    def create_parameters(self, name: str, values: Mapping[str, Any], *, exist_ok: bool) -> None:
+    def create_parameters(
+        self,
+        name: str,
+        values: Mapping[str, Any],
+        *,
+        exist_ok: bool,
+        writable: bool = False,
+        lazy: Duration | None = None,
+    ) -> None:
         """Create a block of parameters that derivations share."""
+        if not isinstance(writable, bool) or (lazy is not None and not writable):
+            reason = "lazy= is for what code writes" if writable is False else f"writable cannot be {writable!r:.80}"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint="give writable=True, with or without lazy=")
+        delay = None if not writable else 0 if lazy is None else span_to_microseconds(lazy, "lazy=")
         check_name(name, "parameter block")
         block = values_to_block(values)
         if not block:
@@ -163,8 +183,8 @@ class Control:
         def create(state: State) -> Share | None:
             known = state.derived.named(name)
             if known is None and name not in state.names:
-                return Share(name, block)
-            if known is not None and exist_ok and known.parameters.shape == block.shape:
+                return Share(name, _check_lengths(block) if writable else block, delay)
+            if known is not None and exist_ok and (known.parameters.shape, known.write_delay) == (block.shape, delay):
                 return None
             what = "a channel" if known is None else "a parameter block"
             raise PbioError("PBIO_CHANNEL_EXISTS", f"{what} {name!r} already exists", hint="choose another name")
@@ -320,6 +340,14 @@ class Control:
                 hint="derive_channel makes one that has; parameter blocks also have parameters",
             )
         return info.derivation
+
+
+def _check_lengths(block: ParameterBlock) -> ParameterBlock:
+    """A writable block. Raises PBIO_BAD_OPTION."""
+    if not has_lengths(block.values, block.first_values):
+        reason = "each list of a writable block keeps one length"
+        raise PbioError("PBIO_BAD_OPTION", reason, hint="fill it up, and keep the number in use in another parameter")
+    return block
 
 
 def _own_name(parent: ChannelInfo, own: Format, how: Derivation, presence: str, *, is_shared: bool) -> str:

@@ -6,7 +6,7 @@ import logging
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from pbio_spark.channels.commits.commit import Data, Held, Made
+from pbio_spark.channels.commits.commit import Change, Data, Held, Made
 from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.step import Tally
@@ -27,6 +27,7 @@ class Derivatives:
         basis: the states before, on which the result depends.
         due: by channel and producer, when `period` is to run next, in microseconds since 1970 UTC.
         waiting: by live channel, the events that `dequeue` has yet to see.
+        blocks, writes: by writable block, the version that programs were lent, and what they have made of it.
     """
 
     events: list[Prepared] = field(default_factory=list)
@@ -37,11 +38,15 @@ class Derivatives:
     basis: list[tuple[int, str, Held]] = field(default_factory=list)
     due: dict[tuple[int, str], int] = field(default_factory=dict)
     waiting: dict[int, list[Prepared]] = field(default_factory=dict)
+    blocks: dict[int, int] = field(default_factory=dict)
+    writes: dict[int, Change] = field(default_factory=dict)
 
     def is_current(self, state: State, now: int) -> bool:
         """Whether the parameters and states that were used still apply, at a time in microseconds since 1970 UTC."""
         is_held = all(state.derived.held(channel, producer) == held for channel, producer, held in self.basis)
-        return is_held and state.is_current(self.made.values(), now)
+        known = state.derived.blocks
+        is_lent = all(block in known and known[block].version == version for block, version in self.blocks.items())
+        return is_held and is_lent and state.is_current(self.made.values(), now)
 
     def report(self, child: ChannelInfo, events: Sequence[Prepared], made: Sequence[Prepared], tally: Tally) -> None:
         """Count what was made of some events for a channel."""
@@ -64,6 +69,7 @@ class Derivatives:
         self.refused |= other.refused
         self.traps |= other.traps
         self.states += other.states
+        self.writes |= other.writes
         for one in other.made.values():
             self._plus(one)
 
@@ -74,6 +80,7 @@ class Derivatives:
             for channel, count in state.derived.exhausted(self.made.values(), source, state.channels)
         )
         data = Data(state.control, (), Groups(), refused=tuple(self.refused.items()), suspended=suspended)
+        data = replace(data, writes=tuple(self.writes.values()))
         return replace(data, source=source, made=tuple(self.made.values()), states=tuple(self.states))
 
     def _plus(self, one: Made) -> None:

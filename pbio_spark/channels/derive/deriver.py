@@ -25,6 +25,7 @@ from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.services import as_first_derived, has_effect
 from pbio_spark.channels.derive.source import Source, declared
 from pbio_spark.channels.derive.step import Came, Lying, NativeStep, Stage, StageStep, Statics, Tally, compiled, select
+from pbio_spark.channels.derive.writes import as_run
 from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.types import channel_format
@@ -185,7 +186,7 @@ class Deriver:
         """The stage that sees each event as it is committed to the log, if any."""
         how, own = child.derivation, channel_format(child, self._formats)
         assert how is not None
-        if how.dequeue is None:
+        if (how := as_run(how)).dequeue is None:
             return None
         if alters(how.dequeue):
             stage = self._stage(own, own, how, None, with_copy(how.dequeue))
@@ -208,6 +209,7 @@ class Deriver:
         return channel_format(channel, self._formats)
 
     def _enqueue(self, parent: Format, own: Format, how: Derivation) -> Stage:
+        how = as_run(how)
         return self._stage(parent, own if how.transform is not None else None, how, how.filter, how.transform)
 
     def _stage(

@@ -34,7 +34,7 @@ class Modulator:
             events stay unchanged.
         type: of the channel's events; needed with `transform` or `period`, unless that is the parent's.
         parameters: the initial fields of `param`: numbers, strings, lists and mappings of these; or the name of a
-            block that derivations share, from `create_parameters`.
+            block that derivations share, from `create_parameters`; programs may assign to one that is `writable`.
         state: the fields of `state` before the first event, as for parameters; lists keep their length.
         dequeue: sees each event, as `input`, when it is committed to the log, after `filter` and `transform` have seen
             all events of the commit: the last chance to drop it (return 0) or to alter it (`output`, initially a copy).

@@ -24,8 +24,8 @@ from typing import Any
 import numpy as np
 
 import ecode
-from pbio_spark.channels.commits.commit import Held
-from pbio_spark.channels.commits.derivation import Derivation, block_to_inputs
+from pbio_spark.channels.commits.commit import Change, Held
+from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, block_to_inputs
 from pbio_spark.channels.commits.groups import NO_NUMBER
 from pbio_spark.channels.datafiles.prepared import Prepared, channels_of, items_to_prepared
 from pbio_spark.channels.derive.check import EMITTED, period_params, shared_params
@@ -33,6 +33,7 @@ from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.deriver import Deriver, came_to_events, run_step
 from pbio_spark.channels.derive.step import Lying, NativeStep, Stage, Statics, Tally
 from pbio_spark.channels.derive.timer import Period
+from pbio_spark.channels.derive.writes import FIELD, as_run, written
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.errors import PbioError
 from pbio_spark.reading.request import PARAMETERS, STATE
@@ -172,7 +173,13 @@ class _Ordered:
         assert child.derivation is not None
         self.deriver, self.state, self.now, self.only = deriver, state, now, only
         parent = state.channels[child.derivation.parent]
-        self.child, self.how = child, child.derivation
+        self.how = as_run(child.derivation)
+        self.child = replace(child, derivation=self.how)
+        self.master = state.derived.blocks.get(child.derivation.shared) if child.derivation.writes else None
+        """The block that its programs assign to."""
+        self.values: ParameterBlock | None = None
+        if child.derivation.writes and self.master is None:
+            raise PbioError("PBIO_BAD_PROGRAM", "the source cannot write to the shared block")
         self.own, self.holder = deriver.format_of(child), deriver.source.holder
         self.enqueue, self.dequeue = deriver.enqueue(parent, child), None if only == ENQUEUE else deriver.dequeue(child)
 
@@ -195,6 +202,9 @@ class _Ordered:
         before = {producer: self._held(producer) for producer in of_producers}
         # A refusal depends on these, too.
         whole.basis += [(self.child.id, producer, known.held(self.child.id, producer)) for producer in before]
+        if (master := self.master) is not None:
+            whole.blocks[master.id] = master.version
+            self.values = whole.writes.get(master.id, master).parameters
         steps = self._steps_apart(arrived)
         if steps is not None:
             made, afterwards = self._apart(arrived, steps, before, tally)
@@ -213,6 +223,10 @@ class _Ordered:
                 states.append((self.child.id, producer, after))
         self._check_sizes(states)
         whole.states += states
+        if master is not None and self.values is not None:
+            whole.writes[master.id] = Change(master.id, self.values, master.write_delay or 0)
+            if self.values == master.parameters:
+                del whole.writes[master.id]
         if self.only != ENQUEUE or tally.trapped or not made:  # `dequeue` may yet trap on them
             whole.report(self.child, [one.events for one in arrived], made, tally)
         return made
@@ -227,7 +241,7 @@ class _Ordered:
 
     def _steps_apart(self, arrived: Sequence[Arrived]) -> list[NativeStep] | None:
         """The steps, if all programs can process the events of all producers in one call."""
-        if self.how.period is not None or self.dequeue is not None:
+        if self.how.period is not None or self.dequeue is not None or self.master is not None:
             return None
         steps = [self.deriver.step(self.enqueue, one.events.format) for one in arrived]
         count = sum(one.events.groups.events for one in arrived)
@@ -259,6 +273,8 @@ class _Ordered:
     ) -> tuple[list[Prepared], Held]:
         """The results for one producer, and its state afterwards."""
         how, kept = self.how, Kept(self.how, held.text)
+        if self.values is not None:
+            kept.lend(self.values)
         queue = list(events) if self.only == DEQUEUE else self._through(self.enqueue, ENQUEUE, events, kept, tally)
         ran = held.ran
         if how.period is not None and self.only != DEQUEUE:
@@ -267,6 +283,8 @@ class _Ordered:
                 queue += self._period(kept, producer, tally)
         if self.dequeue is not None:
             queue = self._through(self.dequeue, DEQUEUE, queue, kept, tally)
+        if self.values is not None:
+            self.values = kept.take_back(self.values)
         return queue, Held(kept.text, ran)
 
     def _through(
@@ -339,6 +357,17 @@ class Kept:
     def text(self) -> str:
         """All current state as text; `""` if there is none."""
         return json.dumps(self._made) if self._made else ""
+
+    def lend(self, block: ParameterBlock) -> None:
+        """Let the programs work on the values of a shared block."""
+        self._made[STATE][FIELD] = block_to_inputs(block.values)
+
+    def take_back(self, block: ParameterBlock) -> ParameterBlock:
+        """The block that was lent, as it is now. Raises ValueError."""
+        field = self._made[STATE].pop(FIELD)
+        if not self._made[STATE]:
+            del self._made[STATE]
+        return written(block, field)
 
     @contextmanager
     def of(self, place: str, initial: Statics) -> Iterator[Statics]:

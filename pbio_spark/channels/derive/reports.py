@@ -107,6 +107,10 @@ def versions_of(history: History, info: ChannelInfo) -> list[DerivationVersion]:
             case Data() as data if how is not None:
                 for group in history.groups(data, {info.id}):
                     events[group.derivation or 0] += group.count
+                for write in data.writes:
+                    if write.channel == how.shared and not how.writes:
+                        how = replace(how, parameters=write.parameters)
+                        made.append(_version(version, entry.time, "parameters", how))
     return [replace(one, events=events[one.version]) for one in made]
 
 

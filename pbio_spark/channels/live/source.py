@@ -11,21 +11,25 @@ import threading
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any, TypeAlias
 
 import numpy as np
 
 from pbio_spark.channels import lifetime, times
 from pbio_spark.channels.commits.checked import check_name
+from pbio_spark.channels.commits.commit import Data
+from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
 from pbio_spark.channels.derive.check import check_derivation
 from pbio_spark.channels.derive.control import making
 from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.ordered import Arrived, dequeue_in_order, derive_in_order
+from pbio_spark.channels.derive.services import ServiceCalls
 from pbio_spark.channels.derive.step import NativeStep
 from pbio_spark.channels.derive.timer import Period, PeriodTimer
 from pbio_spark.channels.live.backlog import MOST_BYTES, Backlog
-from pbio_spark.channels.live.inlet import Inlet, Recipient
+from pbio_spark.channels.live.inlet import Inlet, Recipient, announce
 from pbio_spark.channels.live.messages import (
     LARGEST_EVENT,
     MESSAGE_BYTES,
@@ -63,6 +67,7 @@ class _Flow:
         has_versions: whether its type has evolved.
         state: the channel and its descendants that lead to a subscriber; None if there are none.
         filters: if all these are children with only a filter: each distinct filter, and its channels.
+        writes: whether code of these assigns to a shared block.
     """
 
     channel: int
@@ -73,6 +78,7 @@ class _Flow:
     has_versions: bool
     state: State | None = None
     filters: list[tuple[_Keeps, list[tuple[ChannelInfo, Route]]]] | None = None
+    writes: bool = False
 
 
 class _Sending:
@@ -82,12 +88,13 @@ class _Sending:
         is_sync: whether its messages have tickets.
         awaited: the answers to come.
         local: the subscriptions of this process that have got events.
+        has_written: whether code has written to a shared block.
     """
 
-    __slots__ = ("awaited", "is_sync", "local")
+    __slots__ = ("awaited", "has_written", "is_sync", "local")
 
     def __init__(self, is_sync: bool) -> None:
-        self.is_sync = is_sync
+        self.is_sync, self.has_written = is_sync, False
         self.awaited: list[Awaited] = []
         self.local: list[Recipient] = []
 
@@ -151,7 +158,7 @@ class LiveSource:
                 events = Events(child.id, 0, 1, flow.format_id, item, now, producer, derivation=child.version)  # type: ignore[arg-type]
                 with own.lock:
                     self._send(own, events, sending)
-        if sending.local or sending.awaited:
+        if sending.local or sending.awaited or sending.has_written:
             self._finish(sending, seconds)
         return _ONE
 
@@ -186,6 +193,9 @@ class LiveSource:
 
     def _finish(self, sending: _Sending, seconds: float | None) -> None:
         """Without a lock, since handlers may submit."""
+        if sending.has_written:
+            with suppress(PbioError):  # the events are sent, and other sources read the log within SURVEY
+                announce(self._folder, self._space, self._tcp)
         for sink in sending.local:
             sink.call_handlers()
         if seconds is not None and (late := self._node.collect(sending.awaited, seconds)):
@@ -211,9 +221,33 @@ class LiveSource:
         assert state is not None
         made = deriver.derive(events, state)
         arrived = [Arrived(one) for one in (*events, *made.events)]
-        ordered = derive_in_order(deriver, arrived, state, times.now(), quiet)
+        ordered = self._written(flow, partial(derive_in_order, deriver, arrived, state, times.now(), quiet))
         made.add(ordered)
         made.due, made.waiting = ordered.due, ordered.waiting
+        return made
+
+    def _written(self, flow: _Flow, derive: Callable[[], Derivatives]) -> Derivatives:
+        """Derive events from the master copies of blocks, and commit what code writes to them; again if another commit
+        is faster."""
+        if not flow.writes:
+            return derive()
+        calls, made = ServiceCalls(), Derivatives()
+
+        def attempt(known: State | None) -> Data | None:
+            nonlocal made
+            self._derived.blocks = {} if known is None else dict(known.derived.blocks)
+            with calls.attempt():
+                made = derive()
+            return (
+                Data(known.control, (), Groups(), writes=tuple(made.writes.values())) if known and made.writes else None
+            )
+
+        try:
+            self._history.commit(attempt)
+        except PbioError as error:
+            log.warning("%s: code cannot write to a shared block: %s", self._folder.root, error)
+            with self._history.lock:
+                attempt(None)  # which refuses that code alone
         return made
 
     def _send_made(self, flow: _Flow, made: Derivatives, sending: _Sending) -> None:
@@ -228,6 +262,7 @@ class LiveSource:
         versions = {number: info.version for number, info in state.channels.items()}
         self._derived.add(made.to_data(state, deriver.source.name), versions, now)
         self._timer.set(made.due)
+        sending.has_written |= bool(made.writes)
         for channel, waiting in made.waiting.items():
             self._backlogs.setdefault(channel, (state.channels[flow.channel], Backlog()))[1].add(waiting)
         self._tell_refusals(state)
@@ -263,7 +298,7 @@ class LiveSource:
                 continue
             backlog = self._backlogs[child.id][1]
             while events := backlog.take(max(self._room(child.id, state), min(backlog.size - most, MESSAGE_BYTES))):
-                made = dequeue_in_order(self._deriver, child, events, state, times.now())
+                made = self._written(flow, partial(dequeue_in_order, self._deriver, child, events, state, times.now()))
                 self._send_made(flow, made, sending)
                 self._send_made(flow, self._made_of(flow, made.events), sending)
             if not backlog.size:
@@ -385,6 +420,7 @@ class LiveSource:
             flow.state.derived = self._derived
             for one in (info, *wanted):
                 flow.state.add(replace(one, is_watched=True))
+            flow.writes = any(child.derivation and child.derivation.writes for child in wanted)
             flow.filters = self._filters(info, form, wanted)
         return flow
 

@@ -115,7 +115,7 @@ class Draft:
         if self._data is None or not self._ordered.is_current(state, times.now()):
             self._data = self._history.with_directory(self._to_data(state))
         data = replace(self._data, control=state.control, transaction=transaction)
-        is_void = self._quiet and not (self._ordered.events or self._ordered.states)
+        is_void = self._quiet and not (self._ordered.events or self._ordered.states or self._ordered.writes)
         version = state.version if is_void else self._history.append(data, holder)
         if version is not None and self._timer is not None:
             self._timer.set(self._ordered.due)

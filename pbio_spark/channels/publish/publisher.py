@@ -16,6 +16,7 @@ from __future__ import annotations
 import time
 import uuid
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TypeAlias, TypeVar
@@ -68,6 +69,7 @@ class Publisher:
         folder, history, formats: of the space.
         deriver: makes the events of derived channels.
         has_timer: whether it runs `period` for producers that have fallen quiet, as long as it exists.
+        on_write: is called after a commit in which code has written to a shared block.
     """
 
     folder: Folder
@@ -75,6 +77,7 @@ class Publisher:
     formats: FormatStore
     deriver: Deriver
     has_timer: bool = True
+    on_write: Callable[[], object] | None = None
 
     def publish(
         self,
@@ -157,7 +160,12 @@ class Publisher:
         while True:
             begun = time.monotonic()
             with self.history.lock:
-                published = attempt(self.history.catch_up(), holder)
+                before = self.history.catch_up().version
+                published = attempt(self.history.state, holder)
+                has_written = self.history.state.control > before
+            if has_written and self.on_write is not None:
+                with suppress(PbioError):  # the commit stands
+                    self.on_write()
             if published is not None:
                 return published
             took = time.monotonic() - begun

@@ -153,6 +153,8 @@ def parameters(
         list[str] | None, typer.Argument(metavar="NAME=VALUE...", help="Create a block of these.")
     ] = None,
     drop: Annotated[bool, typer.Option("--drop", help="Drop the block, which no channel may use any more.")] = False,
+    writable: Annotated[bool, typer.Option("--writable", help="Let code assign to the new block.")] = False,
+    lazy: Annotated[float | None, duration("--lazy", doc="How long sources may miss what code writes.")] = None,
 ) -> None:
     """List the blocks of parameters that channels share, or show, create or drop one.
 
@@ -161,6 +163,8 @@ def parameters(
       pbio space parameters space bounds least=1.5 'unit="kPa"'
       pbio space parameters space bounds
     """
+    if (writable or lazy is not None) and not values:
+        raise typer.BadParameter("--writable and --lazy need the values of a new block")
     space = open_space(root)
     if name is None:
         if drop:
@@ -182,7 +186,7 @@ def parameters(
         space.drop_parameters(name)
         print(f"{printable(name)}: dropped")
     elif values:
-        space.create_parameters(name, values_of(values))
+        space.create_parameters(name, values_of(values), writable=writable, lazy=lazy)
         print(f"{printable(name)}: a block of {', '.join(space.parameters(name))}")
     else:
         for one, value in space.parameters(name).items():

@@ -27,7 +27,7 @@ _LONGEST_COMMIT = 10.0
 AnyLock = TypeVar("AnyLock")
 
 
-class Stage(IntEnum):
+class ExitOrder(IntEnum):
     """The order of closing: each hands its events to those after it."""
 
     SENDER = 1
@@ -39,7 +39,7 @@ class Stage(IntEnum):
 _locks: weakref.WeakKeyDictionary[Any, bool] = weakref.WeakKeyDictionary()
 _resets: weakref.WeakKeyDictionary[object, Callable[..., object]] = weakref.WeakKeyDictionary()
 _forking = threading.local()
-_open: dict[Callable[[], object], Stage] = {}
+_open: dict[Callable[[], object], ExitOrder] = {}
 _watched = 0
 """The number of the worker of `multiprocessing` whose end is watched for."""
 
@@ -56,10 +56,10 @@ def reset_in_child(method: Callable[[], object]) -> None:
     _resets[method.__self__] = method.__func__
 
 
-def close_at_exit(close: Callable[[], object], stage: Stage) -> None:
+def close_at_exit(close: Callable[[], object], order: ExitOrder) -> None:
     """Call a function when this process ends, after its other threads. If it raises, the process fails."""
     global _watched
-    _open[close] = stage
+    _open[close] = order
     # Workers of multiprocessing skip atexit, and finalize before they wait for their threads.
     if multiprocessing.parent_process() is not None and _watched != os.getpid():
         _watched = os.getpid()

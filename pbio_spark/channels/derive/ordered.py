@@ -128,7 +128,9 @@ def derive_in_order(
             if not (child.is_ordered and (events or idle)):
                 continue
             waits = child.is_live and child.derivation is not None and child.derivation.dequeue is not None
-            found = _run(deriver, state, now, child, ENQUEUE if waits else None, events, idle, made)
+            found: list[Prepared] = []
+            with _refusing(child, made):
+                found = _Ordered(deriver, state, now, child, ENQUEUE if waits else None).run(events, idle, made)
             if waits:
                 made.waiting[child.id] = found
                 continue
@@ -144,25 +146,18 @@ def dequeue_in_order(
 ) -> Derivatives:
     """What `dequeue` leaves of the `waiting` events of a live channel."""
     made = Derivatives()
-    made.events += _run(deriver, state, now, child, DEQUEUE, [Arrived(one) for one in events], (), made)
+    with _refusing(child, made):
+        made.events = _Ordered(deriver, state, now, child, DEQUEUE).run([Arrived(one) for one in events], (), made)
     return made
 
 
-def _run(
-    deriver: Deriver,
-    state: State,
-    now: int,
-    child: ChannelInfo,
-    only: str | None,
-    events: Sequence[Arrived],
-    idle: Iterable[str],
-    made: Derivatives,
-) -> list[Prepared]:
+@contextmanager
+def _refusing(child: ChannelInfo, made: Derivatives) -> Iterator[None]:
+    """A subscriber's code never fails the publisher."""
     try:
-        return _Ordered(deriver, state, now, child, only).run(events, idle, made)
-    except Exception as error:  # a subscriber's code never fails the publisher
+        yield
+    except Exception as error:
         made.refused[child.id] = str(error) or repr(error)
-        return []
 
 
 class _Ordered:

@@ -12,7 +12,7 @@
     directory     the processes of a space, where they listen, and what they subscribe to
     counts        how many events a source has numbered, for sinks that get no answer or outlive it
     descriptors   the open files of the process
-    news          waiting without a lock
+    wakeup        waiting without a lock
     tcp           `LiveTcp`: an address and CURVE keys
     messages      what travels
 

@@ -1,4 +1,4 @@
-"""`Backlog`: the events of a derived channel that wait at their source, for room and then for `dequeue`."""
+"""`SourceBacklog`: the events of a derived channel that wait at their source, for room and then for `dequeue`."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ MOST_BYTES = 16 << 20
 """With more, `submit` sends the oldest events, and waits for room as on any channel."""
 
 
-class Backlog:
+class SourceBacklog:
     """Use it with the lock of the channel from which its own is derived in the end.
 
     Attributes:

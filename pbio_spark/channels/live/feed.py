@@ -20,9 +20,9 @@ from itertools import pairwise
 from pbio_spark.channels import lifetime
 from pbio_spark.channels.live.inlet import UNKNOWN, Inlet, Receipt
 from pbio_spark.channels.live.messages import OVERHEAD, Events, Refusal
-from pbio_spark.channels.live.news import News
 from pbio_spark.channels.live.node import PATIENCE, node_of
 from pbio_spark.channels.live.tcp import LiveTcp
+from pbio_spark.channels.live.wakeup import Wakeup
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import NOWHERE, Position
 from pbio_spark.channels.presence.watch import PRESENCE
@@ -106,12 +106,12 @@ class SocketFeed:
 
     def __init__(self, consumer: Consumer, space: str, tcp: LiveTcp | None, live: LiveOptions) -> None:
         self._consumer, self._channel = consumer, consumer.channel
-        self.position = NOWHERE
+        self.position, self.is_derived = NOWHERE, self._channel.derivation is not None
         self.lost, self.gaps = 0, deque[Gap](maxlen=_GAPS_KEPT)
         self.max_wait, self.serial, self.starts = live.max_wait, 0, dict[str, int]()
         self.capacity, self.debts, self._on_gap = live.capacity, dict[str, int](), live.on_gap
         self._lock, self._running = threading.Lock(), threading.RLock()
-        self._room, self._moved = News(), 0.0
+        self._room, self._moved = Wakeup(), 0.0
         """`_moved` is when the queue has last become full, or has given up a message while it was."""
         self._ends: dict[str, int] | None = None
         self._queue, self._marks = deque[Arrival](), dict[str, Arrival]()
@@ -131,7 +131,7 @@ class SocketFeed:
         lifetime.reset_in_child(self._disown)
         try:
             with self._holding_handlers():  # until it has its starts, events for an earlier one would look like its own
-                self._inlet.add(self._channel.id, self, is_derived=self._channel.derivation is not None)
+                self._inlet.add(self._channel.id, self)
         except BaseException:
             self._ends = {}
             self.leave()

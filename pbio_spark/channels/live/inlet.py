@@ -45,6 +45,7 @@ class Recipient(Protocol):
 
     max_wait: float
     capacity: int
+    is_derived: bool
     serial: int
     starts: dict[str, int]
     """By source, the number of the next event; 0 for one that has begun after the subscription."""
@@ -109,7 +110,7 @@ class Inlet:
 
     # Starts and ends
 
-    def add(self, channel: int, sink: Recipient, *, is_derived: bool = False) -> None:
+    def add(self, channel: int, sink: Recipient) -> None:
         """Returns when each source has a start, from which it sends or at least counts the events."""
         with self._lock:
             self._starting.add(sink)
@@ -120,7 +121,9 @@ class Inlet:
         with self._lock:
             # A source that cannot be told to run the code makes events that nobody counts.
             unlinked = {process for process, source in self._sources.items() if source.link is None}
-            deaf = {process for process in late | unlinked if not ring(self._directory.inbox(process)) and is_derived}
+            deaf = {
+                process for process in late | unlinked if not ring(self._directory.inbox(process)) and sink.is_derived
+            }
             for process, position in self._positions(channel, serial).items():
                 sink.starts.setdefault(process, UNKNOWN if process in deaf else position)
             self._starting.discard(sink)
@@ -261,8 +264,18 @@ class Inlet:
     def meet(self, link: Link) -> None:
         with self._lock:
             self._directory.share_counts(link.id, self._node.id)
-            self._sources.setdefault(link.id, _Source()).link = link
+            source = self._sources.setdefault(link.id, _Source())
+            if source.link is None and not link.is_paced:
+                self._note_uncounted(link.id)
+            source.link = link
             self._want(link.id, list(self.sinks), is_all=True)
+
+    def _note_uncounted(self, process: str) -> None:
+        """A source of release 0.10.0 that has begun without an answer has neither run code nor counted its events."""
+        if any((read_counts(self._directory.inbox(process)) or {}).values()):
+            for sink in (sink for sinks in self.sinks.values() for sink in sinks):
+                if sink.is_derived and sink not in self._starting:
+                    sink.lose(process, "it had begun before it knew of the code")
 
     def lose(self, process: str, reason: str) -> None:
         with self._lock:

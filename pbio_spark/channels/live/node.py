@@ -25,9 +25,9 @@ from pbio_spark.channels import lifetime
 from pbio_spark.channels.live.descriptors import PER_LINK, count_spare, disown_sockets
 from pbio_spark.channels.live.directory import MOST_CHANNELS, RENEWAL, Directory, Entry, Role, processes
 from pbio_spark.channels.live.messages import PACED, Answer, Bye, Events, Grant, Message, Ping, Want, decode, encode
-from pbio_spark.channels.live.news import News
 from pbio_spark.channels.live.sockets import Link, Receiver
 from pbio_spark.channels.live.tcp import LiveTcp
+from pbio_spark.channels.live.wakeup import Wakeup
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.root import read_id
 from pbio_spark.errors import PbioError
@@ -42,6 +42,8 @@ SURVEY = 5.0
 _TICK, _SLICE, _STAND_BY = 0.2, 0.05, 0.02
 """Seconds between two looks at the links; of one wait for the socket; before the node's thread takes over reading."""
 _MOST_SHUNNED = 10_000
+_LAPSE = 2.0
+"""After how many seconds without its thread's turn a process may have kept a peer waiting in vain."""
 _RECOUNT = 1.0
 """Seconds between two counts of the open files."""
 _FILES = "raise the limit of open files (ulimit -n): each peer takes up to 8"
@@ -82,6 +84,7 @@ class LiveNode:
         id: of the process.
         epoch: grows whenever the log or the wishes of subscribers may have changed.
         parts: by role.
+        alert_until: up to when its thread has not missed a turn; 0 once it has, until the source has caught up.
         on_events: takes the events of other processes.
         users, uses: those who need it, and how many there have been.
         stopping: is set when it begins to leave.
@@ -101,13 +104,14 @@ class LiveNode:
         self.parts: dict[Role, NodePart] = {}
         self.users: weakref.WeakSet[object] = weakref.WeakSet()
         self.uses, self._flush_at = 0, 0.0
+        self.note_alert()
         self._joined: set[Role] = set()
         self._links: dict[str, Link] = {}
         self._shunned: dict[str, None] = {}
         """The last processes that have left, cannot be reached, or have sent what is no message."""
         self._expelled, self._warned = deque[str](maxlen=_MOST_SHUNNED), deque[str](maxlen=_MOST_SHUNNED)
         self._joining, self._linking, self._reading = threading.Lock(), threading.RLock(), threading.Lock()
-        self._entering, self._news = threading.Lock(), News()
+        self._entering, self._news = threading.Lock(), Wakeup()
         self._is_attended = self._is_attended_now = self._is_read = False
         """Whether a thread has waited lately; whether such a thread reads; whether any does."""
         self._is_shaken = False
@@ -119,7 +123,7 @@ class LiveNode:
         self.stopping = threading.Event()
         self._thread = threading.Thread(target=self._serve, name="pbio live", daemon=True)
         self._thread.start()
-        lifetime.close_at_exit(self.close, lifetime.Stage.NODE)
+        lifetime.close_at_exit(self.close, lifetime.ExitOrder.NODE)
         lifetime.reset_in_child(self._disown)
 
     def part(self, role: Role, kind: type[P]) -> P:
@@ -392,6 +396,9 @@ class LiveNode:
                 if link.id in processes(self._folder, "sink" if role == "source" else "source"):
                     part.meet(link)
 
+    def note_alert(self) -> None:
+        self.alert_until = time.monotonic() + _LAPSE
+
     def _serve(self) -> None:
         ticked = counted = surveyed = renewed = time.monotonic()
         while not self.stopping.is_set():
@@ -399,7 +406,9 @@ class LiveNode:
                 is_attended, self._is_attended = self._is_attended, False
                 if is_attended or not self._read(_TICK):
                     self.stopping.wait(_STAND_BY)
-                if (now := time.monotonic()) - ticked >= _TICK:
+                now = time.monotonic()
+                self.alert_until = now + _LAPSE if now < self.alert_until else 0
+                if now - ticked >= _TICK:
                     ticked = now
                     self._tick()
                 if now - surveyed >= SURVEY:

@@ -70,11 +70,7 @@ class Route:
 
 
 class Outlet:
-    """Implements `NodePart`. Raises PBIO_LIVE.
-
-    Attributes:
-        bell, rung: the one element of `bell` differs from `rung` if a sink has had no answer: `catch_up` is due.
-    """
+    """Implements `NodePart`. Raises PBIO_LIVE."""
 
     def __init__(self, node: LiveNode) -> None:
         self._node, self._path = node, node.directory.counts(node.id)
@@ -87,9 +83,10 @@ class Outlet:
         """The others, with the channels of their entries; None for any. These are counted, though not sent."""
         self._missed: dict[str, float] = {}
         """Sinks that have gone out of reach, and until when they may enter the directory again."""
+        self._rung: int | None = 0
         try:
             self._counts = Counts(self._path)
-            self.bell, self.rung = self._counts.slot(BELL), 0
+            self._bell = self._counts.slot(BELL)
         except OSError as error:
             raise self._cannot_count(error) from None
 
@@ -177,14 +174,20 @@ class Outlet:
 
     # Who wants what
 
+    def is_behind(self) -> bool:
+        """Whether a sink may have subscribed without an answer: it has rung, or this process has stood still."""
+        return self._bell[0] != self._rung or time.monotonic() > self._node.alert_until
+
     def catch_up(self) -> None:
-        """Ask all sinks anew, since what one of them has said may still be on its way."""
+        """If it is behind, ask all sinks anew, since what one of them has said may still be on its way."""
         with self._catching_up:
-            if (rung := self.bell[0]) != self.rung:
+            if self.is_behind():
+                rung, self._rung = self._bell[0], None  # other threads wait for this one
+                self._node.note_alert()
                 self._heard.clear()
                 self._node.ping(self.survey())
                 self._node.epoch += 1
-                self.rung = rung
+                self._rung = rung
 
     def survey(self) -> list[Link]:
         node, links = self._node, []

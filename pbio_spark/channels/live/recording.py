@@ -54,7 +54,7 @@ class Recording:
         self._unsigned: set[Receipt] = set()
         self._failure: Exception | None = None
         self._thread = threading.Thread(target=self._run, name="pbio recording", daemon=True)
-        lifetime.close_at_exit(self.close, lifetime.Stage.RECORDING)
+        lifetime.close_at_exit(self.close, lifetime.ExitOrder.RECORDING)
         self._thread.start()
 
     def wait(self, timeout: Duration | None = None) -> None:

@@ -28,7 +28,7 @@ from pbio_spark.channels.derive.ordered import Arrived, dequeue_in_order, derive
 from pbio_spark.channels.derive.services import ServiceCalls
 from pbio_spark.channels.derive.step import NativeStep
 from pbio_spark.channels.derive.timer import Period, PeriodTimer
-from pbio_spark.channels.live.backlog import MOST_BYTES, Backlog
+from pbio_spark.channels.live.backlog import MOST_BYTES, SourceBacklog
 from pbio_spark.channels.live.inlet import Inlet, Recipient, announce
 from pbio_spark.channels.live.messages import (
     LARGEST_EVENT,
@@ -122,7 +122,7 @@ class LiveSource:
         self._refusals: set[tuple[int, str]] = set()
         self._adopted: dict[int, _Flow] = {}
         """By channel, the flow whose code has the states and the backlogs below it."""
-        self._backlogs: dict[int, tuple[ChannelInfo, Backlog]] = {}
+        self._backlogs: dict[int, tuple[ChannelInfo, SourceBacklog]] = {}
         """By derived channel, with the channel that it is derived from in the end; none stays empty."""
         self._is_pumping, self._pumping = False, threading.Lock()
 
@@ -264,7 +264,7 @@ class LiveSource:
         self._timer.set(made.due)
         sending.has_written |= bool(made.writes)
         for channel, waiting in made.waiting.items():
-            self._backlogs.setdefault(channel, (state.channels[flow.channel], Backlog()))[1].add(waiting)
+            self._backlogs.setdefault(channel, (state.channels[flow.channel], SourceBacklog()))[1].add(waiting)
         self._tell_refusals(state)
         if made.traps:
             flow.filters = None  # from now on the traps in a row are counted
@@ -305,7 +305,7 @@ class LiveSource:
                 del self._backlogs[child.id]
         with self._pumping:
             if self._backlogs and not self._is_pumping:
-                lifetime.close_at_exit(self._flush, lifetime.Stage.BACKLOG)
+                lifetime.close_at_exit(self._flush, lifetime.ExitOrder.BACKLOG)
                 threading.Thread(target=self._pump, name="pbio backlog", daemon=True).start()
                 self._is_pumping = True
 
@@ -379,8 +379,7 @@ class LiveSource:
         self._node, self._outlet, self._epoch = node, node.part("source", Outlet), -1
 
     def _flow(self, info: ChannelInfo) -> _Flow:
-        outlet = self._outlet
-        if self._epoch == self._node.epoch and outlet.bell[0] == outlet.rung and (flow := self._flows.get(info.id)):
+        if self._epoch == self._node.epoch and not self._outlet.is_behind() and (flow := self._flows.get(info.id)):
             return flow
         if self._node.is_closed:  # as in a forked process
             self._join()

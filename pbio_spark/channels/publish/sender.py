@@ -116,7 +116,7 @@ class Sender:
         )
         self._is_last = lifetime.is_ending()
         """Whether nothing will close it, so that each event is committed at once."""
-        lifetime.close_at_exit(self.close, lifetime.Stage.SENDER)
+        lifetime.close_at_exit(self.close, lifetime.ExitOrder.SENDER)
         lifetime.reset_in_child(self._disown)
 
     def _disown(self) -> None:

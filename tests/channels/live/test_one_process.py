@@ -291,7 +291,7 @@ def test_sync_returns_for_an_event_that_the_filter_of_a_reader_leaves_out(live):
 
 def test_an_event_of_another_thread_during_subscribe_is_no_gap(live, monkeypatch):
     add = Inlet.add
-    monkeypatch.setattr(Inlet, "add", lambda *given, **named: (live.submit(sample(0)), add(*given, **named)))
+    monkeypatch.setattr(Inlet, "add", lambda *arguments: (live.submit(sample(0)), add(*arguments)))
     with live.subscribe() as mine:
         live.submit(sample(1))
         assert (numbers(mine.events()), mine.lost) == ([1], 0)

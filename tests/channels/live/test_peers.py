@@ -349,3 +349,98 @@ def test_a_process_leaves_when_its_last_user_has_gone(space, live):
     with live.subscribe() as again:
         live.submit(sample(1))
         assert numbers(again.events()) == [1]
+
+
+EVEN = "pbio.Modulator(filter='{ return input.n % 2 == 0; }')"
+ACCOUNT = "got = []\nwhile len(got) + mine.lost < {}: got += list(mine.events(0.01))"
+
+
+def test_a_source_that_starts_and_ends_while_its_subscriber_is_stopped_is_counted(live, peer):
+    sink, source = peer(), peer()
+    sink(f"mine = live.subscribe(modulator={EVEN}, fail_on_loss=False)")
+    os.kill(sink.process.pid, signal.SIGSTOP)
+    source("node.PATIENCE = 0.1; [live.submit(sample(n)) for n in range(10)]")
+    assert source("live.submit(sample(0), delivery='sync')") == "PBIO_NOT_DELIVERED"
+    assert (
+        source("space.create_channel('other', live.format, live=True).submit(sample(0), delivery='sync').events") == 1
+    )
+    assert source.end() == 0
+    os.kill(sink.process.pid, signal.SIGCONT)
+    sink(ACCOUNT.format(6))
+    assert sink("mine.lost") == 6
+
+
+def test_a_source_that_was_stopped_during_subscribe_sends_its_next_events(live, peer, monkeypatch):
+    source = peer()
+    source("live.submit(sample(0))")
+    os.kill(source.process.pid, signal.SIGSTOP)
+    monkeypatch.setattr(node, "PATIENCE", 0.1)
+    with live.subscribe(modulator=Modulator(filter="{ return input.n % 2; }")) as mine:
+        source.start("[live.submit(sample(n)).events for n in range(10)]")
+        os.kill(source.process.pid, signal.SIGCONT)
+        assert take(mine, 5) == [1, 3, 5, 7, 9]
+
+
+def test_sync_fails_for_a_subscriber_that_cannot_be_reached(live, peer, runtime):
+    live.submit(sample(0))
+    sink = peer(PBIO_RUNTIME_DIR=f"{runtime}1")
+    sink("mine = live.subscribe()")
+    with pytest.raises(NotDeliveredError, match=str(sink.process.pid)):
+        live.submit(sample(1), delivery="sync")
+    sink("mine.close()")
+    assert live.submit(sample(2), delivery="sync").events == 1
+
+
+def test_a_source_sends_only_the_bytes_that_are_granted(live, peer):
+    source = peer()
+    with live.subscribe(capacity="1m", max_wait=60) as mine:
+        source.start("len([live.submit(sample(n, 100_000)) for n in range(100)])")
+        until(lambda: mine._feed.debts)
+        sizes = [mine._feed._size for _ in islice(mine.events(None), 100)]
+    assert (max(sizes) < 2 << 20, mine.lost, source.result()) == (True, 0, 100)
+
+
+def test_a_recording_stores_the_events_that_are_on_their_way_when_it_is_closed(space, live, peer):
+    source = peer()
+    with space.record(live, "all") as recording:
+        source("len([live.submit(sample(n)) for n in range(3000)])")
+    assert (recording.events, recording.subscription.lost) == (3000, 0)
+
+
+def test_a_subscriber_without_descriptors_refuses_a_source_and_counts_its_events(live, peer):
+    sink = peer()
+    sink("mine = live.subscribe(fail_on_loss=False); node.count_spare = lambda: 0")
+    sink("while not mine._feed._node._entry.is_full: pass")
+    for n in range(5):
+        live.submit(sample(n))
+    sink(ACCOUNT.format(5))
+    assert sink("[mine.lost, mine.gaps[0].reason]") == [5, "there was no link to it"]
+
+
+def test_a_forked_child_does_not_keep_its_dead_parent_alive(space, live, peer):
+    source = peer()
+    with live.subscribe():
+        source("live.submit(sample(0)); import os, time")
+        child = source("os.fork() or time.sleep(600)")
+        try:
+            source.process.kill()
+            until(lambda: entries(space) == [".sink"])
+        finally:
+            os.kill(child, signal.SIGKILL)
+
+
+def test_peers_that_know_no_grants_get_none_and_are_held_back(live, peer):
+    source, sink = peer(), peer()
+    for one in (source, sink):  # as in release 0.10.0, for which a grant is a malformed message
+        one("node.PACED = 1; import msgspec; from pbio_spark.channels.live import inlet, messages as m")
+        one("node.decode = msgspec.msgpack.Decoder(m.Events|m.Hello|m.Want|m.Starts|m.Ping|m.Answer|m.Bye).decode")
+    source("from pbio_spark.channels.live import outlet; outlet.Tap.limit = property(lambda _: 1e99, lambda *_: 0)")
+    sink("inlet.Want = lambda *said: m.Want(*said[:3]); inlet.Inlet.receive_events = inlet.Inlet.deliver")
+    with live.subscribe(capacity="10k", max_wait=60) as mine:
+        source.start("len([live.submit(sample(n, 1000)) for n in range(1000)])")
+        assert take(mine, 1000) == list(range(1000))
+    sink("mine = live.subscribe(capacity='10k', max_wait=60)")
+    sink.start("take(mine, 1000)")
+    for n in range(1000):
+        live.submit(sample(n, 1000))
+    assert sink.result() == list(range(1000))

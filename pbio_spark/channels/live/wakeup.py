@@ -1,4 +1,4 @@
-"""`News`: lets threads wait for a change, without a lock that Ctrl-C could leave held, as that of a `Condition`."""
+"""`Wakeup`: lets threads wait for a change, without a lock that Ctrl-C could leave held, as that of a `Condition`."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from contextlib import suppress
 from queue import Empty, SimpleQueue
 
 
-class News:
+class Wakeup:
     """Whoever changes what others may wait for calls `tell` afterwards, if there are `waiters`."""
 
     def __init__(self) -> None:

@@ -25,6 +25,7 @@ _OF_LIBRARY = re.compile(r"ENDIAN|ORDER|WORD_?SIZE|TIMESIZE|BITS_PER|SIZEOF|_MAX
 _CONDITION = re.compile(rb"^[ \t]*#[ \t]*(?:el)?if\b((?:\\\r?\n|/\*.*?\*/|(?!//)[^\r\n])*)", re.MULTILINE | re.DOTALL)
 _COMPARISON = re.compile(rb"[=!]=|[<>]")
 _PRAGMA = re.compile(rb"scalar_storage_order|\w*(pack(?!et|age)|align)\w*", re.IGNORECASE)
+_PACK_BY_NAME = re.compile(rb"(#[ \t]*pragma[ \t]+pack[ \t]*\([^)\n]*?)\b(?!push\b|pop\b)([A-Za-z_]\w*)(?=[ \t]*\))")
 _PACKED = "__attribute__((packed))"
 
 
@@ -45,7 +46,8 @@ class Doubt:
 def find_doubts(compilation: Compilation) -> list[Doubt]:
     """Raises PBIO_BAD_HEADER for what is certain to be misread."""
     _check_ignored(compilation)
-    finders = (_undefined_in_conditions, _macros_as_names, _macros_alone, _members_without_names, _other_compilers)
+    of_macros = (_undefined_in_conditions, _macros_as_names, _macros_alone, _macros_in_pack)
+    finders = (*of_macros, _members_without_names, _other_compilers)
     return list({doubt.error.reason: doubt for find in finders for doubt in reversed([*find(compilation)])}.values())
 
 
@@ -181,6 +183,19 @@ def _members_without_names(compilation: Compilation) -> Iterator[Doubt]:
             reason = f"compilers disagree on the member {member[1].decode()}, which has no name"
             hint = "give it a name if the program was compiled with -fms-extensions, and otherwise remove it"
             yield Doubt(compilation.refuse(reason, warning, hint), ("-fms-extensions",))
+
+
+def _macros_in_pack(compilation: Compilation) -> Iterator[Doubt]:
+    """clang expands a macro in `#pragma pack(N)`; gcc does so only for Windows, and elsewhere takes it for a label."""
+    if re.search("mingw|windows", "".join(compilation.source.target)):
+        return
+    for name in (compilation.main, *filter(compilation.is_own, compilation.files)):
+        if pragma := _PACK_BY_NAME.search(text := compilation.text_of(name)):
+            reason = f"gcc and clang disagree on the macro {pragma[2].decode()} in #pragma pack"
+            hint = "write the number if the compiler packed the struct, as clang does; otherwise remove the pragma"
+            error = PbioError("PBIO_BAD_HEADER", reason, file=compilation.source.name, hint=hint)
+            as_gcc = _PACK_BY_NAME.sub(lambda pack: pack[0] + b"_label" if b"," in pack[1] else b"//" + pack[0], text)
+            yield Doubt(error, texts={name: as_gcc})
 
 
 def _other_compilers(compilation: Compilation) -> Iterator[Doubt]:

@@ -71,7 +71,7 @@ def test_the_command_for_the_jar_is_the_example_of_its_help() -> None:
 
 def test_streams(on, tmp_path, capsys) -> None:
     for folder, n in (("logs", "1L"), ("senders", "2L"), ("senders/.late", "'three'")):
-        on.sql(f"SELECT {n} n, 'kPa' unit").write.format("pbio").mode("append").save(str(tmp_path / folder))
+        on.sql(f"SELECT {n} n, 'kPa' unit, 2D temp").write.format("pbio").mode("append").save(str(tmp_path / folder))
     next((tmp_path / "senders/.late").glob("*.ffs")).rename(tmp_path / "senders/late.ffs")
     page = code("spark/streams.md", "python").replace("/data/", f"{tmp_path}/")
     exec(page, names := {"spark": on})
@@ -79,7 +79,7 @@ def test_streams(on, tmp_path, capsys) -> None:
     on.catalog.dropTempView("readings")
     assert read_arrow(tmp_path / "copy" / "unit=kPa").to_pylist() == [{"n": 1}]
     assert names["copy"].lastProgress.sink.description == f"pbio[{tmp_path}/copy]"
-    assert names["replayed"].collect() == [("three", "kPa")]
+    assert names["replayed"].collect() == [("three", 2.0)]
     assert f"# {capsys.readouterr().out}" in page or VERSION < (4, 2)
 
 

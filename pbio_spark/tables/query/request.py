@@ -47,7 +47,7 @@ def options_to_request(
     Raises PBIO_INCOMPATIBLE_TYPE if a special column has a wrong type, and what `options_to_pushdown` raises.
     """
     pushdown = options_to_pushdown(options, schema, pushdown)
-    selection = _options_to_selection(options, schema, folders, metadata_type)
+    selection = _options_to_selection(options, schema, folders, metadata_type, is_projection)
     is_union = options.merge_schema and not (is_projection or options.reader_format)
     is_tail_error = options.truncated_tail in (None, "error")
     return ReadRequest(
@@ -105,9 +105,11 @@ def options_to_pushdown(options: PredicateOptions, table: pa.Schema, asked: Push
 
 
 def _options_to_selection(
-    options: Options, schema: pa.Schema, folders: Sequence[str], metadata_type: pa.StructType
+    options: Options, schema: pa.Schema, folders: Sequence[str], metadata_type: pa.StructType, is_projection: bool
 ) -> Selection:
-    corrupt, metadata = options.column_name_of_corrupt_record, options.metadata_column
+    # Otherwise a column of that name was inferred from a field, as of bad records that a query has saved.
+    is_asked_for = is_projection or options.mode == "PERMISSIVE"
+    corrupt, metadata = options.column_name_of_corrupt_record if is_asked_for else None, options.metadata_column
     check_special(schema, corrupt, CORRUPT_TYPE, "columnNameOfCorruptRecord")
     check_special(schema, metadata, metadata_type, "metadataColumn")
     by_folded = {name.lower(): name for name in schema.names}

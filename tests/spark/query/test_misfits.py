@@ -4,6 +4,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pb
+from tests.spark.by_hand import save
 from tests.spark.channels.query import Query, columns
 
 LETTER = pa.struct([("reason", pa.string()), ("bytes", pa.binary())])
@@ -71,3 +72,10 @@ def test_events_of_a_channel(space):
     space.create_channel("good", GOOD).submit({"n": 1, "x": 0.5})
     query = Query(space, None, columns(*COLUMNS), channels="bad,good", mode="PERMISSIVE", startingOffsets="earliest")
     assert {(row["x"], row["_corrupt_record"] is None) for row in query.batch()} == {(None, False), (0.5, True)}
+
+
+def test_saved_bad_records_are_read_back_as_a_column(tmp_path):
+    send(tmp_path / "0.ffs", (GOOD, 0.5), MISFITS["shape"])
+    table = pb.read_arrow(tmp_path, schema=pa.schema(COLUMNS), mode="PERMISSIVE")
+    save(tmp_path / "saved", *table.to_batches())
+    assert pb.read_arrow(tmp_path / "saved").to_pylist() == table.to_pylist()

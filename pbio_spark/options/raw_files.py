@@ -56,6 +56,11 @@ class RawFiles:
             dict.fromkeys(form for version in self.versions if version.layout for form in version.layout.formats)
         )
 
+    @property
+    def is_all_raw(self) -> bool:
+        """Whether no file can have another format than these."""
+        return all(version.layout is not None for version in self.versions)
+
     def version_of(self, path: str) -> RawVersion:
         """The first version whose pattern fits a path, with or without a codec's suffix. Raises PBIO_BAD_OPTION."""
         names = [path, without_codec_suffix(path)]

@@ -70,7 +70,7 @@ def _to_function(struct: CStruct, option: str, text: str) -> str:
         to = Destinations({}, Keep.ALL, _Result())
         event = typed_to_numba(program.typed, {_STRUCT: _StructBinding(struct)}, to, program.limits)
     except ecode.EcodeError as error:
-        refuse(error.message.replace(f"{_STRUCT}.", ""))
+        refuse(error.message.replace(f"{_STRUCT}.", "").replace(repr(_STRUCT), repr(struct.name)))
     function = event.source.partition("def kernel(")[0].replace("one_event", f"{option}_event")
     given = {"event": "0", "row": "0", "at": "at", "result": "scratch", "trap_values": f"scratch + {SCRATCH // 2}"}
     given["budget_given"] = str(1 << 40)

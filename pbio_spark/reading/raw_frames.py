@@ -31,7 +31,7 @@ SURE, CERTAIN = 3, 12
 WINDOW = 4 << 20
 
 TABLE = (
-    *("position", "is_lost", "count", "data", "length", "left", "stop", "sure", "scratch"),
+    *("position", "is_lost", "count", "data", "length", "left", "stop", "sure", "is_growing", "scratch"),
     *("positions", "ends", "formats", "are_valid"),
 )
 """The entries of the walk. `data` has `length` of the `left` bytes that may be looked at; it ends at `stop`."""
@@ -51,12 +51,16 @@ class FrameChunker:
 
     Args:
         is_split: whether another reader begins at the end of the part, which must then be the end of a record.
+
+    Attributes:
+        is_growing: whether the rest of a last record may still be written, so that no records are looked for in it.
     """
 
     def __init__(
         self, source: BinaryIO, name: str, layout: RawLayout, limits: BatchLimits, *, is_split: bool = False
     ) -> None:
         self.formats = list(layout.formats)
+        self.is_growing = False
         self._source, self._name, self._layout, self._limits, self._is_split = source, name, layout, limits, is_split
 
     def chunks(self, start: int, end: int, ordinal: int | None, *, joins: bool = False) -> Iterator[Chunk]:
@@ -86,12 +90,19 @@ class FrameChunker:
         if error is not None:
             yield replace(torn_chunk(source, error, ordinal, end), is_counted=is_counted)
 
-    def find_boundary(self, offset: int, size: int) -> int | None:
-        """The end of a record soon after an offset, if the records there leave no doubt."""
-        for chunk in self._walk(offset, min(offset + PIECE, size), size, 2, is_lost=True):
+    def find_boundary(self, offset: int, reach: int, size: int) -> int | None:
+        """The end of a record some way after an offset, if the records there leave no doubt.
+
+        A walk that begins among records which another one carries finds the outer ones at its end.
+        """
+        boundary, stop = None, min(offset + reach, size)
+        junk = next(self._walk(offset, stop, size, 1, is_lost=True), None)
+        if junk is not None and junk.formats[0] == JUNK:
+            offset = junk.offset + int(junk.ends[0]) - address_of(junk.data)
+        for chunk in self._walk(offset, stop, size, None):
             if len(records := np.flatnonzero(chunk.formats != JUNK)):
-                return chunk.offset + int(chunk.ends[records[0]]) - address_of(chunk.data)
-        return None
+                boundary = chunk.offset + int(chunk.ends[records[-1]]) - address_of(chunk.data)
+        return boundary
 
     def _walk(self, offset: int, stop: int, bound: int, most: int | None, *, is_lost: bool = False) -> Iterator[Chunk]:
         """At most so many entries that begin before `stop`, by the bytes before `bound`."""
@@ -115,7 +126,7 @@ class FrameChunker:
             room_for = min(limits.most_records, most or limits.most_records, length // framing.size + 2)
             positions, ends = np.empty(room_for, np.int64), np.empty(room_for, np.int64)
             formats, are_valid = np.empty(room_for, np.int32), np.empty(room_for, np.bool_)
-            window = (buffer, length, bound - offset, stop - offset, sure, scratch)
+            window = (buffer, length, bound - offset, stop - offset, sure, int(self.is_growing), scratch)
             table = Table([position, int(is_lost), 0, *window, positions, ends, formats, are_valid])
             why = FrameStop(framing.kernel(room_for, table))
             position, is_lost, count = table[0], bool(table[1]), table[2]

@@ -1,8 +1,9 @@
 """The compiled walk over a framed log: from the options `cSync`, `cLength` and `cTag` to the kernel that finds records.
 
 A frame is *valid* if it passes `cSync` and gives a possible length. Right after a record, that is enough. After
-corruption it could be chance, so a place must collect `SURE` points from the records that follow each other from there:
-one for each, one more if its tag is known, and another if `cLength` also agrees with that struct.
+corruption it could be chance, so a place must collect `SURE` points from the frames that follow each other from there:
+one for passing `cSync`, one more if its tag is known, and another if `cLength` also agrees with that struct. The first
+gets a point for the third and the fourth byte that `cSync` fixes.
 """
 
 from __future__ import annotations
@@ -34,24 +35,40 @@ def is_erased(at, size):
 
 
 @inline
+def count_fixed(at, scratch):
+    # How many bytes of a valid frame cannot change without failing cSync, up to 4.
+    count = 0
+    for place in range(at, at + FRAME):
+        byte = load_uint8(place)
+        store_uint8(place, byte ^ 0x81)
+        count += 0 if is_synced(at, scratch) else 1
+        store_uint8(place, byte)
+        if count == 4:
+            break
+    return count
+
+
+@inline
 def search(data, length, left, start, stop, beyond, sure, scratch):
-    # The first place before `stop` where enough valid records begin, which reach `beyond`. -1: none; -2: more data.
+    # The first place before `stop` where enough valid records begin, which go past `beyond`. -1: none; -2: more data.
     while start < stop:
         place = start
         points = 0
-        while points < sure or place < beyond:
+        while points < sure or place <= beyond:
             if place + FRAME > length and length < left:
                 return -2
             size = measure(data + place, scratch) if place + FRAME <= length else FRAME
-            if size == 0:
-                points = 0
-                break
             if place + size > left:
-                points = sure if place > start and place >= beyond else 0
+                points = sure if place > start else 0
                 break
             points += load_int64(scratch + {_POINTS})
+            if size == 0:
+                break
+            if place == start:
+                fixed = count_fixed(data + place, scratch)
+                points += fixed - 2 if fixed > 2 else 0
             place += size
-        if points >= sure:
+        if points >= sure and place > start and place > beyond:
             return start
         start += 1
     return -1
@@ -103,7 +120,9 @@ def kernel(most, table):
             elif size > 0:
                 if length < left:
                     break
-                after = search(data, length, left, position + 1, left, 0, sure, scratch) if HAS_SYNC else -1
+                # The length may be corrupt, and hide records; or the record may carry others, and be half written.
+                is_doubted = HAS_SYNC and is_growing == 0 and load_int64(scratch + {_POINTS}) < 3
+                after = search(data, length, left, position + 1, left, 0, sure, scratch) if is_doubted else -1
                 if after == -1:
                     why = {FrameStop.TORN:d}
                     break
@@ -155,9 +174,10 @@ def _measure(structs: Sequence[CStruct], tags: Mapping[int, int], expressions: M
         struct = structs[number]
         return f"number = {number}; least = {struct.size}; most = {LONGEST if struct.flexible else struct.size + SPARE}"
 
-    lines = ["@within", "def measure(at, scratch):"]
-    if "cSync" in expressions:
-        lines += ["    if not cSync(at, scratch) or load_int64(scratch) == 0:", "        return 0"]
+    is_synced = "cSync(at, scratch) and load_int64(scratch) != 0" if "cSync" in expressions else "True"
+    lines = ["@within", "def is_synced(at, scratch):", f"    return {is_synced}", "", ""]
+    lines += ["@within", "def measure(at, scratch):", f"    store_int64(scratch + {_POINTS}, 0)"]
+    lines += ["    if not is_synced(at, scratch):", "        return 0"]
     if "cTag" in expressions:
         lines += ["    if not cTag(at, scratch):", "        return 0", "    tag = load_int64(scratch)"]
         lines += [f"    number = {OTHER_TAG}; least = 0; most = 0"]

@@ -67,9 +67,10 @@ def test_corruption_by_mode(read, caplog):
         (position(0) + b"\xb5\x62\x01\x02\xff\xff" + ubx_log(2, 1), [0, 1, 2]),  # a length beyond the file
         (position(0) + b"x\xb5\x62\x07\x07\x20\x00" + ubx_log(2, 1), [0, 1, 2]),  # sync bytes by chance
         (framed(999, position(7)) + b"text" + position(1), [1]),  # a record that carries another
+        (position(0) + framed(999, position(7) + position(8)[:-2]) + b"x" + position(1), [0, 1]),
         (position(0) + framed(258, b"short") + position(1), [0, 1]),
     ],
-    ids=range(6),
+    ids=range(7),
 )
 def test_only_whole_records_become_rows(read, log, wanted):
     assert times(read(log, **LENIENT)) == wanted
@@ -167,6 +168,37 @@ def test_a_stream_follows_a_growing_log_across_restarts(tmp_path, limit):
         rows += [row for batch in query.batches() for row in batch]
         offset = query.offset
     assert [row["time"] for row in rows] == [time for n in range(30) for time in ([n, None] if n % 3 == 0 else [n])]
+
+
+@pytest.mark.parametrize("mode", ["FAILFAST", "DROPMALFORMED"])
+def test_a_stream_waits_for_a_record_that_carries_others(tmp_path, mode):
+    log = position(1) + framed(999, ubx_log(3, 97) + bytes(9)) + position(2)
+    (tmp_path / "log").write_bytes(log[:-30])
+    query = Query(tmp_path, **POSITIONS, mode=mode)
+    assert [row["time"] for row in query.batch()] == [1]
+    (tmp_path / "log").write_bytes(log)
+    assert [row["time"] for row in query.batch()] == [2]
+
+
+def test_a_log_is_not_split_inside_records_that_carry_others(read):
+    log = b"".join(position(n) + framed(999, ubx_log(6, 1000)) for n in range(300))
+    assert times(read(log, **POSITIONS, maxPartitionBytes=20_000)) == [*range(300)]
+
+
+def test_lone_records_among_other_tags_of_unknown_length(read):
+    options = {**LENIENT, "cLength": None, "cStruct": '{"258": "position"}'}
+    log = b"".join(position(n)[:-2] + sky(n) for n in range(9))
+    assert times(read(log, **options)) == [*range(9)]
+
+
+def test_a_long_magic_number_is_enough_to_resume(read):
+    options = {"cHeader": "struct r { int magic, time; };", "cSync": "magic == 0x1A2B3C4D", "mode": "DROPMALFORMED"}
+    assert times(read(b"".join(b"x" + struct.pack("<ii", 0x1A2B3C4D, n) for n in range(6)), **options)) == [*range(6)]
+
+
+def test_a_misspelled_struct(read):
+    with pytest.raises(pb.PbioError, match="did you mean 'position'"):
+        read(ubx_log(1), **UBX, formatName="positon")
 
 
 def test_a_strict_stream_does_not_wait_behind_corruption(tmp_path):

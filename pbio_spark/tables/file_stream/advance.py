@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import BinaryIO
@@ -12,10 +13,14 @@ from ecode.native.table import address_of
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.reading.chunks import JUNK, UNKNOWN_FORMAT
+from pbio_spark.reading.raw_frames import FrameChunker
 from pbio_spark.tables.file_stream.digest import Digest, Mark
 from pbio_spark.tables.files.indexing import chunker_of
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.wire import TruncatedError
+
+ABANDONED = 600.0
+"""How long, in seconds, a file may end inside a record before a warning."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,6 +74,8 @@ def advance(
     """
     before = digest.copy()
     chunker = chunker_of(source, file, known.values())
+    if isinstance(chunker, FrameChunker):
+        chunker.is_growing = time.time() - file.modified < ABANDONED
     used: set[int] = set()
     to = start
     damage: PbioError | None = None

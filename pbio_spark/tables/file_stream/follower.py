@@ -17,7 +17,7 @@ from pbio_spark.formats.history import are_one_history
 from pbio_spark.options.options import Options
 from pbio_spark.reading.planner import InputSummary
 from pbio_spark.reading.raw import junk_to_error
-from pbio_spark.tables.file_stream.advance import Advance, advance, formats_before
+from pbio_spark.tables.file_stream.advance import ABANDONED, Advance, advance, formats_before
 from pbio_spark.tables.file_stream.archives import ArchiveWatch, is_unfinished
 from pbio_spark.tables.file_stream.digest import Digest, Mark, read_marks
 from pbio_spark.tables.file_stream.folders import Folders
@@ -36,8 +36,6 @@ IDLE = 20.0
 LONGEST_IDLE = 1.0
 REMEMBERED = 1000
 """The least number of vanished files that are remembered in case they return."""
-ABANDONED = 600.0
-"""How long, in seconds, a file may end inside a record before a warning."""
 
 log = logging.getLogger("pbio_spark.source")
 

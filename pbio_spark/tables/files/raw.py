@@ -22,8 +22,8 @@ from pbio_spark.tables.files.listing import ListedFile, list_files
 from pbio_spark.wire.hints.sidecar import STEP, FileIndex, SplitPoint
 
 MOST_POINTS = 4096
-SEARCHED = 32 << 20
-"""The size from which a framed log is searched for places to split it."""
+SEARCHED, REACH = 32 << 20, 256 << 10
+"""The size from which a framed log is searched for places to split it, and how far each search walks."""
 
 
 def list_with_layouts(
@@ -89,7 +89,8 @@ def _boundaries(
         return ()
     if layout.framing.has_sync and layout.records is None:
         step = max(step // 2, file.size // MOST_POINTS)
-        offsets = (chunker.find_boundary(offset, file.size) for offset in range(layout.skip + step, file.size, step))
+        starts = range(layout.skip + step, file.size, step)
+        offsets = (chunker.find_boundary(offset, min(step, REACH), file.size) for offset in starts)
         return tuple(SplitPoint(offset, None) for offset in sorted(set(filter(None, offsets)) - {file.size}))
     points = [SplitPoint(0, 0)]
     for chunk in chunker.chunks(0, file.size, 0) if may_walk else ():

@@ -49,7 +49,10 @@ def wanted_formats(file_indexes: Sequence[FileIndex], options: Options) -> list[
     counts = dict.fromkeys(declared_formats(options), 0) | formats_with_records(file_indexes)
     names, ids = options.format_name, options.format_id
     wanted = [f for f in counts if is_wanted(f, options)]
-    if not wanted and counts and (names or ids) and all(file_index.is_whole for file_index in file_indexes):
+    has_all = (options.c_header is not None and options.c_header.is_all_raw) or all(
+        file_index.is_whole for file_index in file_indexes
+    )
+    if not wanted and counts and (names or ids) and has_all:
         raise no_such_format(options, counts)
     described = (form for file_index in file_indexes for form in file_index.formats)
     if not (names or ids or options.reader_format or are_one_history((form.name for form in wanted), described)):

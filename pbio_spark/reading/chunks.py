@@ -205,7 +205,7 @@ class Chunker:
             # An unknown record is looked up, and one that may be damaged is examined, before any more is read.
             if count > seen and (not walked.is_valid[-1] or walked.formats[seen:].min() < 0):
                 break
-            if (after := self._after_format(walked.next, end)) is None:
+            if (count and self._follows_magic(walked.next)) or (after := self._after_format(walked.next, end)) is None:
                 break
             walked, seen = self.walker.walk_on(after), count
         return walked
@@ -266,6 +266,8 @@ class Chunker:
             return None
         if after >= end or after >= self.source.seek(0, os.SEEK_END):
             return None
+        if self._follows_magic(walked.next):
+            return find_tear(self._scanner, offset, after)
         try:
             next(Scanner(self.source, offset=after, formats=self._scanner.formats, chunk=1, search=False).items())
         except PbioError as error:
@@ -281,6 +283,10 @@ class Chunker:
                 hint=GO_ON,
             )
         return None
+
+    def _follows_magic(self, position: int) -> bool:
+        """Whether the bytes before a position are those with which a file begins."""
+        return self._data[max(position - len(MAGIC), 0) : position].tobytes() == MAGIC
 
     def _ask(self, walked: Walked) -> bool:
         """Look up the formats of records that are still unknown; returns whether one was found."""

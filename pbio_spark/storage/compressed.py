@@ -220,10 +220,11 @@ class Decompressed(io.BufferedIOBase):
             if len(head) < 8 or self.stored.seek(int.from_bytes(head[4:], "little"), os.SEEK_CUR) > end:
                 raise EOFError
         else:
-            while head and not any(head):  # padding, as on tapes
-                head = self.stored.read(PIECE)
-            if head:
+            if any(head[:1]):
                 raise CorruptFrameError("unknown kind of frame")
+            while head and not any(head):  # padding, as on tapes and between the streams of xz
+                head = self.stored.read(PIECE)
+            self.stored.seek(-len(head.lstrip(b"\0")), os.SEEK_CUR)
 
     def _corrupt(self, why: str) -> PbioError:
         hint = "restore the file from a copy; ignoreCorruptFiles=true leaves out what cannot be read"

@@ -122,6 +122,8 @@ def _array_to_arrow(values: Any) -> pa.Array:
 def _in_arrow_unit(times: Any) -> Any:
     """Times or durations in a unit that Arrow has. It would take `M8[10ms]` for `M8[ms]`. Raises OverflowError."""
     kind, (unit, multiple) = times.dtype.kind, np.datetime_data(times.dtype)
+    if kind == "m" and unit in "YM":
+        raise OverflowError(f"a duration of {times.dtype} has no fixed length")
     own = "s" if unit in ("Y", "M", "W", "D", "h", "m") and (kind, unit) != ("M", "D") else unit
     if (own, 1) == (unit, multiple):
         return times

@@ -273,9 +273,12 @@ def _of_python(value: Any) -> Any:
     """A value of numpy, Arrow, pandas or ctypes, or an instance of a dataclass, as one of Python's."""
     value = of_ctypes(as_mapping(value))
     if isinstance(value, np.timedelta64):
+        if np.datetime_data(value.dtype)[0] in "YM":  # which have no fixed length
+            return value
         whole = value.astype("m8[us]")
-        return whole.item() if np.isnat(value) or whole == value else value
+        return whole.item() if np.isnat(value) or whole.astype(value.dtype) == value else value
     if isinstance(value, np.datetime64):
+        value = value.astype("M8[D]") if np.datetime_data(value.dtype)[0] in "YM" else value
         return None if np.isnat(value) else str(value)
     if isinstance(value, np.floating):
         return float(value)

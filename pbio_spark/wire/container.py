@@ -253,7 +253,8 @@ class Scanner:
                     f"an index block at offset {offset} is still being written",
                     file=self.window.name,
                     offset=offset,
-                    hint=_TAIL,
+                    hint="truncatedTail=ignore reads up to here. If a power cut left these zeros, the record before "
+                    "them may end in zeros too, and resync=true with mode=DROPMALFORMED reads what follows them",
                 )
             case unknown:
                 self._fail(offset, f"unknown kind of item {unknown:#04x}")

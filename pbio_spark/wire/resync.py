@@ -8,12 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.wire.container import GO_ON, Item, ItemKind, Scanner
+from pbio_spark.wire.container import GO_ON, MAGIC, Item, ItemKind, Scanner
 from pbio_spark.wire.window import Source, Window
 
 if TYPE_CHECKING:
@@ -105,12 +106,17 @@ def find_tear(scanner: Scanner, start: int, end: int) -> PbioError | None:
     A writer that lost power inside a record, and appended after its restart, leaves such a file.
     """
     source, formats = scanner.window.source, scanner.formats
+    reason = "the item is torn: only {} of its " + f"{end - start} bytes were written"
+    error = partial(PbioError, "PBIO_BAD_ITEM", file=scanner.window.name, offset=start, hint=GO_ON)
+    first = end - len(MAGIC)
+    at = Window(source, chunk=1).read(first, 2 * len(MAGIC) - 1).find(MAGIC)
+    if at >= 0 and first + at > start and is_sound(source, formats, end + at):  # a whole file was appended
+        return error(reason.format(first + at - start))
     for place in islice(candidates(source, formats, start + 1, end), MOST_TEARS):
         inner = Scanner(source, offset=place, formats=formats, chunk=FIRST_STEP, search=False)
         with suppress(PbioError):
             if is_sound(source, formats, place) and any(item.end > end for item in inner.items()):
-                reason = f"the item is torn: only {place - start} of its {end - start} bytes were written"
-                return PbioError("PBIO_BAD_ITEM", reason, file=scanner.window.name, offset=start, hint=GO_ON)
+                return error(reason.format(place - start))
     return None
 
 

@@ -14,7 +14,7 @@ from pbio_spark.storage.compressed import Compressing, decompressed
 from pbio_spark.storage.files import open_to_write
 from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.wire.attributes import Attribute, attributes_to_bytes
-from pbio_spark.wire.container import MAGIC, Item, ItemKind, Scanner
+from pbio_spark.wire.container import MAGIC, Item, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.encode import encode
 from pbio_spark.wire.header import check_header
 from pbio_spark.wire.hints.index import IndexWriter, check_room, read_block
@@ -234,9 +234,12 @@ class FileWriter:
             raise PbioError("PBIO_CANNOT_APPEND", reason, file=name, hint=hint)
         scanner = Scanner(source, name)
         last: Item | None = None
-        for item in scanner.items():
-            if item.kind is ItemKind.INDEX:
-                last = item
+        try:
+            for item in scanner.items():
+                last = item if item.kind is ItemKind.INDEX else last
+        except TruncatedError as error:
+            error.hint = "write to a new file; an uncompressed one can also be cut at this offset, and continued"
+            raise
         if last is not None if not indexed else last is None and bool(scanner.formats):
             raise PbioError(
                 "PBIO_CANNOT_APPEND",

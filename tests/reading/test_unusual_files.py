@@ -113,6 +113,30 @@ def test_a_torn_record_is_not_completed_by_what_was_appended(tmp_path, pbio, opt
     assert [json.loads(line)["value"]["n"] for line in lines] == [0, 1, 2, 7, 8, 9]
 
 
+@pytest.mark.parametrize("lost", range(1, 6))
+def test_a_torn_record_is_not_completed_by_the_start_of_another_file(tmp_path, lost):
+    (tmp_path / "a.ffs").write_bytes(ffs(0, 1)[:-lost] + ffs(7, 8))
+    assert pb.read_arrow(tmp_path, resync=True, mode="DROPMALFORMED")["n"].to_pylist() == [0, 7, 8]
+    with pytest.raises(pb.PbioError, match="torn"):
+        pb.read_arrow(tmp_path)
+
+
+@pytest.mark.parametrize("compress", [gzip.compress, lzma.compress])
+def test_a_padded_file_can_be_continued(tmp_path, compress):
+    (tmp_path / "a").write_bytes(compress(ffs(1)) + bytes(512))
+    with pb.FileWriter(tmp_path / "a", append=True) as writer:
+        writer.data(CELL, {"n": 2, "volts": 0, "size": 0, "note": []})
+    assert pb.read_arrow(tmp_path)["n"].to_pylist() == [1, 2]
+
+
+@pytest.mark.parametrize("duration", [np.timedelta64(2**40, "D"), np.timedelta64(3, "M")])
+def test_durations_that_no_column_holds_are_refused(tmp_path, duration):
+    rows = np.array([(duration,)], [("took", duration.dtype)])
+    for given in (rows, {"took": duration}):
+        with pytest.raises(pb.PbioError, match="PBIO_BAD_VALUE"), pb.open_writer(tmp_path / "a", rows.dtype) as writer:
+            writer.write(given)
+
+
 def test_a_record_that_carries_a_file_is_not_torn(tmp_path):
     (tmp_path / "a.ffs").write_bytes(ffs(1, 2, note=ffs(5, 6, 7, 8))[:-9])
     assert pb.read_arrow(tmp_path, truncatedTail="ignore")["n"].to_pylist() == [1]

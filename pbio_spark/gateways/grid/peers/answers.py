@@ -101,7 +101,7 @@ class Answers:
         self.open.add(request.request_id)
         match request:
             case SubscribeRequest():
-                made = self._subscribed(request)
+                made = self._subscribed(request, self._session.dropped)
             case UnsubscribeRequest():
                 made = self._unsubscribed(request)
             case QueryRequest():
@@ -136,7 +136,8 @@ class Answers:
             self._session.refusals.add(f"{self._session.link.address}: its {request} is", error)
         await self._session.send(reply)
 
-    async def _subscribed(self, request: SubscribeRequest) -> None:
+    async def _subscribed(self, request: SubscribeRequest, dropped: PbioError | None) -> None:
+        """`dropped` is that of the session when the request came: events may follow it before its answer."""
         theirs = request.subscription_id
         if theirs in self._session.their_ids:
             detail = f"SubscriptionID {theirs[:80]!r} belongs to another subscription"
@@ -151,6 +152,8 @@ class Answers:
             await self._answer(SubscribeReply(request.request_id, False, said(error)))
             return
         made.theirs = theirs
+        if made.may_store and self._session.dropped is not dropped:
+            made.lost = self._session.dropped
         self._session.add(made)
         await self._answer(SubscribeReply(request.request_id, True, None, own))
         await self._role.begun(self._session, made)

@@ -52,6 +52,7 @@ class Session:
         subscriptions: by the ID that this side made.
         their_ids: the IDs that the peer made for them.
         strays: how many unrequested messages arrived.
+        dropped: says why the last message was dropped that may have been an event, of any subscription.
         ended: the last subscriptions that have ended, by the ID that this side made.
         refusals: of the peer's requests and events.
         is_over: whether the connection has ended.
@@ -61,6 +62,7 @@ class Session:
         self.link = link
         self.subscriptions: dict[str, Outgoing | Incoming] = {}
         self.strays = 0
+        self.dropped: PbioError | None = None
         self._reply_time = reply_time
         self._is_client = is_client
         self._plans: dict[str, EventPlan] = {}
@@ -151,6 +153,8 @@ class Session:
     def replace(self, new: Outgoing | Incoming) -> None:
         """Have a subscription in place of one with the same ID, that has shown itself to be another."""
         self._plans.pop(new.own, None)
+        if (old := self.subscriptions.get(new.own)) is not None:
+            new.lost = new.lost or old.lost
         self.add(new)
 
     def drop(self, subscription: Outgoing | Incoming) -> None:
@@ -232,6 +236,8 @@ class Session:
                 # The peer has answered, and will not do so again.
                 asked[1].set_exception(PbioError(error.code, error.reason, file=self.link.address, hint=error.hint))
             elif not await self._answers.refuse(error):
+                if error.name in ("", Event.__name__):
+                    self._drop_event(error.reason)
                 self._stray(f"no message: {error.reason}")
             return
         if isinstance(made, ReceivedEvent | Event):
@@ -252,6 +258,7 @@ class Session:
             return
         known = subscription or self.ended.get(own)
         if known is None:
+            self._drop_event(f"there is no subscription {own[:40]!r}")
             self._stray(f"an event of the unknown subscription {own[:40]!r}")
         elif isinstance(known, Incoming):
             if known.settle is not None:
@@ -264,6 +271,13 @@ class Session:
             except PbioError as error:
                 known.lost = error
                 self.refusals.add(f"{self.link.address}: an event is", error)
+
+    def _drop_event(self, why: str) -> None:
+        """Nothing says whose event it was, so no subscription may end as if all of its events were stored."""
+        self.dropped = PbioError("PBIO_BAD_MESSAGE", f"a message that may have been an event was dropped: {why}")
+        for subscription in self.subscriptions.values():
+            if subscription.may_store:
+                subscription.lost = subscription.lost or self.dropped
 
     def _stray(self, what: str) -> None:
         self.strays += 1

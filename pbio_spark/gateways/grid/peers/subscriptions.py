@@ -45,6 +45,11 @@ class Outgoing:
     context: Any = None
     lost: PbioError | None = None
 
+    @property
+    def may_store(self) -> bool:
+        """Whether the peer may take its end for a promise that events are stored."""
+        return self.turn is not None
+
     async def stop(self) -> str | None:
         """Send no more events; nothing is to be told to the peer."""
         ended, self.ended = self.ended, None
@@ -87,6 +92,11 @@ class Incoming:
     _bytes: int = 0
     _came: asyncio.Event = field(default_factory=asyncio.Event)
     _room: asyncio.Event = field(default_factory=asyncio.Event)
+
+    @property
+    def may_store(self) -> bool:
+        """Whether the peer may take its end for a promise that events are stored."""
+        return self.settle is not None
 
     async def put(self, item: Item, size: int) -> None:
         """An event came; this waits while many others wait for the consumer."""

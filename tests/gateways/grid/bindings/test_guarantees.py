@@ -7,6 +7,8 @@ from contextlib import AsyncExitStack
 import pytest
 
 from pbio_spark import GridConsumer, GridProducer, PbioError, parse_record
+from pbio_spark.gateways.grid.protocol.frames import to_frame
+from pbio_spark.gateways.grid.protocol.messages import PROTOCOL
 from pbio_spark.gateways.grid.values.compiled import EventWriter
 from pbio_spark.gateways.grid.values.shapes import ShapeReader
 from pbio_spark.gateways.limits import GatewayLimits
@@ -103,3 +105,31 @@ def test_a_long_message_is_not_parsed_where_other_peers_would_wait(tmp_path, mon
     monkeypatch.setattr(ShapeReader, "read", watched)
     sent(new_space(tmp_path), {"archive": NAME}, [{**VALUES, "HostName": "x" * 200_000}])
     assert threads[max(threads)] is not threads[min(threads)]
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        f'<Event xmlns="{PROTOCOL}" subscriptionID="1"><a/></Event>',
+        f'<Event xmlns="{PROTOCOL}"><SubscriptionID>other</SubscriptionID><a xmlns="b"/></Event>',
+        f'<event xmlns="{PROTOCOL}"/>',
+        "<Event/>",
+    ],
+)
+@pytest.mark.parametrize("is_first", [True, False])
+def test_success_never_follows_an_event_that_was_not_understood(tmp_path, message, is_first):
+    async def main():
+        producer = GridProducer({NAME: LOAD})
+        async with serving(space, archive=NAME) as address, await producer.connect(address) as connection:
+            subscription = await connection.subscribe(NAME)
+            if not is_first:
+                await producer.publish(NAME, VALUES)
+            await connection._connection.session.link.write(to_frame(message.encode()))
+            await producer.publish(NAME, VALUES)
+            with pytest.raises(PbioError, match="may have been an event was dropped"):
+                await subscription.unsubscribe()
+            assert await (await connection.subscribe(NAME)).unsubscribe() is None
+
+    space = new_space(tmp_path)
+    asyncio.run(main())
+    assert loads_in(space) == [1.5] * (2 - is_first)

@@ -64,6 +64,23 @@ def valid_text(text: str) -> str:
     return _SURROGATE.sub(_escape, text)
 
 
+def printable(text: str) -> str:
+    """The text without characters that control a terminal: names and strings are untrusted.
+
+    >>> printable("a\\x1b[2Jb")
+    'a\\\\x1b[2Jb'
+    """
+    text = valid_text(text)
+    if text.isprintable():
+        return text
+    return "".join(c if c.isprintable() else c.encode("unicode_escape").decode() for c in text)
+
+
+def printable_lines(text: str) -> str:
+    """`printable` for text of several lines, whose names have been made printable before."""
+    return "\n".join(map(printable, text.split("\n")))
+
+
 def _escape(match: re.Match[str]) -> str:
     code = ord(match[0])
     return f"\\x{code - 0xDC00:02x}" if 0xDC80 <= code <= 0xDCFF else f"\\u{code:04x}"
@@ -80,7 +97,7 @@ class EcodeError(Exception):
 
     def __init__(self, code: str, message: str, hint: str = "") -> None:
         self.code, self.message, self.hint = code, message, hint
-        super().__init__(f"[{code}] {message}" + (f"\n  hint: {hint}" if hint else ""))
+        super().__init__(f"[{code}] {printable(message)}" + (f"\n  hint: {printable(hint)}" if hint else ""))
 
     def __str__(self) -> str:
         return valid_text(super().__str__())
@@ -88,7 +105,7 @@ class EcodeError(Exception):
     @property
     def summary(self) -> str:
         """What is wrong, for the message of an error that this one causes; the hint passes to that error."""
-        return f"{self.message} ({self.code})"
+        return f"{printable(self.message)} ({self.code})"
 
     def __reduce__(self) -> tuple[object, ...]:
         return type(self), (self.code, self.message, self.hint)
@@ -159,8 +176,8 @@ class Diagnostic:
         window = self.excerpt[start : start + 120].replace("\t", " ")
         word = _WORD.match(window, self.column - 1 - start)
         caret = " " * (self.column - 1 - start) + "^" * (len(word[0]) if word else 1)
-        text = f"{self.line}:{self.column}: {self.code}: {self.message}\n    {window}\n    {caret}"
-        return text + (f"\n  hint: {self.hint}" if self.hint else "")
+        text = f"{self.line}:{self.column}: {self.code}: {printable(self.message)}\n    {window}\n    {caret}"
+        return text + (f"\n  hint: {printable(self.hint)}" if self.hint else "")
 
 
 def diagnostic(source: str, at: int, category: Category, message: str, hint: str = "") -> Diagnostic:
@@ -201,7 +218,7 @@ class CompileError(EcodeError):
         first = next(d for d in self.diagnostics if d.category is self.category)
         shown = str(replace(first, hint="")).partition("\n")[2]
         others = "".join(f"\n  {replace(other, hint='')}" for other in self.diagnostics if other is not first)
-        return f"{self.message} ({self.code}, line {self.line}, column {self.column})\n{shown}{others}"
+        return f"{printable(self.message)} ({self.code}, line {self.line}, column {self.column})\n{shown}{others}"
 
     def __reduce__(self) -> tuple[object, ...]:
         return type(self), (self.diagnostics,)

@@ -31,6 +31,8 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import TypeAlias
 
+from ecode.errors import printable
+
 
 class Kind(StrEnum):
     """The classes of basic fields (ffs-wire-format 6.1)."""
@@ -169,7 +171,7 @@ class Field:
     notes: Notes = field(default=NO_NOTES)
 
     def __str__(self) -> str:
-        return f"{self.name}: {self.type}"
+        return printable(f"{self.name}: {self.type}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -211,7 +213,7 @@ class Struct:
         return frozenset(dim for field in self.fields for dim in _controls(field.type))
 
     def __str__(self) -> str:
-        return f"{self.name} {{\n" + "".join(f"  {f}\n" for f in self.fields) + "}"
+        return f"{printable(self.name)} {{\n" + "".join(f"  {f}\n" for f in self.fields) + "}"
 
 
 def _controls(type_: Type) -> Iterator[str]:

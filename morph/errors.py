@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ecode.errors import valid_text
+from ecode.errors import printable, printable_lines
 
 CODES: dict[str, str] = {
     "MORPH_BAD_CHANGES": "`changes` or `upgrade` names an unknown field, or an old field is left without a value.",
@@ -43,8 +43,14 @@ class MorphError(Exception):
         super().__init__(code, reason, at, hint)
 
     def __str__(self) -> str:
-        place = f"\n  at: {self.at}" if self.at else ""
-        return valid_text(f"[{self.code}] {self.reason}" + place + (f"\n  hint: {self.hint}" if self.hint else ""))
+        place = f"\n  at: {printable(self.at)}" if self.at else ""
+        hint = f"\n  hint: {printable(self.hint)}" if self.hint else ""
+        return f"[{self.code}] {_shown(self.code, self.reason)}{place}{hint}"
+
+
+def _shown(code: str, reason: str) -> str:
+    """A reason for people. Only one that quotes a program has several lines."""
+    return printable_lines(reason) if code.endswith(("_BAD_TRANSFORM", "_BAD_PROGRAM")) else printable(reason)
 
 
 MAX_PAIRS = 100_000
@@ -77,4 +83,4 @@ class Problem:
     at: str
 
     def __str__(self) -> str:
-        return valid_text(f"[{self.code}] {self.at}: {self.reason}")
+        return f"[{self.code}] {printable(self.at)}: {_shown(self.code, self.reason)}"

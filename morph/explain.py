@@ -5,6 +5,7 @@ from __future__ import annotations
 import html
 from collections.abc import Iterator
 
+from ecode.errors import printable
 from morph.comparison.differences import Comparison
 from morph.field_map import StructMap
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
@@ -25,7 +26,8 @@ def explain(answer: Resolution | Rejection) -> str:
             ("  " + "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True))).rstrip()
             for row in rows
         ]
-    return "\n".join([*lines, *(f"  {remark}" for remark in _remarks(answer))])
+    lines += (f"  {remark}" for remark in _remarks(answer))
+    return "\n".join([*map(printable, lines), *(f"  {problem}" for problem in _problems(answer))])
 
 
 def explain_html(answer: Resolution | Rejection) -> str:
@@ -37,7 +39,7 @@ def explain_html(answer: Resolution | Rejection) -> str:
             *(_html_row("td", _row(answer, candidate)) for candidate in answer.considered),
         ]
         parts.append(f"<table>{''.join(rows)}</table>")
-    parts += [f"<p>{html.escape(remark)}</p>" for remark in _remarks(answer)]
+    parts += [f"<p>{html.escape(remark)}</p>" for remark in (*_remarks(answer), *_problems(answer))]
     return "".join(parts)
 
 
@@ -92,6 +94,9 @@ def _remarks(answer: Resolution | Rejection) -> Iterator[str]:
             yield f"hint: {answer.hint}"
     else:
         yield from _remarks_on_fields(answer.fields, answer.unwritten)
+
+
+def _problems(answer: Resolution | Rejection) -> Iterator[str]:
     yield from (f"problem: {answer.with_versions(problem)}" for problem in answer.problems)
 
 

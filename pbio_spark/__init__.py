@@ -42,6 +42,7 @@ from importlib.util import find_spec
 from typing import TYPE_CHECKING
 
 from ecode.exports import lazy_exports
+from pbio_spark.text import escape_logs
 
 __version__ = "1.0.0.dev0"
 
@@ -130,6 +131,7 @@ if TYPE_CHECKING:
     from pbio_spark.wire.encode import encode as encode
     from pbio_spark.wire.writer import FileWriter as FileWriter
 else:
+    escape_logs()
     __all__, _exported, __dir__ = lazy_exports(__name__)
     _SPARK = ("spark_session", "register", "from_pbio", "to_pbio", "schema_of_pbio", "format_id_of")
 

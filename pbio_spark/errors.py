@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any, Self
 
-from ecode.errors import valid_text
+from ecode.errors import printable, printable_lines
 
 CODES: dict[str, str] = {
     # formats
@@ -120,6 +120,9 @@ CODES: dict[str, str] = {
 }
 """The code of every error of this package, with one line of meaning. A test finds missing codes."""
 
+_QUOTING = ("_BAD_PROGRAM", "_BAD_TRANSFORM", "_TRAP", "_REJECTED", "_CANNOT_EVOLVE")
+"""The codes whose reason may go on with lines of a program, or with the explanation of a match."""
+
 
 class PbioError(Exception):
     """An error in PBIO data or in a request for it.
@@ -187,10 +190,11 @@ class PbioError(Exception):
             None if self.field is None else f"field {self.field}",
         ]
         known = ", ".join(text for text in place if text is not None)
-        lines = [f"[{self.code}] {self.reason}"]
-        lines += [f"  at: {known}"] if known else []
-        lines += [f"  hint: {self.hint}"] if self.hint else []
-        return valid_text("\n".join(lines))
+        reason = printable_lines(self.reason) if self.code.endswith(_QUOTING) else printable(self.reason)
+        lines = [f"[{self.code}] {reason}"]
+        lines += [f"  at: {printable(known)}"] if known else []
+        lines += [f"  hint: {printable(self.hint)}"] if self.hint else []
+        return "\n".join(lines)
 
     def __reduce__(self) -> tuple[Callable[..., PbioError], tuple[Any, ...]]:
         return _rebuild, (type(self), self.code, self.reason, dict(self.__dict__))

@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Sequence
 
-from ecode.errors import valid_text
+from ecode.errors import printable as printable
+
+LOGGERS = ("pbio_spark", *(f"pbio_spark.{name}" for name in ("source", "columns", "channels", "kafka", "gateways")))
 
 
-def printable(text: str) -> str:
-    """The text without characters that control a terminal: names and strings are untrusted.
+def escape_logs() -> None:
+    """Make the strings in the messages of this package's loggers printable, whatever handlers a program has."""
+    for name in LOGGERS:
+        logging.getLogger(name).addFilter(_escape_arguments)
 
-    >>> printable("a\\x1b[2Jb")
-    'a\\\\x1b[2Jb'
-    """
-    text = valid_text(text)
-    if text.isprintable():
-        return text
-    return "".join(c if c.isprintable() else c.encode("unicode_escape").decode() for c in text)
+
+def _escape_arguments(record: logging.LogRecord) -> bool:
+    if isinstance(record.args, tuple):
+        record.args = tuple(printable(value) if isinstance(value, str) else value for value in record.args)
+    return True
 
 
 def table(headers: tuple[str, ...], rows: Sequence[tuple[str, ...]], right: str = "") -> str:
@@ -27,6 +30,7 @@ def table(headers: tuple[str, ...], rows: Sequence[tuple[str, ...]], right: str 
     reading       12
     alarm       1204
     """
+    rows = [tuple(map(printable, row)) for row in rows]
     widths = [max(map(len, column)) for column in zip(headers, *rows, strict=True)]
     return "\n".join(
         "  ".join(

@@ -21,6 +21,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, fields
 from typing import TypeAlias
 
+from ecode.errors import printable
 from ecode.types import Field, Notes, Record, Struct, Type, references
 from morph.errors import check_pairs
 
@@ -99,7 +100,7 @@ class EditScript:
         return tuple(edit for edit in self.edits if not isinstance(edit, Unchanged))
 
     def __str__(self) -> str:
-        return "\n".join(map(str, self.edits))
+        return "\n".join(printable(str(edit)) for edit in self.edits)
 
 
 def edit_script(old: Record, new: Record) -> EditScript:

@@ -17,6 +17,7 @@ import html
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
+from ecode.errors import printable
 from ecode.types import Record
 from morph.deprecated import lineage_formats, warn
 from morph.transforms import Key, TransformGraph
@@ -74,7 +75,7 @@ class Lineage:
 
     def __str__(self) -> str:
         """A tree: each record type, and below it the types that it can become. A repeated type ends in dots."""
-        return "\n".join(self._lines())
+        return "\n".join(map(printable, self._lines()))
 
     def _lines(self) -> Iterator[str]:
         by_key = {relative.key: relative for relative in self.types}
@@ -115,7 +116,7 @@ class Lineage:
 
 
 def _quoted(*lines: str) -> str:
-    return '"' + "\\n".join(line.replace("\\", "\\\\").replace('"', '\\"') for line in lines) + '"'
+    return '"' + "\\n".join(printable(line).replace("\\", "\\\\").replace('"', '\\"') for line in lines) + '"'
 
 
 def labels_of(types: Iterable[Relative]) -> dict[Key, str]:

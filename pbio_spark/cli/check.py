@@ -14,7 +14,7 @@ from morph.shortform.complete import complete_transform
 from morph.shortform.suggest import changes_to_json, suggest_changes
 from morph.transforms import record_to_meaning
 from morph.units import record_to_paths
-from pbio_spark.cli.console import printable, report
+from pbio_spark.cli.console import printable, printable_lines, report
 from pbio_spark.cli.matching import (
     TRANSFORM_HELP,
     chosen_among,
@@ -70,7 +70,7 @@ def check(
         if not isinstance(error, typer.Exit):  # which follows a report
             report(error)
         raise typer.Exit(MISUSE) from None
-    print("\n".join(lines))
+    print(printable_lines("\n".join(lines)))
     if gate.losses:
         raise typer.Exit(BREAKING)
 
@@ -174,13 +174,13 @@ class _Gate:
     def _report(self, old: Format, new: Format) -> Iterator[str]:
         found = compatibility(old.id.hex(), new.id.hex(), self._graph)
         through = f", through {len(found.route)} transform{'s' * (len(found.route) > 1)}" if found.route else ""
-        yield f"readers of {self._label(old)}, records of {self._label(new)}{through}"
+        yield printable(f"readers of {self._label(old)}, records of {self._label(new)}{through}")
         before = self.losses
         for change in found.changes:
             is_allowed = any(".".join(change.path[:n]) in self._allowed for n in range(1, len(change.path) + 1))
             self.losses += bool(change.loss) and not is_allowed
-            yield f"  {'ok' if not change.loss else 'allowed' if is_allowed else 'LOSS':8}{change}"
+            yield f"  {'ok' if not change.loss else 'allowed' if is_allowed else 'LOSS':8}{printable(str(change))}"
         if found.rejection and (self.losses == before or old.name != new.name):
             self.losses += 1
-            yield f"  {'LOSS':8}old readers reject the records: {found.rejection}"
+            yield f"  {'LOSS':8}old readers reject the records: {printable(found.rejection)}"
         yield from (f"  {'unused':8}{problem}" for problem in found.problems)

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Annotated, Any, BinaryIO, TypeAlias, get_type_
 
 import typer
 
+from ecode.errors import printable_lines as printable_lines
 from pbio_spark.errors import PbioError, after_record
 from pbio_spark.quantities import parse_duration, parse_size
 from pbio_spark.storage.compressed import decompressed
@@ -336,11 +337,6 @@ def coded(error: OSError) -> Exception:
             raise error
     except (PbioError, OSError) as made:
         return made
-
-
-def printable_lines(text: str) -> str:
-    """`print` for text of several lines."""
-    return "\n".join(map(printable, text.split("\n")))
 
 
 @contextmanager

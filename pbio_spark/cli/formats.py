@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Annotated, TypeAlias
 
@@ -168,7 +168,7 @@ def struct_to_text(struct: Struct) -> str:
     """A structure with one line for each field and its notes."""
     width = max((len(f"{f.name}: {f.type}") for f in struct.fields), default=0)
     lines = [f"  {f'{f.name}: {f.type}':{width}}  {', '.join(_said(f.notes))}".rstrip() for f in struct.fields]
-    return "\n".join([f"{struct.name} {{", *lines, "}"])
+    return "\n".join(map(printable, [f"{struct.name} {{", *lines, "}"]))
 
 
 def _said(notes: Notes) -> Iterator[str]:
@@ -198,5 +198,14 @@ def _columns_to_text(columns: pa.Schema, arrow: bool, json: bool) -> str:
     from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl, arrow_to_spark_json
 
     if arrow:
-        return printable_lines(columns.to_string(show_field_metadata=False))
+        text = columns.to_string(show_field_metadata=False)
+        for name in sorted({field.name for field in _all_fields(columns)}, key=len, reverse=True):
+            text = text.replace(name, printable(name)) if "\n" in name else text
+        return printable_lines(text)
     return arrow_to_spark_json(columns) if json else printable(arrow_to_ddl(columns))
+
+
+def _all_fields(fields: Iterable[pa.Field]) -> Iterator[pa.Field]:
+    for column in fields:
+        yield column
+        yield from _all_fields(column.type.field(number) for number in range(column.type.num_fields))

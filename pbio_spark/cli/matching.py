@@ -175,7 +175,7 @@ def declared_format(said: str, machine: str, query: Mapping[str, str]) -> Format
     """The format of JSON, a file of JSON or a C header; None for another name. `query` has the flags for headers."""
     if said.lstrip().startswith(("{", "@")):
         return Format.of(said_type(said), machine)
-    if said.endswith(".json"):
+    if said.lower().endswith(".json"):
         return Format.of(said_type(f"@{said}"), machine)
     if (header := named_header(said, machine, query)) is None:
         return None

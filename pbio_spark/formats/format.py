@@ -20,7 +20,7 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Literal, Self, Unpack, cast
 
-from ecode.errors import valid_text
+from ecode.errors import printable, valid_text
 from ecode.types import Field, Record
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import Layouts, body_to_layouts, layouts_to_body
@@ -292,7 +292,7 @@ class Format:
                 [f"+{place.offset}", place.name, place.type, str(place.size), _notes(place, f)]
                 for place, f in zip(layout.fields, struct.fields, strict=True)
             )
-        return "\n".join(lines)
+        return "\n".join(map(printable, lines))
 
     def _repr_html_(self) -> str:
         tables = [f"<b>{html.escape(self.name)}</b> ({self.machine}, ID <code>{self.id.hex()}</code>)"]

@@ -426,10 +426,10 @@ and `upgrade` and `ecode` as in `evolve`; for writing also a folder of files `<t
     paths = {name: entry.path for name, entry in entries if entry.kind == "file" and not name.startswith(".")}
     programs: list[TransformText] = []
     for name, path in paths.items():
-        if name.endswith(".ecode"):
+        if name.lower().endswith(".ecode"):
             with opened(full_path(fs, path)) as source:
-                programs.append(TransformText("", name.removesuffix(".ecode"), saved_text(source, path)))
-        elif (end := name.lower().rfind(".ecode")) > 0 and f"{name[:end]}.ecode" not in paths:
+                programs.append(TransformText("", name.rpartition(".")[0], saved_text(source, path)))
+        elif (end := name.lower().rfind(".ecode")) > 0 and name[: end + len(".ecode")] not in paths:
             raise NotAValue(f"the file {name} would not be used; rename it to {name[:end]}.ecode")
     if paths and not programs:
         raise NotAValue(f"none of the files of {value} is called <to>.ecode")

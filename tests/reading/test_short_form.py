@@ -67,6 +67,7 @@ def test_mistakes(tmp_path, given, message) -> None:
     ("names", "error"),
     [
         (["Old.ecode", "._Old.ecode", "Old.ecode.bak", "README"], None),
+        (["Old.ECODE", "Old.ECODE.bak"], None),
         (["Old.ecode.txt"], "rename it to Old.ecode"),
         (["Old.c"], "none of the files"),
     ],

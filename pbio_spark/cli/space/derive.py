@@ -190,7 +190,7 @@ def parameters(
         print(f"{printable(name)}: a block of {', '.join(space.parameters(name))}")
     else:
         for one, value in space.parameters(name).items():
-            print(f"{one}={json.dumps(value)}")
+            print(f"{printable(one)}={json.dumps(value)}")
 
 
 def describe_derivation(space: ChannelSpace, channel: Channel, *, versions: bool) -> None:
@@ -198,7 +198,7 @@ def describe_derivation(space: ChannelSpace, channel: Channel, *, versions: bool
     info, state, how = channel.info, space.history.state, channel.info.derivation
     assert how is not None
     print(f"derived from: {printable(state.channels[how.parent].name)}, so since commit {info.since}")
-    print(f"status: {printable_lines(channel.status)}")
+    print(f"status: {printable(channel.status)}")
     for what in ("filter", "transform", "dequeue", "period"):
         if (text := getattr(how, what)) is not None:
             print(f"{what}: {printable_lines(text)}")
@@ -215,7 +215,7 @@ def describe_derivation(space: ChannelSpace, channel: Channel, *, versions: bool
         print(f"parameters: block {printable(state.derived.blocks[how.shared].name)}")
     for parameter, value in how.parameters.values.items():
         shown = value if isinstance(value, int | float) else json.dumps(value)
-        print(f"param.{parameter}: {shown}")
+        print(printable(f"param.{parameter}: {shown}"))
     if states := state.derived.states.get(info.id):
         print(f"state for {len(states)} producers ({state.derived.sizes.get(info.id, 0)} characters):")
         kept = sorted(states.items())[:SHOWN]

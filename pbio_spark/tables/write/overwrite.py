@@ -71,7 +71,7 @@ def replaced_files(fs: AbstractFileSystem, root: str, folders: Collection[str] |
     if linked:
         raise _refusal(fs, root, "an overwrite does not follow links, and records would stay in", linked)
     is_data = dict(zip(read, FolderTree(fs).each(lambda path: _is_data(fs, path), read), strict=True))
-    data = [path for path in read if is_data[path] and without_codec_suffix(path).endswith(SUFFIXES)]
+    data = [path for path in read if is_data[path] and without_codec_suffix(path).lower().endswith(SUFFIXES)]
     others = sorted(set(shown) - set(data))
     misnamed = [path for path in others if is_data.get(path)]
     if misnamed:

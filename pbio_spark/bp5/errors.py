@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from functools import lru_cache
 
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import LimitError, PbioError
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -17,6 +17,11 @@ DAMAGE = frozenset(
     | {"PBIO_BAD_ID", "PBIO_BAD_BODY", "PBIO_BAD_LAYOUT", "PBIO_BAD_RECORD", "PBIO_BAD_POINTER"}
 )
 """The codes of errors that a corrupt folder causes, whatever the query is."""
+
+
+def is_damage(error: PbioError) -> bool:
+    """Whether `ignoreCorruptFiles` may leave out what has this error."""
+    return error.code in DAMAGE and not isinstance(error, LimitError)
 
 
 def bad(
@@ -40,10 +45,15 @@ def bad(
     return PbioError(code, placed(reason, step, writer), file=file, offset=offset, field=variable, hint=hint)
 
 
+def too_large(reason: str) -> LimitError:
+    """The error of a compressed block that may be valid."""
+    return LimitError("PBIO_ARRAY_TOO_LARGE", reason, hint="write the array in smaller blocks")
+
+
 @lru_cache(4096)
 def warn_once(text: str) -> None:
-    """Log what a stream meets again at each poll."""
-    log.warning("%s", text)
+    """Log what a stream meets again at each poll. Names in the text must be printable."""
+    log.warning(text)
 
 
 def placed(reason: str, step: int | None, writer: int | None) -> str:

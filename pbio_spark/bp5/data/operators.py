@@ -7,7 +7,7 @@ import struct
 from collections.abc import Callable
 
 from pbio_spark.bp5.data.zfp import zfp
-from pbio_spark.bp5.errors import VERIFY
+from pbio_spark.bp5.errors import VERIFY, too_large
 from pbio_spark.errors import PbioError
 from pbio_spark.extras import require
 
@@ -121,6 +121,8 @@ def _blosc2(raw: bytes, version: int, size: int, order: str) -> bytes:
         blosc2 = require("blosc2", "bp5")
         try:
             part = bytes(blosc2.decompress2(raw[at : at + packed]))
+        except MemoryError:
+            raise too_large(f"there is not enough memory for a chunk of {plain:,} bytes") from None
         except Exception as error:  # the library has several, and raises some of Python's own
             raise _bad(f"blosc2 refuses the data: {error}") from None
         if len(part) != plain:

@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from pbio_spark.bp5.errors import VERIFY
+from pbio_spark.bp5.errors import VERIFY, too_large
 from pbio_spark.bp5.folder import Bytes
 from pbio_spark.errors import PbioError
 from pbio_spark.extras import require
@@ -48,7 +48,9 @@ def zfp(raw: bytes, version: int, size: int, order: str) -> bytes:
     def decompress() -> bytes:
         try:
             found = zfpy._decompress(room.data, getattr(zfpy, f"type_{name}"), list(shape[::-1]), **mode)
-        except (ValueError, OverflowError, MemoryError) as error:
+        except MemoryError:
+            raise too_large(f"there is not enough memory for a block of {shape} numbers") from None
+        except (ValueError, OverflowError) as error:
             raise _bad(f"the library refuses the data: {error}") from None
         plain: bytes = found.tobytes()
         return plain
@@ -112,7 +114,7 @@ def _with_room(raw: bytes, at: int, shape: tuple[int, ...], width: int, mode: di
     bits = max(bits, int(mode.get("rate", 0) * values) + 64)
     need = blocks * bits // 8 + 64
     if need > MOST_BYTES:
-        raise _bad(f"a block of {shape} numbers may take {need} bytes")
+        raise too_large(f"a block of {shape} numbers may take {need:,} bytes, more than {MOST_BYTES:,}")
     if "rate" in mode and len(raw) - at < blocks * int(mode["rate"] * values) // 8:
         raise _bad("the stream is cut off")
     end = len(raw) - at

@@ -11,7 +11,7 @@ import numpy as np
 
 from pbio_spark.bp5.errors import VERIFY, bad
 from pbio_spark.bp5.meta.variables import NUMBERS, STRING, Variable, field_to_variable
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.formats import Format
 
 NAME = "mmd.0"
@@ -212,6 +212,8 @@ class Formats:
         for id_ in self.bodies:
             try:
                 found.append(self.metadata(id_))
+            except LimitError:
+                raise  # or else its variables would be missing without a word
             except PbioError:
                 continue  # of attributes or structures, or damaged: a step that uses it says so
         return tuple(found)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Literal, TypeAlias
 import pyarrow as pa
 
 from pbio_spark.bp5.dataset import Dataset
-from pbio_spark.bp5.errors import DAMAGE, warn_once
+from pbio_spark.bp5.errors import is_damage, warn_once
 from pbio_spark.bp5.meta.index import Step
 from pbio_spark.errors import PbioError
 
@@ -134,7 +134,7 @@ class Bp5ReadPlan:
         """Whether an error in a step fails the query. One that is ignored is logged."""
         if self.mode != "FAILFAST":
             return False
-        if self.ignore_corrupt and error.code in DAMAGE:
+        if self.ignore_corrupt and is_damage(error):
             warn_once(f"left out: {error}")
             return False
         return True

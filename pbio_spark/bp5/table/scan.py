@@ -17,7 +17,7 @@ from pbio_spark.bp5.rows.survey import Survey, survey
 from pbio_spark.bp5.table.options import Bp5Options, is_strict
 from pbio_spark.bp5.table.paths import is_pattern, list_datasets
 from pbio_spark.bp5.table.series import scan_series
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.storage.locations import locate
 from pbio_spark.tables.files.listing import ListedFile
 
@@ -143,6 +143,8 @@ def _warn(error: PbioError) -> None:
 def _is_skipped(error: PbioError, options: Bp5Options) -> bool:
     """Whether a dataset that cannot be opened is left out. Lenient modes skip damage, but not other versions, whose
     errors point at what tells the version."""
+    if isinstance(error, LimitError):
+        return False
     if options.ignore_corrupt_files and error.code in ("PBIO_NOT_BP5", "PBIO_BAD_BP5", "PBIO_UNSUPPORTED_BP5"):
         return True
     is_damage = error.code == "PBIO_BAD_BP5" or (error.code == "PBIO_NOT_BP5" and error.offset is None)

@@ -11,7 +11,7 @@ import pyarrow as pa
 
 from ecode.suggest import did_you_mean
 from pbio_spark.bp5.dataset import Dataset
-from pbio_spark.bp5.errors import DAMAGE, warn_once
+from pbio_spark.bp5.errors import is_damage, log, warn_once
 from pbio_spark.bp5.folder import DatasetFolder
 from pbio_spark.bp5.meta.index import Step
 from pbio_spark.bp5.rows.arrow.leaves import kind_to_leaf, kind_to_type
@@ -21,6 +21,7 @@ from pbio_spark.bp5.rows.plan import Bp5ReadPlan
 from pbio_spark.bp5.rows.survey import agreed, merged_type
 from pbio_spark.bp5.table.options import Bp5Options, free_name
 from pbio_spark.errors import PbioError
+from pbio_spark.text import printable
 
 Iterations = tuple[tuple[Iteration, ...], ...]
 """Those of each dataset."""
@@ -41,15 +42,28 @@ def scan_series(
         own = [Iteration((step,), damage=error) for step, error in series.damage]
         own += [_iteration(snapshot, dataset, options, steps[0].number if is_stream else 0) for snapshot in snapshots]
         for error in (iteration.damage for iteration in own if iteration.damage is not None):
-            if options.mode == "FAILFAST" and not (options.ignore_corrupt_files and error.code in DAMAGE):
+            if options.mode == "FAILFAST" and not (options.ignore_corrupt_files and is_damage(error)):
                 raise error
         by_dataset.append(tuple(own))
         walked += [dataset.path] if steps else []
         known |= series.known
         is_series = is_series or series.is_openpmd or bool(series.damage)
+    if not options.apply_unit_si:
+        _report_units(by_dataset)
     if walked:
         _check_names(sorted(known), walked[0], options, is_series=is_series, is_stream=is_stream)
     return tuple(by_dataset)
+
+
+def _report_units(iterations: Sequence[Sequence[Iteration]]) -> None:
+    """Warn of columns whose unit is not the same in all iterations."""
+    first: dict[str, float] = {}
+    mixed: dict[str, None] = {}
+    for iteration in (iteration for some in iterations for iteration in some if all(iteration.shape)):
+        mixed |= {name: None for name, unit in iteration.units.items() if first.setdefault(name, unit) != unit}
+    if mixed:
+        names = ", ".join(map(repr, mixed))
+        log.warning("the unit of %s differs between iterations; applyUnitSI=true converts all to SI units", names)
 
 
 def _iteration(snapshot: Snapshot, dataset: Dataset, options: Bp5Options, delivered: int) -> Iteration:
@@ -78,7 +92,7 @@ def _check_names(known: list[str], path: str, options: Bp5Options, *, is_series:
         if action == "fail":
             raise PbioError("PBIO_UNFILLED", reason, file=path, hint=hint)
         if action == "warn":
-            warn_once(f"{reason}; {hint}")
+            warn_once(printable(f"{reason}; {hint}"))
 
 
 def with_free_names(iterations: Iterations, asked: Collection[str]) -> Iterations:

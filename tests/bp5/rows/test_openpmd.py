@@ -283,3 +283,44 @@ def test_the_commands_read_a_series(paths: dict[str, str]) -> None:
     assert json.loads(said) == {"iteration": 5, "time": 1.25, "index": 0, "charge": 1.0}
     said = CliRunner().invoke(app, ["schema", "--mesh", "E/x", "-o", "applyUnitSI=true", paths["variable"]]).stdout
     assert said.endswith("z DOUBLE, y DOUBLE, x DOUBLE, E_x DOUBLE\n")
+
+
+def test_a_constant_in_the_order_of_fortran_has_the_shape_of_its_labels(tmp_path: Path) -> None:
+    at = "/data/meshes/B"
+    step = {"/openPMD": "1.1.0", f"{at}/dataOrder": "F", f"{at}/gridSpacing": np.ones(2)}
+    step |= {f"{at}/axisLabels": np.array([[ord("x"), 0], [ord("y"), 0]], "i1"), f"{at}/y/__data__": np.ones((2, 3))}
+    run = make(tmp_path / "run.bp", [{**step, f"{at}/x/value": 2.0, f"{at}/x/shape": np.array([3, 2], "u8")}])
+    for mesh in ("B", "B/x", "B/y"):
+        table = read_bp5(run, mesh=mesh)
+        assert [len(table[axis].unique()) for axis in "xy"] == [3, 2]
+
+
+def test_units_that_change_are_converted_or_reported(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    series, path = open_series(tmp_path, "file")
+    for number, unit in enumerate((1e-6, 1e-3)):
+        iteration = series.write_iterations()[number]
+        iteration.time_unit_SI = unit
+        mesh = iteration.meshes["E"]
+        mesh.axis_labels, mesh.grid_unit_SI = ["r"], unit
+        store(mesh["x"], np.array([1e-3 / unit]), unit)
+        store(mesh["y"], np.ones(1), 2.0)
+    series.close()
+    assert read_bp5(path, mesh="E", applyUnitSI=True)["E_x"].to_pylist() == pytest.approx([1e-3, 1e-3])
+    assert not caplog.text
+    read_bp5(path, mesh="E")
+    assert "the unit of 'E_x', 'time', 'r' differs" in caplog.text
+
+
+@pytest.mark.parametrize("options", [{}, {"mode": "DROPMALFORMED"}, {"ignoreCorruptFiles": True}])
+def test_an_unknown_major_version_is_refused(tmp_path: Path, options: dict[str, Any]) -> None:
+    run = make(tmp_path / "run.bp", [{"/openPMD": "10.0.0", "/data/meshes/E/x/__data__": np.ones(2)}])
+    with pytest.raises(PbioError, match=r"PBIO_UNSUPPORTED_BP5.*10\.0\.0"):
+        read_bp5(run, mesh="E", **options)
+
+
+def test_a_limit_is_not_corruption(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    run = make(tmp_path / "run.bp", [{"/openPMD": "1.1.0", "/data/meshes/never_seen/__data__": np.ones(2)}])
+    monkeypatch.setattr("pbio_spark.formats.body.layouts.MAX_BODY", 50)
+    for options in ({}, {"mesh": "E"}, {"rows": "blocks"}):
+        with pytest.raises(PbioError, match="more than the 50 allowed"):
+            read_bp5(run, ignoreCorruptFiles=True, **options)

@@ -83,9 +83,10 @@ class Iteration:
         added: by name, the columns that are not records: the iteration, its time, indexes and coordinates.
         records: the others.
         shape: that constants give; it counts if there is no array.
-        extents: by column, the shapes of the constants of meshes, which the arrays must have too.
+        extents: by column, the readings of the shape of a mesh's constant, one of which the arrays must have too.
         notes: by column, the names and values of its attributes.
         damage: why there are no columns.
+        units: by column, the factor that makes SI units of its values as they are stored.
     """
 
     steps: tuple[Step, ...]
@@ -94,7 +95,8 @@ class Iteration:
     shape: tuple[int, ...] = (0,)
     notes: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
     damage: PbioError | None = None
-    extents: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
+    extents: Mapping[str, tuple[tuple[int, ...], ...]] = field(default_factory=dict)
+    units: Mapping[str, float] = field(default_factory=dict)
 
     @property
     def columns(self) -> dict[str, Origin]:
@@ -119,7 +121,7 @@ def snapshot_to_iteration(
     components = {one.path: one for one in snapshot.components}
     shape, dimensions = _extent(snapshot.components)
     records: dict[str, Origin] = {}
-    notes, extents = {}, {}
+    notes, extents, units = {}, {}, {}
     for path, one in components.items():
         if offsets and path[0] == "positionOffset" and ("position", *path[1:]) in components:
             continue
@@ -129,22 +131,27 @@ def snapshot_to_iteration(
         if name in records:
             raise _collision(name, "two record components")
         if is_mesh and one.variable is None and (extent := _shape(one)) is not None and all(extent):
-            extents[name] = extent
+            # openPMD-api stores the shape as it is given, in any dataOrder.
+            extents[name] = (extent, extent[::-1]) if _is_fortran(one.attributes) else (extent,)
         offset = components.get(("positionOffset", *path[1:])) if offsets and path[0] == "position" else None
         records[name] = _record(one, offset, dataset, unit_si=unit_si)
+        units[name] = _factor(one.attributes, "unitSI")
         notes[name] = {key: _note(note) for key, note in one.attributes.items() if key not in ("value", "shape")}
     time = _numbers(snapshot.attributes, "time", None)
     added: dict[str, Origin] = {"iteration": Repeated(np.array([snapshot.number], np.uint64).astype(np.int64))}
     if time:
         added["time"] = Repeated(np.array(time[:1]) * (_unit(snapshot.attributes, "timeUnitSI") if unit_si else 1))
+        units["time"] = _factor(snapshot.attributes, "timeUnitSI")
     added |= {"index" if dimensions == 1 else f"index{i}": Axis(i) for i in range(dimensions)}
-    for label, axis in _coordinates(snapshot.components, dimensions, unit_si=unit_si).items() if is_mesh else ():
+    axes = _coordinates(snapshot.components, dimensions, unit_si=unit_si) if is_mesh else {}
+    for place, (label, axis) in enumerate(axes.items()):
         # A label is the dataset's own name: like a record, it makes `time` or `index` give way.
         columns = records if label.lower() in added else added
         if label in columns:
             raise _collision(label, "an axis and a record component")
-        columns[label] = axis
-    return Iteration(snapshot.steps, added, records, shape, notes, extents=extents)
+        columns[label], mesh = axis, snapshot.components[0].attributes
+        units[label] = _factor(mesh, "gridUnitSI", ~place if _is_fortran(mesh) else place)
+    return Iteration(snapshot.steps, added, records, shape, notes, extents=extents, units=units)
 
 
 def _collision(name: str, what: str) -> PbioError:
@@ -185,7 +192,14 @@ def _shape(component: Component) -> tuple[int, ...] | None:
     shape = listed(component.attributes["shape"])
     if not shape or not all(isinstance(length, int) and length >= 0 for length in shape):
         raise _invalid(component.attributes["shape"], "a shape")
-    return None if math.prod(shape) >= 1 << 62 else tuple(shape)  # openPMD-api's mark of an undefined extent
+    if math.prod(shape) >= 1 << 62:  # openPMD-api's mark of an undefined extent
+        return None
+    return tuple(reversed(shape) if _is_fortran(component.attributes) else shape)
+
+
+def _is_fortran(attributes: Mapping[str, DatasetAttribute]) -> bool:
+    """Whether the attributes of a mesh list its axes in the reverse order of its arrays' dimensions."""
+    return "dataOrder" in attributes and listed(attributes["dataOrder"]) == ["F"]
 
 
 def _record(component: Component, offset: Component | None, dataset: Dataset, *, unit_si: bool) -> Origin:
@@ -237,7 +251,7 @@ def _grid(
     attributes: Mapping[str, DatasetAttribute], dimensions: int, *, unit_si: bool
 ) -> list[tuple[str, int, float, float, float, float]]:
     """The label, dimension, offset, spacing, unit and position in the cell of each axis; none if some are missing."""
-    text = {name: listed(attributes[name]) for name in ("axisLabels", "geometry", "dataOrder") if name in attributes}
+    text = {name: listed(attributes[name]) for name in ("axisLabels", "geometry") if name in attributes}
     labels = [valid_text(str(label)) for label in text.get("axisLabels", [])]
     count = len(labels)
     modes = int(text.get("geometry") == ["thetaMode"] and dimensions == count + 1)
@@ -248,7 +262,7 @@ def _grid(
     if count + modes != dimensions or {len(set(labels)), len(spacing), len(offset), len(unit)} != {count}:
         return []
     position = position[-count:] if len(position) >= count else [0.0] * count
-    order = slice(None, None, -1 if text.get("dataOrder") == ["F"] else 1)
+    order = slice(None, None, -1 if _is_fortran(attributes) else 1)
     places = range(modes, dimensions)
     return list(zip(labels[order], places, offset[order], spacing[order], unit[order], position[order], strict=True))
 
@@ -260,6 +274,13 @@ def _numbers(attributes: Mapping[str, DatasetAttribute], name: str, default: flo
     if not all(isinstance(value, int | float) for value in values):
         raise _invalid(attributes[name], "a number")
     return [float(value) for value in values]
+
+
+def _factor(attributes: Mapping[str, DatasetAttribute], name: str, axis: int = 0) -> float:
+    """A unit that is not applied, and so need not be valid; 1 if it is not."""
+    values = listed(attributes[name]) if name in attributes else []
+    value = values[axis] if -len(values) <= axis < len(values) else values[0] if values else 1
+    return float(value) if isinstance(value, int | float) and math.isfinite(value) else 1.0
 
 
 def _unit(attributes: Mapping[str, DatasetAttribute], name: str) -> float:

@@ -97,7 +97,8 @@ class _Rows:
             self._open(names, folder)
         self.shape = self.readers[names[0]].shape if names else iteration.shape
         shapes = {name: reader.shape for name, reader in self.readers.items()}
-        for name, shape in (*shapes.items(), *iteration.extents.items()) if names else ():
+        shapes |= {name: self.shape if self.shape in own else own[0] for name, own in iteration.extents.items()}
+        for name, shape in shapes.items() if names else ():
             if shape != self.shape or len(self.shape) != len(iteration.shape):
                 raise differing(f"{names[0]!r} and {name!r} differ in shape: {self.shape} and {shape}")
 

@@ -26,6 +26,9 @@ from pbio_spark.bp5.meta.variables import CHAR, LONG_DOUBLE, NUMBERS, STRING, Va
 from pbio_spark.bp5.rows.survey import DATA
 from pbio_spark.errors import PbioError
 
+MAJOR_VERSIONS = ("1", "2")
+"""Of the standard. Another one may give the same attributes another meaning."""
+
 _PATH = re.compile(r"/data/(?:(\d+)/)?(.*)", re.DOTALL | re.ASCII)
 _GROUPS = "__openPMD_groups"
 """The prefix of attributes that openPMD-api sets for each group in each step that has it."""
@@ -102,7 +105,10 @@ class Series:
         return "/openPMD" in self._root
 
     def walk(self, folder: DatasetFolder, steps: Sequence[Step]) -> list[Snapshot]:
-        """The iterations that end in some steps, in ascending order. One that was written again counts once."""
+        """The iterations that end in some steps, in ascending order. One that was written again counts once.
+
+        Raises PBIO_UNSUPPORTED_BP5 for an unknown major version of the standard.
+        """
         if not steps:
             return []
         for step in self.dataset.steps[: steps[-1].number + 1]:
@@ -112,11 +118,19 @@ class Series:
             except PbioError as error:
                 if is_wanted:
                     self.damage.append((step, error))
+        self._check_version()
         for number, content in self._numbered.items():
             own = content.steps or ([content.first] if content.first is not None else [])
             if own and own[-1].number >= steps[0].number:
                 self._keep(number, own, content, None)
         return [self._snapshots[number] for number in sorted(self._snapshots)]
+
+    def _check_version(self) -> None:
+        version = str(self._root["/openPMD"].value) if self.is_openpmd else MAJOR_VERSIONS[0]
+        if version.partition(".")[0] not in MAJOR_VERSIONS:
+            reason = f"the series follows openPMD {version[:40]}; only {'.x and '.join(MAJOR_VERSIONS)}.x are known"
+            hint = "rows=elements, without species and mesh, reads the arrays as they are"
+            raise PbioError("PBIO_UNSUPPORTED_BP5", reason, file=self.dataset.path, hint=hint)
 
     def _step(self, folder: DatasetFolder, step: Step, *, is_wanted: bool) -> None:
         try:

@@ -11,6 +11,15 @@ from dataclasses import dataclass
 SOURCE_WORK = 1_000_000
 """Units of work that programs may take for an event at its source: about a millisecond."""
 
+PARTS_PER_BYTE = 4
+"""A type may consist of this many values, inner structures included, for each byte that it takes or may take."""
+
+MOST_LISTED = 10_000
+"""The most operands in a row, or alternatives of `else if` or `?:`."""
+
+ROW = 24
+"""So many operands or alternatives in a row nest as in C's grammar. A longer row is a list, and runs in such parts."""
+
 
 @dataclass(frozen=True, slots=True)
 class Limits:
@@ -18,7 +27,7 @@ class Limits:
 
     Attributes:
         source: characters of program text.
-        nesting: levels of statements inside statements, or of operands inside expressions.
+        nesting: levels of statements inside statements, of operands inside expressions, or of types inside types.
         mistakes: diagnostics after which checking stops.
         local_bytes: memory of all local and static variables together, and of one record parameter without its
             dynamic arrays.

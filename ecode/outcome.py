@@ -93,12 +93,17 @@ def _may_be_static(place: Place) -> bool:
 
 def holds_strings(type_: ValueType, structs: Structs) -> bool:
     """Whether a value has strings in place."""
-    match type_:
-        case Array() if not type_.is_dynamic:
-            return holds_strings(type_.element, structs)
-        case Ref():
-            return any(holds_strings(field.type, structs) for field in structs[type_.name].fields)
-    return type_ == STRING
+    waiting, met = [type_], set()
+    while waiting:
+        match waiting.pop():
+            case Array() as array if not array.is_dynamic:
+                waiting.append(array.element)
+            case Ref(name) if name not in met:
+                met.add(name)
+                waiting += [field.type for field in structs[name].fields]
+            case other if other == STRING:
+                return True
+    return False
 
 
 def text_bytes(value: Any, type_: ValueType, structs: Structs) -> int:

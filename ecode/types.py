@@ -31,8 +31,6 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import TypeAlias
 
-from ecode.errors import printable
-
 
 class Kind(StrEnum):
     """The classes of basic fields (ffs-wire-format 6.1)."""
@@ -171,7 +169,7 @@ class Field:
     notes: Notes = field(default=NO_NOTES)
 
     def __str__(self) -> str:
-        return printable(f"{self.name}: {self.type}")
+        return _in_one_line(f"{self.name}: {self.type}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -213,7 +211,11 @@ class Struct:
         return frozenset(dim for field in self.fields for dim in _controls(field.type))
 
     def __str__(self) -> str:
-        return f"{printable(self.name)} {{\n" + "".join(f"  {f}\n" for f in self.fields) + "}"
+        return f"{_in_one_line(self.name)} {{\n" + "".join(f"  {f}\n" for f in self.fields) + "}"
+
+
+def _in_one_line(name: str) -> str:
+    return name.replace("\n", "\\n")
 
 
 def _controls(type_: Type) -> Iterator[str]:

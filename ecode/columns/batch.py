@@ -36,7 +36,7 @@ _NO_MEMORY: Mapping[str, TableEntry] = MappingProxyType({})
 def _compiled(source: str, limits: Limits) -> Kernel:
     """Compiles text that may be too large for Python or numba, since anyone may write programs."""
     lines = source.split("\n")
-    blocks = sum(line.endswith(":") for line in lines)
+    blocks = sum(line.endswith(":") and not line.endswith("else:") for line in lines)
     for size, most, what in ((len(lines), limits.kernel_lines, "lines"), (blocks, limits.kernel_blocks, "branches")):
         if size > most:
             message = f"the program would become {size:,} {what} of compiled code, more than {most:,}"

@@ -121,6 +121,7 @@ class _Writing:
 
     def width(self, path: tuple[str, ...], type_: ValueType) -> int:
         """The bytes of fixed length that a value takes in columns."""
+        self.emitter.count()
         match type_:
             case Basic():
                 return 5 if type_ == STRING else type_.size
@@ -251,6 +252,7 @@ class _Writing:
 
     def nothing(self, path: tuple[str, ...], type_: ValueType, spot: _Spot) -> None:
         """Keeps the offsets below an absent value in step."""
+        self.emitter.count()
         match type_:
             case Basic() if type_ == STRING:
                 self.begin(path, "0", spot)

@@ -4,10 +4,12 @@ nodes."""
 from __future__ import annotations
 
 import re
+from itertools import chain
 from typing import Any, TypeVar
 
 from lark import Token, Transformer, v_args
 
+from ecode.limits import MOST_LISTED, ROW
 from ecode.syntax import tree as syntax
 
 _ESCAPE = re.compile(r"\\(?:([0-7]{1,3})|x([0-9a-fA-F]{1,2})|(.))", re.DOTALL)
@@ -49,6 +51,13 @@ class Builder(Transformer[Token, syntax.Block]):
         if depth > self.nesting:
             raise Refused(at, f"nested more than {self.nesting} levels deep", "split it into several statements")
         return depth
+
+    def _list_depth(self, at: int, length: int, so_far: int, *items: Any) -> int:
+        """The height of a list with further items: that of one of the parts in which it runs."""
+        if length > MOST_LISTED:
+            raise Refused(at, f"more than {MOST_LISTED:,} in a row", "split it into several statements")
+        deepest = max(item.depth for item in items if item is not None)
+        return max(so_far, self._depth(at, syntax.Node(at, deepest + ROW)))
 
     def start(self, block: syntax.Block) -> syntax.Block:
         return block
@@ -156,9 +165,18 @@ class Builder(Transformer[Token, syntax.Block]):
         at = _start(expression or parts[-1])
         return syntax.ExpressionStatement(at, self._depth(at, expression), expression)
 
-    def if_(self, keyword: Token, _o: Token, condition: Any, _c: Token, then: Any, *rest: Any) -> syntax.If:
+    def if_(self, keyword: Token, _o: Token, condition: Any, _c: Token, then: Any, *rest: Any) -> syntax.Statement:
         otherwise = _node_in(rest)
         at = _start(keyword)
+        row, last = [syntax.If(at, self._depth(at, condition, then), condition, then, None)], otherwise
+        while isinstance(last, syntax.If):
+            row.append(syntax.If(last.at, self._depth(at, last.condition, last.then), last.condition, last.then, None))
+            last = last.otherwise
+        if isinstance(last, syntax.Ifs):
+            depth = self._list_depth(at, len(row) + len(last.alternatives), last.depth, *row)
+            return syntax.Ifs(at, depth, (*row, *last.alternatives), last.otherwise)
+        if len(row) > ROW:
+            return syntax.Ifs(at, self._list_depth(at, len(row), 0, *row, last), tuple(row), last)
         return syntax.If(at, self._depth(at, condition, then, otherwise), condition, then, otherwise)
 
     def for_(self, keyword: Token, _o: Token, *rest: Any) -> syntax.Loop:
@@ -196,12 +214,31 @@ class Builder(Transformer[Token, syntax.Block]):
     def assign(self, target: Any, op: Token, value: Any) -> syntax.Assign:
         return syntax.Assign(_start(op), self._depth(_start(op), target, value), str(op)[:-1], target, value)
 
-    def conditional(self, condition: Any, mark: Token, then: Any, _colon: Token, otherwise: Any) -> syntax.Conditional:
+    def conditional(self, condition: Any, mark: Token, then: Any, _colon: Token, otherwise: Any) -> syntax.Expression:
         at = _start(mark)
+        row, last = [(condition, then)], otherwise
+        while isinstance(last, syntax.Conditional):
+            row.append((last.condition, last.then))
+            last = last.otherwise
+        if isinstance(last, syntax.Conditionals):
+            depth = self._list_depth(at, len(row) + len(last.alternatives), last.depth, *chain(*row))
+            return syntax.Conditionals(at, depth, (*row, *last.alternatives), last.otherwise)
+        if len(row) > ROW:
+            return syntax.Conditionals(at, self._list_depth(at, len(row), 0, *chain(*row), last), tuple(row), last)
         return syntax.Conditional(at, self._depth(at, condition, then, otherwise), condition, then, otherwise)
 
-    def binary(self, left: Any, op: Token, right: Any) -> syntax.Binary:
-        return syntax.Binary(_start(op), self._depth(_start(op), left, right), str(op), left, right)
+    def binary(self, left: Any, op: Token, right: Any) -> syntax.Expression:
+        at = _start(op)
+        row, first = [syntax.RightOperand(at, right.depth, str(op), right)], left
+        while isinstance(first, syntax.Binary):
+            row.insert(0, syntax.RightOperand(first.at, first.right.depth, first.op, first.right))
+            first = first.left
+        if isinstance(first, syntax.Operations):
+            depth = self._list_depth(at, len(first.rest) + len(row), first.depth, *row)
+            return syntax.Operations(at, depth, first.first, (*first.rest, *row))
+        if len(row) > ROW:
+            return syntax.Operations(at, self._list_depth(at, len(row), 0, first, *row), first, tuple(row))
+        return syntax.Binary(at, self._depth(at, left, right), str(op), left, right)
 
     def unary(self, op: Token, operand: Any) -> syntax.Unary:
         return syntax.Unary(_start(op), self._depth(_start(op), operand), str(op), operand)

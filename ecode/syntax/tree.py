@@ -1,7 +1,7 @@
 """The syntax tree: the program as written, with no names resolved. Every node knows its offset in the source (`at`).
 
 `depth` is the height of the tree below a node. The parser builds bottom-up, without recursion, and refuses a node that
-is too high, so every later pass may recurse.
+is too high, so every later pass may recurse. Long rows of operators and of alternatives are lists, not trees.
 """
 
 from __future__ import annotations
@@ -84,6 +84,30 @@ class Conditional(Node):
 
 
 @dataclass(frozen=True, slots=True)
+class RightOperand(Node):
+    """An operator of `Operations`, and its right operand."""
+
+    op: str
+    operand: Expression
+
+
+@dataclass(frozen=True, slots=True)
+class Operations(Node):
+    """A long row of binary operators, each of which takes the result of all before it."""
+
+    first: Expression
+    rest: tuple[RightOperand, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Conditionals(Node):
+    """A long row `a ? b : c ? d : ... : otherwise`."""
+
+    alternatives: tuple[tuple[Expression, Expression], ...]
+    otherwise: Expression
+
+
+@dataclass(frozen=True, slots=True)
 class Comma(Node):
     parts: tuple[Expression, ...]
 
@@ -127,6 +151,8 @@ Expression: TypeAlias = (
     | Binary
     | Assign
     | Conditional
+    | Operations
+    | Conditionals
     | Comma
     | Cast
     | SizeOf
@@ -245,6 +271,14 @@ class If(Node):
 
 
 @dataclass(frozen=True, slots=True)
+class Ifs(Node):
+    """A long row of `else if`; the alternatives have no `otherwise` of their own."""
+
+    alternatives: tuple[If, ...]
+    otherwise: Statement | None
+
+
+@dataclass(frozen=True, slots=True)
 class Loop(Node):
     """All three loops; `tests_first` is false for `do`."""
 
@@ -281,7 +315,7 @@ class Return(Node):
     value: Expression | None
 
 
-Statement: TypeAlias = Block | ExpressionStatement | If | Loop | Label | Goto | Break | Continue | Return
+Statement: TypeAlias = Block | ExpressionStatement | If | Ifs | Loop | Label | Goto | Break | Continue | Return
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,6 +5,7 @@ record_types.py  the structures of parameters
 specifiers.py    declaration specifiers and type names to types
 conversions.py   the implicit conversions
 operators.py     operators on typed operands
+lists.py         long rows of operators and alternatives
 calls.py         function calls
 expressions.py   expressions and places
 copying.py       assignments of records

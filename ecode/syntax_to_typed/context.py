@@ -10,9 +10,10 @@ from typing import TypeAlias
 from ecode.environment import Function, Param
 from ecode.errors import Category, CompileError, Diagnostic, diagnostic
 from ecode.limits import Limits
+from ecode.semantics.layout import MEMORY_LAYOUT, StructTable
 from ecode.suggest import did_you_mean
-from ecode.typed import Constant, ValueType, Variable
-from ecode.types import Record, Ref, Struct
+from ecode.typed import Constant, Local, ValueType, Variable
+from ecode.types import Record, Ref
 
 _OTHERWISE = {
     "true": "a condition is a number: write 1",
@@ -46,12 +47,14 @@ class Context:
 
     Attributes:
         structs: all structures, by their name in the typed tree.
+        levels: of each structure that the program declares, how deeply it nests, also behind pointers.
         hints: what to do for names that an include or a grant would provide.
     """
 
     def __init__(self, source: str, returns: ValueType | None, limits: Limits) -> None:
         self.source, self.returns, self.limits = source, returns, limits
-        self.structs: dict[str, Struct] = {}
+        self.structs = StructTable()
+        self.levels: dict[str, int] = {}
         self.param_types: dict[str, ValueType] = {}
         self.variables: list[Variable] = []
         self.functions: dict[str, Function] = {}
@@ -66,6 +69,12 @@ class Context:
         self.local_bytes += size
         if self.local_bytes > self.limits.local_bytes:
             raise self.wrong_type(at, f"the variables take more than {self.limits.local_bytes:,} bytes")
+
+    def hidden(self, name: str, type_: ValueType, at: int) -> Local:
+        """A variable that the text of the program does not have."""
+        self.reserve(MEMORY_LAYOUT.size(type_, self.structs), at)
+        self.variables.append(Variable(name, len(self.variables), type_, False, False, at))
+        return Local(at, type_, self.variables[-1])
 
     def report(self, at: int, category: Category, message: str, hint: str = "") -> None:
         found = diagnostic(self.source, at, category, message, hint)

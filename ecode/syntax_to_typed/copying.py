@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ecode.semantics.layout import MEMORY_LAYOUT
 from ecode.syntax_to_typed.context import Context
 from ecode.syntax_to_typed.conversions import called
 from ecode.typed import (
@@ -12,12 +11,10 @@ from ecode.typed import (
     CompoundAssign,
     CopyRecord,
     Expression,
-    Local,
     Place,
     Sequence,
     Target,
     ValueType,
-    Variable,
     is_of_input,
     place_text,
     root,
@@ -25,12 +22,14 @@ from ecode.typed import (
 )
 from ecode.types import Array, Basic, Kind, Pointer, Ref
 
+_Pairs = set[tuple[str, str]]
+
 # Kinds of unsigned numbers: readers see characters and enumerations as such.
 _UNSIGNED = {Kind.CHAR, Kind.ENUMERATION, Kind.UNSIGNED}
 
 
 def copy_record(context: Context, target: Place, source: Place, at: int) -> CopyRecord:
-    if not _is_copied(context, target.type, source.type):
+    if not _is_copied(context, target.type, source.type, set(), set()):
         types = f"{called(source.type, context)} to {called(target.type, context)}"
         raise context.wrong_type(at, f"cannot copy {types}", "records are copied between equal types only")
     return CopyRecord(at, None, target, source)
@@ -42,9 +41,7 @@ def assign_record(context: Context, target: Place, source: Place, at: int) -> Ex
     changes = (node.place for node in walk(target) if isinstance(node, Assign | CompoundAssign | CopyRecord))
     if is_of_input(source) or not any(_may_overlap(place, source) for place in changes):
         return copy
-    context.reserve(MEMORY_LAYOUT.size(source.type, context.structs), at)
-    context.variables.append(Variable("assigned", len(context.variables), source.type, False, False, at))
-    kept = Local(at, source.type, context.variables[-1])
+    kept = context.hidden("assigned", source.type, at)
     return Sequence(at, None, (replace(copy, place=kept),), replace(copy, source=kept))
 
 
@@ -53,24 +50,27 @@ def _may_overlap(one: Place, other: Place) -> bool:
     return isinstance(first, Target) or isinstance(second, Target) or place_text(first) == place_text(second)
 
 
-def _is_copied(context: Context, left: ValueType, right: ValueType) -> bool:
+def _is_copied(context: Context, left: ValueType, right: ValueType, met: _Pairs, same: _Pairs) -> bool:
     """Whether values can be copied. Their types must be equal, except that an unsigned number of the same size may
     match a character or an enumeration, as it does for readers. Pointer targets are shared, so their types must be the
-    same."""
+    same. `met` and `same` are the pairs of structures that need not be compared again, in place and as targets."""
     match left, right:
         case (Ref(), Ref()):
+            if left == right or (left.name, right.name) in met:
+                return True
+            met.add((left.name, right.name))
             left_fields, right_fields = (context.structs[name].fields for name in (left.name, right.name))
             return [f.name for f in left_fields] == [f.name for f in right_fields] and all(
-                _is_copied(context, a.type, b.type) for a, b in zip(left_fields, right_fields, strict=True)
+                _is_copied(context, a.type, b.type, met, same) for a, b in zip(left_fields, right_fields, strict=True)
             )
         case (Array(), Array()):
-            return left.dims == right.dims and _is_copied(context, left.element, right.element)
+            return left.dims == right.dims and _is_copied(context, left.element, right.element, met, same)
         case (Basic(), Basic()) if left != right:
             return left.size == right.size and {left.kind, right.kind} <= _UNSIGNED
-    return _same_shape(context, left, right, set())
+    return _same_shape(context, left, right, same)
 
 
-def _same_shape(context: Context, left: ValueType, right: ValueType, assumed: set[tuple[str, str]]) -> bool:
+def _same_shape(context: Context, left: ValueType, right: ValueType, assumed: _Pairs) -> bool:
     match left, right:
         case (Ref(), Ref()):
             pair = left.name, right.name

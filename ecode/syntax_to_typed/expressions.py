@@ -7,7 +7,7 @@ from ecode.semantics.arithmetic import limits, promote, usual
 from ecode.semantics.layout import C_LAYOUT
 from ecode.suggest import did_you_mean
 from ecode.syntax import tree as syntax
-from ecode.syntax_to_typed import operators
+from ecode.syntax_to_typed import lists, operators
 from ecode.syntax_to_typed.calls import call
 from ecode.syntax_to_typed.context import Context
 from ecode.syntax_to_typed.conversions import assignable, called, is_null, number_type, to_index, to_number
@@ -71,6 +71,12 @@ def expression(context: Context, node: syntax.Expression) -> Expression:
             condition = value(context, node.condition)
             then, otherwise = expression(context, node.then), expression(context, node.otherwise)
             return operators.choice(context, condition, then, otherwise, node.at)
+        case syntax.Conditionals():
+            alternatives = [(value(context, test), expression(context, then)) for test, then in node.alternatives]
+            return lists.conditionals(context, alternatives, expression(context, node.otherwise), node.at)
+        case syntax.Operations():
+            rest = ((step.op, value(context, step.operand), step.at) for step in node.rest)
+            return lists.operations(context, value(context, node.first), rest)
     resolved = resolve(context, node)
     return _load(context, resolved) if isinstance(resolved, Place) else resolved
 

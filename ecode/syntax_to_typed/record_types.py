@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from ecode.errors import ParameterError
-from ecode.limits import Limits
-from ecode.semantics.layout import C_LAYOUT, MEMORY_LAYOUT
+from ecode.limits import PARTS_PER_BYTE, Limits
+from ecode.semantics.layout import C_LAYOUT, MEMORY_LAYOUT, in_place
 from ecode.suggest import did_you_mean
 from ecode.syntax_to_typed.context import Context
 from ecode.types import Array, Basic, Field, Kind, Pointer, Record, Ref, Struct, Type, references
@@ -21,11 +21,13 @@ def add_record(context: Context, param: str, record: Record) -> Ref:
     by_name = {struct.name: struct for struct in record.structs}
     for struct in record.structs:
         _check_struct(param, struct, by_name)
-    _check_no_recursion(param, record, by_name)
+    innermost_first = _check_no_recursion(param, by_name)
     renamed = {name: _place(context, struct, record, param) for name, struct in by_name.items()}
     for struct in record.structs:
         fields = tuple(Field(f.name, _rename(f.type, renamed), f.notes) for f in struct.fields)
         context.structs[renamed[struct.name]] = Struct(renamed[struct.name], fields)
+    for name in innermost_first:
+        _check_parts(param, renamed[name], context)
     top = Ref(renamed[record.name])
     _check_size(param, top, context, context.limits)
     return top
@@ -82,37 +84,37 @@ def _is_size(field: Field | None) -> bool:
     return field is not None and isinstance(field.type, Basic) and field.type.kind in (Kind.INTEGER, Kind.UNSIGNED)
 
 
-def _in_place(type_: Type) -> str | None:
-    """The structure that a value of the type contains in place."""
-    while isinstance(type_, Array) and not type_.is_dynamic:
-        type_ = type_.element
-    return type_.name if isinstance(type_, Ref) else None
-
-
-def _check_no_recursion(param: str, record: Record, by_name: dict[str, Struct]) -> None:
-    finished: set[str] = set()
+def _check_no_recursion(param: str, by_name: dict[str, Struct]) -> list[str]:
+    """Returns the structures, each after those that it contains in place."""
+    finished: dict[str, None] = {}
     for start in by_name:
-        path: list[str] = []
+        if start in finished:
+            continue
+        path = {start}
         # An explicit stack: a description may nest deeper than Python does.
         stack = [(start, iter(by_name[start].fields))]
-        path.append(start)
         while stack:
             name, rest = stack[-1]
-            inner = next((_in_place(f.type) for f in rest if _in_place(f.type)), None)
+            inner = next((in_place(f.type) for f in rest if in_place(f.type)), None)
             if inner is None:
-                finished.add(name)
+                finished[name] = None
                 stack.pop()
-                path.pop()
+                path.remove(name)
             elif inner in path:
                 raise ParameterError(f"{param}: structure {inner!r} contains itself", "use a pointer to it")
             elif inner not in finished:
-                if len(path) > 100:
-                    raise ParameterError(
-                        f"{param}: structures are nested more than 100 levels deep",
-                        hint="use pointers in place of nested structures",
-                    )
-                path.append(inner)
+                path.add(inner)
                 stack.append((inner, iter(by_name[inner].fields)))
+    return list(finished)
+
+
+def _check_parts(param: str, name: str, context: Context) -> None:
+    measures, limits = MEMORY_LAYOUT.measures(name, context.structs), context.limits
+    hint = "use pointers in place of nested structures"
+    if measures.levels > limits.nesting + 1:
+        raise ParameterError(f"{param}: structures are nested more than {limits.nesting} levels deep", hint)
+    if measures.parts > (most := PARTS_PER_BYTE * max(measures.offsets[-1], limits.local_bytes)):
+        raise ParameterError(f"{param}: structure {name!r} consists of more than {most:,} values", hint)
 
 
 def _check_size(param: str, type_: Ref, context: Context, limits: Limits) -> None:

@@ -6,6 +6,7 @@ from collections import Counter
 from dataclasses import dataclass
 
 from ecode.errors import Category
+from ecode.limits import PARTS_PER_BYTE
 from ecode.semantics.layout import MEMORY_LAYOUT
 from ecode.syntax import tree as syntax
 from ecode.syntax_to_typed import constants
@@ -106,6 +107,7 @@ def pointers(context: Context, type_: ValueType | None, count: int, at: int) -> 
         if type_ is None or isinstance(type_, Opaque):
             raise context.wrong_type(at, "E-code has no pointers to this type")
         type_ = Pointer(type_)
+        _check_levels(context, type_, at)
     return type_
 
 
@@ -135,10 +137,26 @@ def declared(context: Context, base: ValueType | None, node: syntax.Declarator) 
 
 
 def check_size(context: Context, type_: ValueType, at: int) -> int:
-    size = MEMORY_LAYOUT.size(type_, context.structs)
+    """The bytes that a value counts for. Raises Mistake if they are too many, or if the type nests too deeply."""
+    _check_levels(context, type_, at)
+    parts = MEMORY_LAYOUT.parts(type_, context.structs)
+    size = max(MEMORY_LAYOUT.size(type_, context.structs), parts // PARTS_PER_BYTE)
     if size > context.limits.local_bytes:
         raise context.wrong_type(at, f"{size:,} bytes are more than a program may use ({context.limits.local_bytes:,})")
     return size
+
+
+def _check_levels(context: Context, type_: ValueType, at: int) -> None:
+    if _levels(context, type_) > context.limits.nesting:
+        raise context.wrong_type(at, f"the type is nested more than {context.limits.nesting} levels deep")
+
+
+def _levels(context: Context, type_: ValueType) -> int:
+    levels = 0
+    while isinstance(type_, Array | Pointer):
+        levels += len(type_.dims) if isinstance(type_, Array) else 1
+        type_ = type_.element if isinstance(type_, Array) else type_.target
+    return levels + (context.levels.get(type_.name, 1) if isinstance(type_, Ref) else 0)
 
 
 def _struct(context: Context, node: syntax.StructSpecifier) -> Ref:
@@ -161,6 +179,7 @@ def _struct(context: Context, node: syntax.StructSpecifier) -> Ref:
             fields.append(Field(declarator.name, type_))
     name = context.new_struct(node.tag or "struct")
     context.structs[name] = Struct(name, tuple(fields))
+    context.levels[name] = 1 + max(_levels(context, field.type) for field in fields)
     check_size(context, Ref(name), node.at)
     if node.tag is not None:
         types = context.scopes[-1].types

@@ -14,7 +14,7 @@ from ecode.semantics.arithmetic import limits as limits_of
 from ecode.semantics.layout import MEMORY_LAYOUT
 from ecode.semantics.values import zero
 from ecode.syntax import tree as syntax
-from ecode.syntax_to_typed import constants, operators
+from ecode.syntax_to_typed import constants, lists, operators
 from ecode.syntax_to_typed.context import Context, Mistake, Poisoned
 from ecode.syntax_to_typed.conversions import assignable, number_type
 from ecode.syntax_to_typed.expressions import expression, value
@@ -159,6 +159,10 @@ def _statement(context: Context, node: syntax.Statement) -> Statement:
             return Evaluate(node.at, expression(context, given))
         case syntax.If():
             return _if(context, node)
+        case syntax.Ifs():
+            alternatives = [_if(context, alternative) for alternative in node.alternatives]
+            otherwise = None if node.otherwise is None else _guarded(context, node.otherwise)
+            return lists.ifs(context, alternatives, otherwise, node.at)
         case syntax.Loop():
             return _loop(context, node)
         case syntax.Label():
@@ -297,14 +301,18 @@ def _check_static(context: Context, type_: ValueType, at: int) -> None:
         raise context.wrong_type(at, "a static variable holds only numbers, strings, and arrays and records of these")
 
 
-def _never_static(context: Context, type_: ValueType, path: str) -> tuple[str, ValueType] | None:
-    """The part of a type that no static variable can hold, and its path."""
+def _never_static(
+    context: Context, type_: ValueType, path: str, met: set[str] | None = None
+) -> tuple[str, ValueType] | None:
+    """The part of a type that no static variable can hold, and its path. The structures `met` have none."""
+    met = set() if met is None else met
     match type_:
         case Array() if not type_.is_dynamic:
-            return _never_static(context, type_.element, f"{path}[]")
+            return _never_static(context, type_.element, f"{path}[]", met)
         case Ref():
-            fields = context.structs[type_.name].fields
-            found = (_never_static(context, field.type, f"{path}.{field.name}") for field in fields)
+            fields = () if type_.name in met else context.structs[type_.name].fields
+            met.add(type_.name)
+            found = (_never_static(context, field.type, f"{path}.{field.name}", met) for field in fields)
             return next((each for each in found if each is not None), None)
         case Basic() if type_ == STRING or number_type(type_) is not None:
             return None

@@ -13,6 +13,8 @@ from ecode.types import Basic
 
 # Python refuses deeper indentation, and more than twenty nested loops.
 _DEEPEST = 80
+MOST_WRITTEN = 200_000
+"""Writing stops after so many lines and names: a short program over shared structures stands for billions."""
 # Names that generated text uses itself: intrinsics, helpers, table entries. A program may declare the same names.
 _WORDS = """
     range copy copy_present zero heap log wanted literals statics saved samples strings passed traps progress
@@ -71,10 +73,22 @@ class Emitter:
         self._lines: list[str] = []
         self._depth = 1
         self._temps = 0
+        self._written = 0
+        self._counts: dict[str, int] = {}
 
     # Lines
 
+    def count(self) -> None:
+        """Counts one piece of the text. Raises NotCompilable after too many."""
+        self._written += 1
+        if self._written > MOST_WRITTEN:
+            raise NotCompilable(
+                f"the program would become more than {MOST_WRITTEN:,} lines and variables of compiled code",
+                hint="use arrays and loops in place of structures that repeat each other",
+            )
+
     def line(self, *lines: str) -> None:
+        self.count()
         self._lines += ["    " * self._depth + line for line in lines]
 
     @contextmanager
@@ -124,11 +138,13 @@ class Emitter:
         plain = re.sub(r"\W", "_", wanted, flags=re.ASCII) or "_"
         if keyword.iskeyword(plain) or _TAKEN.fullmatch(plain):
             plain = "x_" + plain
-        unique, count = plain, 1
+        self.count()
+        unique, count = plain, self._counts.get(plain, 1)
         while unique in self.names:
             count += 1
             unique = f"{plain}_{count}"
         self.names.add(unique)
+        self._counts[plain] = count
         return unique
 
     def entry(self, name: str) -> str:

@@ -28,7 +28,7 @@ from ecode.types import Field, Record, references
 from morph import linear
 from morph.assignments import Write, program_to_writes
 from morph.comparison.convertible import shape
-from morph.errors import check_pairs
+from morph.errors import check_paths
 from morph.linear import Operations
 from morph.units import Path
 
@@ -219,8 +219,9 @@ def _assignment(source: Path, operations: Operations) -> Copy | Linear:
 def _fields(record: Record) -> Iterator[tuple[Path, Field]]:
     structs = {struct.name: struct for struct in record.structs}
     waiting: list[tuple[Path, tuple[str, ...]]] = [((), (record.name,))]
+    count = 0
     for above, around in waiting:  # grows while it is walked
-        check_pairs(len(waiting))
+        check_paths(count := count + len(structs[around[-1]].fields))
         for field_ in structs[around[-1]].fields:
             yield (path := (*above, field_.name)), field_
             waiting += [(path, (*around, name)) for name in references(field_.type) if name not in around]

@@ -63,6 +63,16 @@ def check_pairs(count: int) -> None:
         raise too_complex(f"the record types pair more than {MAX_PAIRS} structures")
 
 
+MAX_PATHS = 200_000
+"""The most fields that are listed or copied one by one; those of a structure count at each place that has it."""
+
+
+def check_paths(count: int) -> None:
+    """Raise MORPH_TOO_COMPLEX if there are too many paths of fields."""
+    if count > MAX_PATHS:
+        raise too_complex(f"the record types expand to more than {MAX_PATHS:,} fields")
+
+
 def too_complex(reason: str) -> MorphError:
     """The error for types that are too complex to compare."""
     return MorphError("MORPH_TOO_COMPLEX", reason, hint="no program declares such types; the description is hostile")

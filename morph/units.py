@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from typing import TypeAlias
 
 from ecode.types import Field, Record, Struct, references
-from morph.errors import check_pairs
+from morph.errors import check_paths
 
 Path: TypeAlias = tuple[str, ...]
 """The names that lead to a column; the elements of arrays add none."""
@@ -92,13 +92,28 @@ def has_units(record: Record) -> bool:
 def record_to_paths(record: Record) -> Iterator[Path]:
     """The paths of all fields; a structure that contains itself is entered once. Raises MORPH_TOO_COMPLEX."""
     waiting: list[tuple[Struct, Path, tuple[str, ...]]] = [(record.structs[0], (), (record.name,))]
+    count = 0
     for struct, path, around in waiting:  # grows while it is walked
-        check_pairs(len(waiting))
+        check_paths(count := count + len(struct.fields))
         for field in struct.fields:
             yield (*path, field.name)
             _, inner = _inside(record, field)
             if inner is not None and inner.name not in around:
                 waiting.append((inner, (*path, field.name), (*around, inner.name)))
+
+
+def count_paths(record: Record) -> int:
+    """About how many paths `record_to_paths` has, in time that does not grow with them."""
+    structs, counts = {struct.name: struct for struct in record.structs}, dict[str, int]()
+
+    def count(name: str) -> int:
+        if name not in counts:
+            counts[name] = 0  # for a structure that contains itself
+            inner = [other for field in structs[name].fields for other in references(field.type)]
+            counts[name] = len(structs[name].fields) + sum(map(count, inner))
+        return counts[name]
+
+    return count(record.name)
 
 
 def field_at(record: Record, path: Path) -> Field | None:

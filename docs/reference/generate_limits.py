@@ -3,7 +3,13 @@
 from __future__ import annotations
 
 from ecode.json_text import DEEPEST
+from ecode.limits import MOST_LISTED, PARTS_PER_BYTE, SOURCE_WORK, Limits
 from ecode.text import LONGEST
+from ecode.typed_to_numba.emitter import MOST_WRITTEN
+from morph.errors import MAX_PAIRS, MAX_PATHS
+from morph.evolution.renames import LONGEST_GUESSED, MOST_GUESSED, NEAREST
+from pbio_spark.bp5.data import arrays, zfp
+from pbio_spark.explore.survey import MOST_COMPARED, MOST_FIELDS_COMPARED
 from pbio_spark.formats.arrow.schema import MAX_COLUMNS, MAX_NESTING
 from pbio_spark.formats.body.layouts import MAX_BODY
 from pbio_spark.formats.body.type_string import MAX_DEPTH, MAX_LENGTH
@@ -15,6 +21,7 @@ from pbio_spark.wire.container import EXPANSION, LARGEST_EXPANDED
 
 
 def limits() -> str:
+    code = Limits()
     return f"""# Limits
 
 Input beyond one of these limits is an error that names the limit. Such a file may be valid, so `ignoreCorruptFiles`
@@ -32,6 +39,8 @@ if that is more; decompress the file to read a larger one | `PBIO_RECORD_TOO_LAR
 | a record of a framed log | {raw_frames.LONGEST >> 20} MB; a greater `cLength` makes the frame invalid | \
 `PBIO_BAD_ITEM` |
 | the window of zstd or xz | {WINDOW >> 20} MB, as of `zstd --long=27` | `PBIO_BAD_COMPRESSION` |
+| the arrays of a BP5 variable in one row | {(arrays.MOST_BYTES + 1) >> 30} GB | `PBIO_ARRAY_TOO_LARGE` |
+| a BP5 block that zfp has compressed | {zfp.MOST_BYTES >> 30} GB | `PBIO_ARRAY_TOO_LARGE` |
 
 ## Types
 
@@ -43,6 +52,39 @@ if that is more; decompress the file to read a larger one | `PBIO_RECORD_TOO_LAR
 | the columns of a table, nested ones included | {MAX_COLUMNS:,}, in {MAX_NESTING} levels | `PBIO_SCHEMA_TOO_LARGE` |
 | a structure that is written, without its strings and dynamic arrays | {LARGEST_STRUCT >> 20} MB | \
 `PBIO_RECORD_TOO_LARGE` |
+
+## Comparisons
+
+A structure that is used in several places counts once in a pair, and in each place as fields.
+
+| what | limit | beyond it |
+| --- | --- | --- |
+| pairs of structures in one comparison | {MAX_PAIRS:,} | `MORPH_TOO_COMPLEX` |
+| fields whose changes, units or effects are listed, or that `changes` copies one by one | {MAX_PATHS:,} | \
+`MORPH_TOO_COMPLEX` |
+| guessed renames between two types | {MOST_GUESSED:,} unmatched fields, and as many structures; each name is compared \
+with the {NEAREST} nearest, in its first {LONGEST_GUESSED} characters | similar names are not sought |
+| the matrix of `describe` and `pbio report`, for one record type | {MOST_COMPARED} versions, and \
+{MOST_FIELDS_COMPARED:,} fields in all cells together | older versions are left out, with a note |
+
+## E-code
+
+`ecode.compile` takes other values as `ecode.Limits` where the table names an attribute. A row such as
+`a || b || c`, `a + b - c`, `a ? b : c ? d : e` or `else if` counts as a few dozen levels at most, however long it is.
+
+| what | limit | attribute | error |
+| --- | --- | --- | --- |
+| the text of a program | {code.source:,} characters | `source` | `ECODE_PARSE` |
+| levels of statements, operands or types | {code.nesting} | `nesting` | `ECODE_PARSE`, `ECODE_TYPE` |
+| operands or alternatives in a row | {MOST_LISTED:,} | | `ECODE_PARSE` |
+| all variables, or one record without its dynamic arrays | {code.local_bytes >> 20} MB, in \
+{PARTS_PER_BYTE * code.local_bytes:,} values and structures | `local_bytes` | `ECODE_TYPE`, `ECODE_PARAMETER` |
+| the work for one event | {code.budget:,} operations | `budget` | `ECODE_BUDGET_EXCEEDED` |
+| the work for one event at its source, by default | {SOURCE_WORK:,} operations | | `ECODE_COST` |
+| the memory that one event allocates | {code.output_bytes >> 20} MB | `output_bytes` | `ECODE_SIZE_LIMIT` |
+| the generated code of a kernel | {code.kernel_lines:,} lines, {code.kernel_blocks:,} branches | `kernel_lines`, \
+`kernel_blocks` | `ECODE_NOT_COMPILABLE` |
+| lines and variables after which generating stops | {MOST_WRITTEN:,} | | `ECODE_NOT_COMPILABLE` |
 
 ## Text
 

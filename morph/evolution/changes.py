@@ -22,8 +22,8 @@ from typing import Any
 from ecode.semantics.arithmetic import limits
 from ecode.types import CHAR, Basic, Field, Kind, Record, Struct, references
 from morph.comparison.convertible import DECIMAL, field_to_look, shape
-from morph.errors import check_pairs
-from morph.evolution.renames import Renames, renamed_fields
+from morph.errors import check_paths
+from morph.evolution.renames import MOST_GUESSED, Renames, renamed_fields
 from morph.field_map import can_fill
 from morph.units import Path
 
@@ -80,10 +80,15 @@ def field_changes(old: Record, new: Record, renames: Renames = NO_RENAMES) -> tu
     waiting: list[tuple[Struct, Struct, Path, frozenset[tuple[str, str]]]] = [
         (old.structs[0], new.structs[0], (), frozenset({(old.name, new.name)}))
     ]
+    paired: dict[object, dict[str, Field]] = {}
+    paths = guessed = 0
     for before, after, above, around in waiting:  # grows while it is walked
-        check_pairs(len(waiting))
+        check_paths(paths := paths + max(len(before.fields), len(after.fields)))
         known = {f.name: renames[*above, f.name] for f in before.fields if (*above, f.name) in renames}
-        partners = partners_of(before, after, known)
+        if (key := (before.name, after.name, *known.items())) not in paired:
+            guessed += len({f.name for f in before.fields} - {f.name for f in after.fields})
+            paired[key] = partners_of(before, after, known, is_guessed=guessed <= MOST_GUESSED)
+        partners = paired[key]
         for field in (field for field in before.fields if not field.notes.hidden):
             path, partner = (*above, field.name), partners.get(field.name)
             if partner is None:
@@ -101,11 +106,14 @@ def field_changes(old: Record, new: Record, renames: Renames = NO_RENAMES) -> tu
     return tuple(changes)
 
 
-def partners_of(old: Struct, new: Struct, known: Mapping[str, str | None] = NO_RENAMES) -> dict[str, Field]:
+def partners_of(
+    old: Struct, new: Struct, known: Mapping[str, str | None] = NO_RENAMES, *, is_guessed: bool = True
+) -> dict[str, Field]:
     """By the name of an old field, the new field of that name, or the one that it is or seems to be renamed to.
 
     Args:
         known: the new names of some old fields; None for a field that has none.
+        is_guessed: whether similar names and equal units are sought, which takes long for many fields.
     """
     by_name, old_names = {field.name: field for field in new.fields}, {field.name for field in old.fields}
     free = {name: field for name, field in by_name.items() if name not in old_names}
@@ -116,16 +124,17 @@ def partners_of(old: Struct, new: Struct, known: Mapping[str, str | None] = NO_R
         if name in missing and later in free and later is not None:
             renamed[missing.pop(name).name] = free.pop(later).name
 
+    is_guessed = is_guessed and len(missing) <= MOST_GUESSED
     for name, later in known.items():
         pair(name, later)
         missing.pop(name, None)
-    for name, later in renamed_fields(new, old, _is_alike).items() if missing else ():
+    for name, later in renamed_fields(new, old, _is_alike, is_guessed=is_guessed).items() if missing else ():
         pair(name, later)
     visible = ([field for field in struct.fields if not field.notes.hidden] for struct in (old, new))
     for before, after in zip(*visible, strict=False):  # in the same place, although its neighbours are renamed too
         if before.name in missing and _is_alike(before, after):
             pair(before.name, after.name)
-    for before in [field for field in missing.values() if field.notes.units]:
+    for before in [field for field in missing.values() if field.notes.units and is_guessed]:
         same = [name for name, after in free.items() if after.notes.units == before.notes.units]
         if len(same := [name for name in same if _is_alike(before, free[name])]) == 1:
             pair(before.name, same[0])  # moved too, but the only one with that unit

@@ -15,6 +15,7 @@ from __future__ import annotations
 import difflib
 from bisect import bisect
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from functools import lru_cache
 from typing import TypeAlias
 
 from ecode.types import Field, Record, Struct
@@ -31,6 +32,12 @@ SIMILAR = 0.6
 NEAREST = 32
 """With how many unmatched fields around its place a name is compared."""
 
+MOST_GUESSED = 1000
+"""For how many unmatched fields of two record types a similar name is sought."""
+
+LONGEST_GUESSED = 100
+"""How many characters of two names are compared."""
+
 Renames: TypeAlias = Mapping[Path, str | None]
 """For fields of an old record type that transforms use, their name in the new one; None if they have none there."""
 
@@ -43,20 +50,23 @@ def suspected_renames(source: Record, wanted: Record) -> dict[str, str]:
     """
     found: dict[str, str] = {}
     met: set[tuple[str, str]] = set()
-
-    def walk(one: str, other: str, path: str) -> None:
+    waiting, guessed = [(source.name, wanted.name, "")], 0
+    while waiting:
+        one, other, path = waiting.pop()
         if (one, other) in met:
-            return
+            continue
         met.add((one, other))
         mine, theirs = source.struct(one), wanted.struct(other)
-        found.update({path + new: old for new, old in renamed_fields(mine, theirs).items()})
-        for want in theirs.fields:
-            have = mine.find(want.name)
-            inner = [shape(f.type).core for f in (have, want) if f is not None]
+        by_name = {f.name: f for f in mine.fields}
+        guessed += sum(want.name not in by_name for want in theirs.fields)
+        renamed = renamed_fields(mine, theirs, is_guessed=guessed <= MOST_GUESSED)
+        found.update({path + new: old for new, old in renamed.items()})
+        if len(met) > MOST_GUESSED:
+            break
+        for want in reversed(theirs.fields):
+            inner = [shape(f.type).core for f in (by_name.get(want.name), want) if f is not None]
             if len(inner) == 2 and isinstance(inner[0], str) and isinstance(inner[1], str):
-                walk(inner[0], inner[1], f"{path}{want.name}.")
-
-    walk(source.name, wanted.name, "")
+                waiting.append((inner[0], inner[1], f"{path}{want.name}."))
     return found
 
 
@@ -66,11 +76,12 @@ def similar_name(name: str, known: Collection[str]) -> str | None:
     >>> similar_name("tmep", ["temp", "place"]), similar_name("temperature_k", ["t", "temp"]), similar_name("x", ["y"])
     ('temp', 'temp', None)
     """
-    rated = {other: _similarity(name, other) for other in known}
+    rated = {other: _similarity(name[:LONGEST_GUESSED], other[:LONGEST_GUESSED]) for other in known}
     best = max(rated, key=rated.__getitem__, default=None)
     return best if best is not None and rated[best] >= SIMILAR else None
 
 
+@lru_cache(1 << 16)
 def _similarity(one: str, other: str) -> float:
     one, other = one.casefold(), other.casefold()
     ratio = difflib.SequenceMatcher(None, one, other).ratio()
@@ -80,8 +91,10 @@ def _similarity(one: str, other: str) -> float:
     return max(ratio, SIMILAR + ratio / 10) if is_part else ratio
 
 
-def renamed_fields(mine: Struct, theirs: Struct, fits: Callable[[Field, Field], bool] = can_fill) -> Mapping[str, str]:
-    """`suspected_renames` for the fields of one pair of structures."""
+def renamed_fields(
+    mine: Struct, theirs: Struct, fits: Callable[[Field, Field], bool] = can_fill, *, is_guessed: bool = True
+) -> Mapping[str, str]:
+    """`suspected_renames` for the fields of one pair of structures; unless `is_guessed`, by equal letters alone."""
     names, wanted = {f.name for f in mine.fields}, {f.name for f in theirs.fields}
     free = {number: f for number, f in enumerate(mine.fields) if f.name not in wanted and not f.notes.hidden}
     missing = {number: f for number, f in enumerate(theirs.fields) if f.name not in names and not f.notes.hidden}
@@ -92,7 +105,7 @@ def renamed_fields(mine: Struct, theirs: Struct, fits: Callable[[Field, Field], 
         if place is not None and place in free and fits(free[place], want):
             pairs[missing.pop(number).name] = free.pop(place).name
     places = list(free)
-    for number, want in missing.items():
+    for number, want in missing.items() if is_guessed else ():
         first = max(min(bisect(places, number) - NEAREST // 2, len(places) - NEAREST), 0)
         fitting = {free[place].name: place for place in places[first : first + NEAREST] if fits(free[place], want)}
         likely = similar_name(want.name, fitting)

@@ -22,7 +22,7 @@ from ecode import Program
 from ecode.types import CHAR, STRING, Array, Basic, Field, Pointer, Record, Ref, Struct, references
 from morph.comparison.convertible import shape
 from morph.effects import Computed, effect_at, programs_to_effects
-from morph.errors import check_pairs
+from morph.errors import check_paths
 from morph.shortform.expressions import Formula, Mention, NotExpressibleError
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.numbers import convert_value, notes_to_scale, refuse_wide_decimals, type_to_c
@@ -118,8 +118,8 @@ class ProgramDraft:
         return {path for path in self._without_null if isinstance(effect_at(effects, path), Computed)}
 
     def _fill_struct(self, target: Spot, partner: Spot | None, scope: _Scope) -> list[str]:
-        self._visited += 1
-        check_pairs(self._visited)
+        self._visited += len(target.struct.fields)
+        check_paths(self._visited)
         if len(target.path) > _DEEPEST:
             raise NotExpressibleError("its structure contains itself, and differs between the versions")
         lines: list[str] = []

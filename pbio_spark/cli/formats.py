@@ -199,7 +199,7 @@ def _columns_to_text(columns: pa.Schema, arrow: bool, json: bool) -> str:
 
     if arrow:
         text = columns.to_string(show_field_metadata=False)
-        for name in sorted({field.name for field in _all_fields(columns)}, key=len, reverse=True):
+        for name in sorted({column.name for column in _all_fields(columns)}, key=len, reverse=True):
             text = text.replace(name, printable(name)) if "\n" in name else text
         return printable_lines(text)
     return arrow_to_spark_json(columns) if json else printable(arrow_to_ddl(columns))

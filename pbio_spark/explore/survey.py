@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
+from itertools import accumulate
 
 from ecode.types import Basic, Kind, Ref
 from morph import MorphError, Transform, lineage
 from morph.evolution.lineages import Relative, labels_of
+from morph.units import count_paths
 from pbio_spark.explore.inventory import Advance, Inventory
 from pbio_spark.explore.readings import Reading, readings_by
 from pbio_spark.explore.steps import VersionStep, families_of, steps_of
@@ -18,6 +20,9 @@ from pbio_spark.formats.formats_to_graph import formats_to_graph
 
 MOST_COMPARED = 100
 """Of more versions of one record type, only so many of the newest are compared all with all."""
+
+MOST_FIELDS_COMPARED = 2_000_000
+"""Fewer versions are compared if the cells of their matrix would together have more fields, nested ones included."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,10 +75,16 @@ class FormatSurvey:
             return error.reason
         return ""
 
+    def _compared(self, family: list[Relative]) -> list[Relative]:
+        """The newest versions whose matrix is within the limits, and at least one."""
+        sizes = accumulate(count_paths(self.graph.known(version.key)) for version in family[: -MOST_COMPARED - 1 : -1])
+        count = sum(number * size <= MOST_FIELDS_COMPARED for number, size in enumerate(sizes, 1))
+        return family[-max(count, 1) :]
+
     @cached_property
     def matrices(self) -> list[tuple[list[Relative], list[list[Reading]]]]:
         """For each family its versions, and for each of them as a writer what each reader gets."""
-        families = [family[-MOST_COMPARED:] for family in self.families]
+        families = [self._compared(family) for family in self.families]
         done, total = 0, sum(len(family) ** 2 for family in families)
         made = []
         for family in families:
@@ -94,9 +105,9 @@ class FormatSurvey:
             if not one.name
         ]
         return found + [
-            f"only the newest {MOST_COMPARED} of the {len(family)} versions of {family[-1].name} are compared"
+            f"only the newest {compared} of the {len(family)} versions of {family[-1].name} are compared"
             for family in self.families
-            if len(family) > MOST_COMPARED
+            if len(family) > (compared := len(self._compared(family)))
         ]
 
 

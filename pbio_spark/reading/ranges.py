@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, partial
-from itertools import islice
+from itertools import count, islice
 
 import numpy as np
 import numpy.typing as npt
@@ -19,6 +19,7 @@ from ecode.native.table import address_of
 from ecode.types import Basic, Kind, Ref
 from pbio_spark.columns import number_at, slot_at
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.schema import MAX_COLUMNS
 from pbio_spark.reading.chunks import Chunk
 from pbio_spark.wire.hints.ranges import EMPTY, MOST_VALUES, TEXT, Path, Ranges
 
@@ -136,11 +137,14 @@ def format_to_range_fields(form: Format, *, of_text: bool = False) -> tuple[Rang
     """The first numbers, or strings, at fixed places in records, also within structures."""
     layouts = form.offsets()
     structs = {struct.name: struct for struct in form.record.structs}
+    seen = count()
 
     def walk(name: str, base: int, path: Path) -> Iterator[RangeField]:
         struct, offsets = structs[name], layouts[name]
         mask = struct.null_bits
         for field in struct.fields:
+            if next(seen) > MAX_COLUMNS:  # structures that use each other may have billions of other fields
+                return
             bit, at = field.notes.null_bit, base + offsets[field.name]
             if field.notes.hidden:
                 continue

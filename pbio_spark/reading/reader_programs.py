@@ -15,6 +15,7 @@ from ecode.types import Default, Record, Ref
 from morph.in_place import in_place
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.schema import check_expansion
 from pbio_spark.reading.input_type import record_to_seen
 from pbio_spark.reading.request import PARAMETERS, STATE, BoundRequest
 
@@ -157,13 +158,12 @@ def _characters(program: ecode.Program) -> int:
 def _defaults(record: Record) -> dict[str, Default]:
     """The defaults of a type's fields, structures in place included."""
     defaults: dict[str, Default] = {}
-
-    def walk(struct: str, path: str, inside: tuple[str, ...]) -> None:
-        for f in record.struct(struct).fields:
+    waiting = [(record.structs[0], "")]
+    for struct, path in waiting:  # grows while it is walked
+        check_expansion(len(waiting) + len(defaults))
+        for f in struct.fields:
             if f.notes.default is not None:
                 defaults[f"{path}{f.name}"] = f.notes.default
-            if isinstance(f.type, Ref) and f.type.name not in inside:
-                walk(f.type.name, f"{path}{f.name}.", (*inside, f.type.name))
-
-    walk(record.name, "", (record.name,))
+            if isinstance(f.type, Ref):
+                waiting.append((record.struct(f.type.name), f"{path}{f.name}."))
     return defaults

@@ -7,10 +7,12 @@ from typing import Any
 import numpy as np
 
 from ecode.types import Array, Basic, Kind, Ref, Type
+from morph.units import count_paths
 from pbio_spark.bp5.errors import VERIFY
 from pbio_spark.bp5.meta.variables import Variable
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.schema import MAX_COLUMNS
 from pbio_spark.wire.images import images_of
 
 _KINDS = {
@@ -26,10 +28,16 @@ _LEAVE_OUT = "leave it out: read other variables with the option variables"
 
 
 def structure_to_dtype(form: Format, variable: Variable) -> np.dtype[Any]:
-    """numpy's type of the elements of an array of structures. Raises PBIO_BAD_BP5, PBIO_UNSUPPORTED_BP5."""
+    """numpy's type of the elements of an array of structures.
+
+    Raises PBIO_BAD_BP5, PBIO_UNSUPPORTED_BP5, PBIO_SCHEMA_TOO_LARGE.
+    """
     if form.is_variant:
         reason = f"the structure {form.name!r} has strings or pointers"
         raise PbioError("PBIO_UNSUPPORTED_BP5", reason, field=variable.name, hint=_LEAVE_OUT)
+    if count_paths(form.record) > MAX_COLUMNS:  # numpy, too, walks along every path
+        reason = f"the structure {form.name!r} expands to more than {MAX_COLUMNS} columns"
+        raise LimitError("PBIO_SCHEMA_TOO_LARGE", reason, field=variable.name, hint=_LEAVE_OUT)
     order = ">" if form.byte_order == "big" else "<"
     return _structure(form, form.name, order, variable, variable.size)
 

@@ -120,8 +120,8 @@ class TypeVersions:
             with suppress(MorphError):
                 if was.notes.units != now.notes.units or not is_stated:
                     paths += [path] * is_redefined(self.graph, route, path)
-        inner = [path for path in paths if not any(other[:-1] == path for other in record_to_paths(old.record))]
-        return [".".join(path) for path in inner]
+        outer = {path[:-1] for path in record_to_paths(old.record)} if paths else set()
+        return [".".join(path) for path in paths if path not in outer]
 
     def _catalogue(self, form: Format, version: Format) -> Catalogue:
         return Catalogue([form, version], self._store)

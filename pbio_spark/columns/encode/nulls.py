@@ -13,7 +13,7 @@ from pbio_spark.columns.encode.null_value import NullValue
 from pbio_spark.columns.encode.plan import BatchColumn
 from pbio_spark.columns.lossless import exactly, text_to_number
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.arrow.schema import TIMES, decimal_type, is_decimal_in_place
+from pbio_spark.formats.arrow.schema import TIMES, check_expansion, decimal_type, is_decimal_in_place
 from pbio_spark.formats.body.slots import slot_content, slot_size
 from pbio_spark.formats.format import Format
 from pbio_spark.wire.images import images_of
@@ -25,6 +25,7 @@ class NullImages:
     def __init__(self, form: Format, value: NullValue | None) -> None:
         self.value = value
         self._record = form.record
+        self._made = 0
         self._images = images_of(form)
         self._lengths = {s.name: s.record_length for s in form.structs}
         self._offsets = form.offsets()
@@ -94,6 +95,8 @@ class NullImages:
     def _struct(self, struct: Struct, path: str) -> bytes | None:
         blank, offsets = bytearray(self._lengths[struct.name]), self._offsets[struct.name]
         unseen = struct.null_marks
+        self._made += 1
+        check_expansion(self._made)
         for field in struct.fields:
             if field.notes.null_bit is not None:
                 at, bit = self.bit_place(struct, field.notes.null_bit)

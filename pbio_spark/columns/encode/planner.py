@@ -41,7 +41,7 @@ from pbio_spark.columns.encode.plan import (
 )
 from pbio_spark.errors import PbioError, step_to_text
 from pbio_spark.formats.arrow.mapping import FieldRule, Mapped, map_written, refuse_written
-from pbio_spark.formats.arrow.schema import BINARY, shown
+from pbio_spark.formats.arrow.schema import BINARY, check_expansion, shown
 from pbio_spark.formats.body.slots import slot_content
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.layout import check_writable
@@ -108,6 +108,7 @@ class _Planner:
         self.format = format_
         self.is_complete = is_complete
         self.nulls = NullImages(format_, null_value)
+        self._unfilled = 0
         self.said_null: set[int] = set()
         self.images = images_of(format_)
         self.lengths = {s.name: s.record_length for s in format_.structs}
@@ -290,7 +291,10 @@ class _Planner:
                 reason = f"the field's default {field.notes.default!r} cannot be written as {field.type}"
                 raise PbioError("PBIO_BAD_VALUE", reason, field=where.text, hint="add the column") from None
         if isinstance(field.type, Ref):
-            nodes, blank = self.fields(self.format.record.struct(field.type.name), {}, where)
+            inner = self.format.record.struct(field.type.name)
+            self._unfilled += len(inner.fields)
+            check_expansion(self._unfilled)
+            nodes, blank = self.fields(inner, {}, where)
             return [Structure(None, place.offset, nodes, False)], blank
         ends = any(map(self.format.is_recursive, references(field.type)))
         if self.is_complete and not ends and not field.notes.hidden:

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import count
 from typing import NamedTuple, TypeAlias
 
 from ecode.types import Array, Field, Pointer, Record, Ref, Struct, Type, flat, references
 from pbio_spark.errors import PbioError, path_to_text
-from pbio_spark.formats.arrow.schema import shown
+from pbio_spark.formats.arrow.schema import check_expansion, shown
 
 Path: TypeAlias = tuple[str, ...]
 """The names of the columns that lead to a column, the key of aliases and defaults; elements add none."""
@@ -107,6 +108,7 @@ def struct_to_counts(struct: Struct) -> dict[str, tuple[tuple[str, int], ...]]:
 def record_to_counts(record: Record) -> dict[str, tuple[tuple[str, int], ...]]:
     """The counts of a wanted record type, by the path of the column that shows the count."""
     found: dict[str, tuple[tuple[str, int], ...]] = {}
+    seen = count()
 
     def walk(struct: str, path: str, inside: Path) -> None:
         for name, arrays in struct_to_counts(record.struct(struct)).items():
@@ -114,6 +116,7 @@ def record_to_counts(record: Record) -> dict[str, tuple[tuple[str, int], ...]]:
         for one in record.struct(struct).fields:
             for name in references(one.type):
                 if name not in inside:
+                    check_expansion(next(seen))
                     walk(name, f"{path}{one.name}.", (*inside, name))
 
     walk(record.name, "", (record.name,))

@@ -24,7 +24,7 @@ from typing import Final, Literal, TypeAlias
 import pyarrow as pa
 
 from ecode.types import CHAR, INT32, INT64, STRING, UINT64, Array, Basic, Field, Kind, Notes, Pointer, Record, Ref, Type
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.formats.arrow.metadata import notes_to_metadata
 from pbio_spark.formats.body.type_string import shorten
 
@@ -35,6 +35,13 @@ MAX_NESTING: Final = 60
 """The deepest nesting of columns: Arrow's own formats end at 64."""
 
 MAP, BINARY, ITEM, VOID = "map", "binary", "item", "void"
+
+
+def check_expansion(count: int) -> None:
+    """Raise PBIO_SCHEMA_TOO_LARGE if a walk along all paths of a type, hidden ones too, has met too many fields."""
+    if count > MAX_COLUMNS:
+        reason = f"the record type expands to more than {MAX_COLUMNS} fields"
+        raise LimitError("PBIO_SCHEMA_TOO_LARGE", reason, hint="use arrays in place of structures that repeat")
 
 
 class How(StrEnum):

@@ -210,7 +210,7 @@ ENTRIES = {
     "rows": lambda path, _: list(pb.read(path)),
     "reader": lambda path, form: pb.read_arrow(path, readerFormat=form.record, columns=["id"]),
     "filter": lambda path, _: pb.read_arrow(path, columns=["id"], filter="{ return input.id > 0; }"),
-    "transform": lambda path, form: pb.read_arrow(path, readerFormat=form.record, transform="{ output.id = 1; }"),
+    "copy": lambda path, _: pb.read_arrow(path, filter="{ T v; v = input; return 1; }", columns=["id"]),
     "describe": lambda path, _: str(pb.describe(path)),
     "bp5": lambda _, form: structure_to_dtype(form, SimpleNamespace(name="v", size=None)),
     "writer": with_writer,

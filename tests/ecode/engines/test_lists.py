@@ -22,7 +22,7 @@ PROGRAMS = {
     "else if": lambda n: f"int x = 0; {row('if (input.a <= N) x += N; else', n)} x = -1; return x;",
     "returns": lambda n: f"{row('if (input.a == N) return N; else', n)} return -1;",
     "jumps": lambda n: (
-        f"int x = 0; if (input.a == 2) goto in; if (0) in: x = 7; else "
+        "int x = 0; if (input.a == 2) goto in; if (0) in: x = 7; else "
         + f"{row('if (input.a < N) x++; else', n)}; return x;"
     ),
     "choice": lambda n: f"return input.a < 0 ? 0.5 : input.a == 0 ? 1u : {row('input.a == N ? -N :', n)} -7;",

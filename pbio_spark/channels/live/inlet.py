@@ -197,8 +197,8 @@ class Inlet:
         if (credit := source.credits.get(events.channel)) is not None:
             if events.spent is None:
                 credit.received += len(events.items) + OVERHEAD
-            else:
-                credit.received, credit.due = events.spent, 0  # a broken connection may have lost some
+            elif events.spent != credit.received:  # a broken connection or Ctrl-C has lost some
+                credit.received, credit.due = events.spent, 0
             if credit.received >= credit.due:
                 self.grant(process, events.channel)
 

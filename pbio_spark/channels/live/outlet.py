@@ -136,9 +136,10 @@ class Outlet:
                         node.settle(awaited[-1], tap.seconds is None and not tap.link.is_down)
         finally:
             route.position = route.count[0]
-        for sink in self._unserved(events.channel) if events.ticket else ():
-            awaited.append(node.expect(events.ticket, sink))
-            node.settle(awaited[-1], False)
+        if events.ticket:
+            for sink in self._unserved(events.channel):
+                awaited.append(node.expect(events.ticket, sink))
+                node.settle(awaited[-1], False)
 
     def _send_later(self, tap: Tap, data: bytes, size: int) -> bool:
         deadline = time.monotonic() + (tap.seconds or 0)

@@ -68,6 +68,7 @@ class _Flow:
         state: the channel and its descendants that lead to a subscriber; None if there are none.
         filters: if all these are children with only a filter: each distinct filter, and its channels.
         writes: whether code of these assigns to a shared block.
+        unheard_at: the node's epoch, if the channel itself has no subscriber, so that its events are only counted.
     """
 
     channel: int
@@ -79,6 +80,7 @@ class _Flow:
     state: State | None = None
     filters: list[tuple[_Keeps, list[tuple[ChannelInfo, Route]]]] | None = None
     writes: bool = False
+    unheard_at: int | None = None
 
 
 class _Sending:
@@ -150,7 +152,10 @@ class LiveSource:
             if self._adopted.get(flow.channel) is not flow:
                 self._adopt(flow, sending)
             now, passed = times.now(), [] if flow.state is None else _passed(flow, item)
-            self._send(route, Events(flow.channel, 0, 1, flow.format_id, item, now, producer), sending)  # type: ignore[arg-type]
+            if seconds is None and flow.unheard_at == self._node.epoch:
+                route.position = route.count[0] = route.count[0] + 1
+            else:
+                self._send(route, Events(flow.channel, 0, 1, flow.format_id, item, now, producer), sending)  # type: ignore[arg-type]
             if passed is None:
                 made = items_to_prepared(flow.format, item, np.array([0, len(item)]), flow.channel, producer)
                 self._derive(flow, [made], sending)
@@ -414,6 +419,7 @@ class LiveSource:
         if form not in self._writers:
             self._writers[form] = RowWriter(form)
         flow = _Flow(info.id, form, info.format, self._writers[form], self._outlet.route(info.id), bool(info.earlier))
+        flow.unheard_at = None if self._has_subscribers(info.id) else self._epoch
         if wanted := self._wanted(info.id, known):
             flow.state = State(known.space)
             flow.state.derived = self._derived
@@ -425,12 +431,16 @@ class LiveSource:
 
     def _wanted(self, channel: int, known: State) -> list[ChannelInfo]:
         """The descendants of a channel that have subscribers or lead to some, parents first."""
-        found, inlet = [], self._node.parts.get("sink")
+        found = []
         for child in known.children(channel):
             below = self._wanted(child.id, known)
-            if below or self._outlet.is_wanted(child.id) or (type(inlet) is Inlet and child.id in inlet.sinks):
+            if below or self._has_subscribers(child.id):
                 found += [child, *below]
         return found
+
+    def _has_subscribers(self, channel: int) -> bool:
+        inlet = self._node.parts.get("sink")
+        return self._outlet.is_wanted(channel) or (type(inlet) is Inlet and channel in inlet.sinks)
 
     def _keep_state(self, child: ChannelInfo, channels: dict[int, ChannelInfo]) -> None:
         """Forget the state of replaced code, unless the new code declares the same."""

@@ -118,3 +118,13 @@ def test_only_a_writable_block_takes_writes_and_needs_this_release(space, counts
     commits = sorted(Path(space.root, "_log").glob("*.json"))
     assert [json.loads(path.read_text())["version"] for path in commits] == [6, 3, 3, 6, 3, 3, 6]
     assert pbio("space", "verify", space.root).code == 0
+
+
+@pytest.mark.spark
+def test_the_driver_of_a_spark_write_assigns_once_for_a_repeated_batch(spark, space, counts):
+    numbered = space.derive_channel("numbered", counts, **NUMBER, parameters="best")
+    frame = spark.range(5, numPartitions=1).selectExpr("cast(id as int) as n")
+    writer = frame.write.format("pbio").options(channel="counts", txnAppId="job", txnVersion="0").mode("append")
+    for _ in range(2):
+        writer.save(space.root)
+    assert (numbers(everything(numbered)), space.parameters("best")) == ([1, 2, 3, 4, 5], {"most": 5})

@@ -76,8 +76,7 @@ def advance(
     chunker = chunker_of(source, file, known.values())
     if isinstance(chunker, FrameChunker):
         chunker.is_growing = time.time() - file.modified < ABANDONED
-    used: set[int] = set()
-    to = start
+    used, to = set[int](), start
     damage: PbioError | None = None
     cut: TruncatedError | None = None
     is_all, is_full, junk = True, False, 0
@@ -103,11 +102,10 @@ def advance(
             used |= set(np.unique(chunk.formats[:count]).tolist())
             digest.add(chunk, 0, count)
             to = digest.mark(int(ends[count - 1]), chunk.ordinal + count)
-        if is_all:
-            digest.add(chunk, count, len(ends))
-            junk = int(ends[-1]) - to.offset
         if not is_all:
             break
+        digest.add(chunk, count, len(ends))
+        junk = int(ends[-1]) - to.offset
     if UNKNOWN_FORMAT in used and start.offset:
         earlier = formats_before(source, file, start.offset)
         if not earlier.keys() <= known.keys():

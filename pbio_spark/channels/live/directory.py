@@ -105,6 +105,9 @@ class Directory:
             return isinstance(error, ConnectionRefusedError) or (is_local and isinstance(error, FileNotFoundError))
         return False
 
+    def has_entered(self, process: str, role: Role) -> bool:
+        return self._folder.size(live_path(process, role)) is not None
+
     def is_forgotten(self, sink: str) -> bool:
         """Whether a sink has not renewed its entry for long: it has died where nobody could see it."""
         try:

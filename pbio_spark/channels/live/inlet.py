@@ -3,6 +3,7 @@ positions, and hands the subscriptions what comes."""
 
 from __future__ import annotations
 
+import os
 import sys
 import threading
 from dataclasses import dataclass, field
@@ -251,7 +252,8 @@ class Inlet:
             else:
                 with self._lock:
                     self._directory.share_counts(process, self._node.id)
-                    self._sources.setdefault(process, _Source())
+                    if self._directory.has_entered(process, "source"):  # else it has ended since it was listed
+                        self._sources.setdefault(process, _Source())
         self._read_inbox()
         return links
 
@@ -263,7 +265,12 @@ class Inlet:
 
     def meet(self, link: Link) -> None:
         with self._lock:
+            if not self._node.has_link(link):
+                return  # another thread has seen it end
             self._directory.share_counts(link.id, self._node.id)
+            places = self._directory.counts(link.id), self._directory.inbox(link.id)
+            if link.is_local and not any(map(os.path.exists, places)):
+                return  # it has ended, and had no events for this process
             source = self._sources.setdefault(link.id, _Source())
             if source.link is None and not link.is_paced:
                 self._note_uncounted(link.id)

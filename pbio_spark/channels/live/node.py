@@ -186,6 +186,9 @@ class LiveNode:
                     self._shunned[process] = None
             return self._links.get(process)
 
+    def has_link(self, link: Link) -> bool:
+        return self._links.get(link.id) is link
+
     def _check_room(self, *, is_peer_full: bool) -> None:
         if self._note_room() or is_peer_full:
             reason = f"{'it' if is_peer_full else 'this process'} has too many open files"

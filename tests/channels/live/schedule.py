@@ -63,6 +63,7 @@ def subscriber(root, table, has_code, options):
     accounts, starts, misplaced = defaultdict(int), {}, defaultdict(int)
 
     def on_gap(gap):
+        assert gap.size is not None, gap
         accounts[int(gap.source.split("-")[0])] += gap.size
 
     code = Modulator(filter="{ return input.n > 0; }") if has_code else None

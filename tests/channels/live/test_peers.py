@@ -17,6 +17,7 @@ import zmq
 
 from pbio_spark import ChannelSpace, LiveTcp, Modulator, NotDeliveredError, PbioError
 from pbio_spark.channels.live import messages, node
+from pbio_spark.channels.live.inlet import Inlet
 from pbio_spark.channels.live.sockets import Receiver
 from tests.channels.live.conftest import SAMPLE, numbers, sample
 from tests.channels.spaces import everything
@@ -444,3 +445,18 @@ def test_peers_that_know_no_grants_get_none_and_are_held_back(live, peer):
     for n in range(1000):
         live.submit(sample(n, 1000))
     assert sink.result() == list(range(1000))
+
+
+def test_a_source_that_ends_while_a_subscriber_meets_it_is_no_gap(live, peer, monkeypatch):
+    source, meet = peer(), Inlet.meet
+    source("live.submit(sample(0))")
+
+    def late(inlet, link):
+        source.end()
+        until(lambda: not inlet._node.has_link(link))
+        meet(inlet, link)
+
+    monkeypatch.setattr(Inlet, "meet", late)
+    with live.subscribe() as mine:
+        assert numbers(mine.events(0.1)) == []
+    assert not mine.gaps

@@ -1,4 +1,4 @@
-"""What happens to channels when their process forks or ends: the one hook for each."""
+"""What happens to channels when their process forks, is interrupted or ends: the one hook for each."""
 
 from __future__ import annotations
 
@@ -7,14 +7,15 @@ import concurrent.futures.thread  # noqa: F401 - its hook must run after ours: a
 import logging
 import multiprocessing.util
 import os
+import signal
 import sys
 import threading
 import time
 import weakref
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from enum import IntEnum
-from types import MethodType
+from types import FrameType, MethodType
 from typing import Any, TextIO, TypeVar
 
 log = logging.getLogger("pbio_spark.channels")
@@ -80,6 +81,28 @@ def is_ending() -> bool:
     return threading.current_thread() is threading.main_thread() and not threading.main_thread().is_alive()
 
 
+@contextmanager
+def deferring_interrupt() -> Iterator[None]:
+    """Let Ctrl-C take effect after a block whose steps belong together. A second Ctrl-C does not wait."""
+    handler = signal.getsignal(signal.SIGINT)
+    if threading.current_thread() is not threading.main_thread() or not callable(handler):
+        yield
+        return
+    frames: list[FrameType | None] = []
+
+    def defer(number: int, frame: FrameType | None) -> None:
+        frames.append(frame)
+        signal.signal(number, handler)
+
+    try:
+        signal.signal(signal.SIGINT, defer)
+        yield
+    finally:
+        signal.signal(signal.SIGINT, handler)
+        if frames:
+            handler(signal.SIGINT, frames[0])
+
+
 def _before_fork() -> None:
     deadline, _forking.held = time.monotonic() + _LONGEST_COMMIT, []
     for lock in (reference() for reference in _locks.keyrefs()):
@@ -108,8 +131,8 @@ def _close_all() -> bool:
         forget(close := min(waiting, key=waiting.__getitem__))
         try:
             close()
-        except Exception as error:
-            log.error("at exit: %s", error)
+        except (Exception, KeyboardInterrupt) as error:
+            log.error("at exit: %s", str(error) or "interrupted before all events were sent")
             is_sound = False
     return is_sound
 

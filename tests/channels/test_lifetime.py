@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 import pytest
 
 from pbio_spark import ChannelSpace, NotStoredError
+from pbio_spark.channels.lifetime import ExitOrder, close_at_exit
 from tests.channels.spaces import COUNT, everything
 from tests.conftest import ROOT
 
@@ -60,6 +61,13 @@ def test_a_worker_closes_the_sender_of_a_thread_that_outlives_its_target(space, 
     assert (exit_code(lambda: threading.Thread(target=late).start()), counts.info.events) == (0, 1)
 
 
+def test_a_worker_fails_if_its_last_commit_is_interrupted():
+    def interrupted():
+        raise KeyboardInterrupt
+
+    assert exit_code(lambda: close_at_exit(interrupted, ExitOrder.SENDER)) == 120
+
+
 def test_a_worker_fails_with_its_last_commit(counts):
     assert exit_code(lambda: doomed(counts)) == 120
 
@@ -69,6 +77,7 @@ def test_a_program_stores_what_its_exit_handlers_send_and_fails_with_its_last_co
     program = """
 import atexit, sys
 atexit.register(lambda: counts.sender(linger=60).send({"n": 7}) or print("ended"))
+from pbio_spark.channels.lifetime import ExitOrder, close_at_exit
 from tests.channels.test_lifetime import ChannelSpace, doomed
 counts = ChannelSpace.open(sys.argv[1]).channel("counts")
 doomed(counts)

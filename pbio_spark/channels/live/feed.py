@@ -480,7 +480,11 @@ class SocketFeed:
                 self._batch_to_events()
             elif not (self._queue and self._decode_next(as_rows=True)):
                 return None
-        return None if self._is_closed else self._pending.popleft()
+        if self._is_closed:
+            return None
+        event = self._pending[0]
+        del self._pending[0]  # Ctrl-C could take effect right after a call of popleft, and lose the event
+        return event
 
     def _unread_batches(self) -> deque[Delivery]:
         """The rest of the present message, also the part that has already been made into single events."""
@@ -491,8 +495,8 @@ class SocketFeed:
             batches = [
                 (batch, int(batch.ordinals.searchsorted(first))) for batch in self._to_deliveries(arrival.events)
             ]
-            self._batches = deque(batch.part(slice(at, None)) for batch, at in batches if at < len(batch.ordinals))
-            self._pending.clear()
+            unread = deque(batch.part(slice(at, None)) for batch, at in batches if at < len(batch.ordinals))
+            self._batches, self._pending = unread, deque()
         return self._batches
 
     def _sign(self, is_done: bool = True) -> None:
@@ -568,18 +572,17 @@ class SocketFeed:
 
     def _batch_to_events(self) -> None:
         """Raises PBIO_BAD_VALUE in the place of an event that Python cannot represent, and goes on after it."""
-        delivery, done = self._batches.popleft(), 0
+        (delivery, *later), events, failure = self._batches, deque[Event](), None
         try:
-            self._pending.extend(delivery.part(slice(_AT_ONCE)).events())
-            done = _AT_ONCE
+            events.extend(delivery.part(slice(_AT_ONCE)).events())
         except PbioError as error:
-            done = len(self._pending) or 1
-            if not self._pending:
-                error.hint = "deliveries() keeps its values, in columns; reading again continues after the event"
-                raise
-        finally:
-            if done < len(delivery.ordinals):
-                self._batches.appendleft(delivery.part(slice(done, None)))
+            failure = None if events else error
+        done = len(events) or 1
+        batches = deque([delivery.part(slice(done, None)), *later] if done < len(delivery.ordinals) else later)
+        self._batches, self._pending = batches, events  # in one step, which Ctrl-C cannot interrupt
+        if failure is not None:
+            failure.hint = "deliveries() keeps its values, in columns; reading again continues after the event"
+            raise failure
 
 
 def no_past_to_error(info: ChannelInfo, what: str) -> PbioError:

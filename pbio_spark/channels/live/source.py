@@ -217,9 +217,10 @@ class LiveSource:
     # Derived channels
 
     def _derive(self, flow: _Flow, events: Sequence[Prepared], sending: _Sending, quiet: Sequence[Period] = ()) -> None:
-        self._send_made(flow, self._made_of(flow, events, quiet), sending)
-        if self._backlogs:
-            self._dequeue(flow, sending, 0 if sending.is_sync else MOST_BYTES)
+        with lifetime.deferring_interrupt():  # or the state of the code would count events that went nowhere
+            self._send_made(flow, self._made_of(flow, events, quiet), sending)
+            if self._backlogs:
+                self._dequeue(flow, sending, 0 if sending.is_sync else MOST_BYTES)
 
     def _made_of(self, flow: _Flow, events: Sequence[Prepared], quiet: Sequence[Period] = ()) -> Derivatives:
         state, deriver = flow.state, self._deriver

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import signal
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -18,7 +19,9 @@ from pbio_spark import ChannelSpace, Columns, Modulator, NotDeliveredError, Pbio
 from pbio_spark.channels.live.inlet import Inlet, _Source
 from pbio_spark.channels.live.messages import Events, Starts
 from pbio_spark.channels.live.node import LiveNode
+from pbio_spark.channels.live.source import LiveSource
 from pbio_spark.channels.live.subscription import LiveSubscription
+from pbio_spark.channels.subscribe.delivered import Delivery
 from tests.channels.live.conftest import SAMPLE, numbers, sample
 from tests.channels.spaces import NEW, OLD, again, everything
 
@@ -375,6 +378,39 @@ def test_ctrl_c_while_a_message_is_decoded_costs_no_event(live):
         with pytest.raises(KeyboardInterrupt):
             next(mine.events())
         assert numbers(mine.events()) == [0, 1]
+
+
+def test_ctrl_c_while_events_are_made_of_a_batch_doubles_none(live, monkeypatch):
+    def interrupted(delivery):
+        monkeypatch.undo()
+        yield next(iter(delivery.events()))
+        raise KeyboardInterrupt
+
+    with live.subscribe() as mine:
+        live.submit([sample(n) for n in range(500)])
+        monkeypatch.setattr(Delivery, "events", interrupted)
+        with pytest.raises(KeyboardInterrupt):
+            next(mine.events())
+        assert numbers(mine.events()) == [*range(500)]
+
+
+def test_ctrl_c_in_submit_does_not_part_the_state_of_a_modulator_from_its_events(live, monkeypatch):
+    def interrupted(*arguments):
+        monkeypatch.undo()
+        signal.raise_signal(signal.SIGINT)
+        LiveSource._send_made(*arguments)
+
+    waiting = {"filter": "{ state.n += 1; return 1; }", "dequeue": "{ state.n -= 1; return state.n == 0; }"}
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        with live.subscribe(modulator=Modulator(state={"n": 0}, **waiting)) as mine:
+            monkeypatch.setattr(LiveSource, "_send_made", interrupted)
+            with pytest.raises(KeyboardInterrupt):
+                live.submit(sample(0))
+            live.submit(sample(1))
+            assert numbers(mine.events()) == [0, 1]
+    finally:
+        signal.signal(signal.SIGINT, before)
 
 
 def test_values_have_the_same_types_alone_and_in_a_batch(space):

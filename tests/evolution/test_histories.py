@@ -71,7 +71,7 @@ def test_a_stream_that_restarts_while_its_files_expire(tmp_path, seed):
     query = Query(folder, **options)
     rows = query.batch()
     for number in later:
-        for path in folder.iterdir():
+        for path in folder.glob("*.ffs"):
             path.unlink()
         records |= write(history, folder, number, len(records))
         options["readerFormat"] = pbio.record_to_json(history.formats[reader].record)

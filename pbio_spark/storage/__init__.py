@@ -11,6 +11,7 @@ listing    what is at a path, in a folder, and above it
 globs      globs as in Hadoop
 codecs     zstd, LZ4, gzip, bzip2 and xz: one frame
 archives   the compressed files and archives that are not read
+views      a file made of pieces of memory
 compressed compressed files as the plain files that they hold
 pool       the one bounded pool for requests
 buckets    the requests that are made of an object store

@@ -5,7 +5,6 @@ A reader can start at any frame. It keeps the bytes that it decompressed last, s
 
 from __future__ import annotations
 
-import io
 import os
 from bisect import bisect_left, bisect_right
 from collections import deque
@@ -26,6 +25,7 @@ from pbio_spark.storage.codecs import (
     codec_of_name,
     zstd_at_once,
 )
+from pbio_spark.storage.views import ViewFile
 
 FRAME = 4 << 20
 """The plain bytes after which a writer ends a frame."""
@@ -60,7 +60,7 @@ class FrameIndex:
         return range(self.starts[first][1], self.starts[after][1] if after < len(self.starts) else self.stored)
 
 
-class Decompressed(io.BufferedIOBase):
+class Decompressed(ViewFile):
     """The plain bytes of a compressed file, in bounded memory. Without `frames`, asking for the size reads the file.
 
     Reading and seeking raise PBIO_BAD_COMPRESSION. A truncated file just ends: see `is_truncated`.
@@ -69,7 +69,7 @@ class Decompressed(io.BufferedIOBase):
     def __init__(self, stored: BinaryIO, name: str, frames: FrameIndex | None = None) -> None:
         self.stored, self.name, self._frames = stored, name, frames
         self._starts = [(0, 0)] if frames is None else list(frames.starts)
-        self._position = self._longest = 0
+        self._longest = 0
         self._restart((0, 0))
 
     @property
@@ -78,31 +78,8 @@ class Decompressed(io.BufferedIOBase):
             self._advance()
         return self._frames
 
-    def readable(self) -> bool:
-        return True
-
-    def seekable(self) -> bool:
-        return True
-
-    def tell(self) -> int:
-        return self._position
-
-    def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
-        base = self.frames.size if whence == os.SEEK_END else self._position if whence == os.SEEK_CUR else 0
-        self._position = base + offset
-        return self._position
-
-    def read(self, size: int | None = -1) -> bytes:
-        return b"".join(self._views(self.frames.size if size is None or size < 0 else size))
-
-    read1 = read
-
-    def readinto(self, buffer: Any) -> int:
-        room, filled = memoryview(buffer).cast("B"), 0
-        for view in self._views(len(room)):
-            room[filled : filled + len(view)] = view
-            filled += len(view)
-        return filled
+    def _size(self) -> int:
+        return self.frames.size
 
     @property
     def stored_size(self) -> int:
@@ -124,7 +101,6 @@ class Decompressed(io.BufferedIOBase):
         return self._starts[bisect_right(self._starts, offset, key=lambda start: start[0]) - 1]
 
     def _views(self, size: int) -> Iterator[memoryview]:
-        """The next bytes."""
         self._longest = max(self._longest, size)
         end = self._position + size
         while self._position < (end if self._frames is None else min(end, self._frames.size)):

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-import io
 import os
 from collections import deque
 from collections.abc import Iterable, Iterator
 from concurrent.futures import Future
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Self
+from typing import Self
 
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.buckets import Bucket
 from pbio_spark.storage.locations import full_path
 from pbio_spark.storage.pool import REQUESTS, submit
 from pbio_spark.storage.version import FileVersion
+from pbio_spark.storage.views import ViewFile
 
 LEAST, PART = 64 << 10, 8 << 20
 """The least bytes that a read fetches if it was not expected, and the most of any request."""
@@ -31,7 +31,7 @@ class _Request:
     reply: Future[tuple[bytes, FileVersion]]
 
 
-class Download(io.BufferedIOBase):
+class Download(ViewFile):
     """An object to read. No request is made before `start` or the first use.
 
     Bytes that were not expected are fetched when they are read. While such reads follow each other, each fetches twice
@@ -47,7 +47,6 @@ class Download(io.BufferedIOBase):
         self._ahead: deque[_Request] = deque()
         self._behind: deque[_Request] = deque()
         self._version: FileVersion | None = None
-        self._position = 0
         self._guessed = range(0)
 
     @property
@@ -77,31 +76,8 @@ class Download(io.BufferedIOBase):
                 held += len(span)
         return held
 
-    def readable(self) -> bool:
-        return True
-
-    def seekable(self) -> bool:
-        return True
-
-    def tell(self) -> int:
-        return self._position
-
-    def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
-        base = self.version.size if whence == os.SEEK_END else self._position if whence == os.SEEK_CUR else 0
-        self._position = base + offset
-        return self._position
-
-    def read(self, size: int | None = -1) -> bytes:
-        return b"".join(self._views(self.version.size if size is None or size < 0 else size))
-
-    read1 = read
-
-    def readinto(self, buffer: Any) -> int:
-        room, filled = memoryview(buffer).cast("B"), 0
-        for view in self._views(len(room)):
-            room[filled : filled + len(view)] = view
-            filled += len(view)
-        return filled
+    def _size(self) -> int:
+        return self.version.size
 
     def close(self) -> None:
         for request in (*self._ahead, *self._behind):
@@ -114,7 +90,6 @@ class Download(io.BufferedIOBase):
         return _Request(span, submit(partial(self._bucket.read, self.path, span)))
 
     def _views(self, size: int) -> Iterator[memoryview]:
-        """The next bytes."""
         end = min(self._position + size, self.version.size)
         while (position := self._position) < end:
             request = self._take(position)

@@ -122,6 +122,11 @@ def folder_entries(fs: AbstractFileSystem, folder: str) -> dict[str, PathEntry]:
     return found
 
 
+def map_requests(fs: AbstractFileSystem, function: Callable[[T], R], items: Iterable[T]) -> list[R]:
+    """The results of calls that look at a file system; in a bucket they run at once."""
+    return list(map(function, items)) if bucket_of(fs) is None else at_once(function, items)
+
+
 class FolderTree:
     """The folders of a file system as one query sees them. Of a bucket, nothing is asked twice.
 
@@ -133,10 +138,6 @@ class FolderTree:
         self._folders: dict[str, dict[str, PathEntry]] = {}
         self._whole: set[str] = set()
         """The folders below which everything is known."""
-
-    def each(self, function: Callable[[T], R], items: Iterable[T]) -> list[R]:
-        """The results of calls that look at the file system; in a bucket they run at once."""
-        return list(map(function, items)) if self._bucket is None else at_once(function, items)
 
     def entry(self, path: str) -> PathEntry | None:
         folder, _, name = path.rpartition("/")
@@ -246,7 +247,7 @@ def space_above(fs: AbstractFileSystem, *paths: str, tree: FolderTree | None = N
         return False
 
     folders = list(dict.fromkeys(folder for path in paths for folder in _upwards(fs, path)))
-    spaces = compress(folders, tree.each(is_space, folders))
+    spaces = compress(folders, map_requests(fs, is_space, folders))
     return next((full_path(fs, folder) for folder in spaces), None)
 
 

@@ -21,7 +21,16 @@ from pbio_spark.errors import PbioError
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.compressed import FrameIndex
 from pbio_spark.storage.globs import compile_glob, expand, is_glob, is_hidden, is_literal, unescape
-from pbio_spark.storage.listing import SPACE, FolderTree, PathEntry, find_entry, find_file, folder_entries, space_above
+from pbio_spark.storage.listing import (
+    SPACE,
+    FolderTree,
+    PathEntry,
+    find_entry,
+    find_file,
+    folder_entries,
+    map_requests,
+    space_above,
+)
 from pbio_spark.storage.locations import check_key, from_where, full_path, like, locate
 from pbio_spark.storage.pickling import pickled_as_call
 from pbio_spark.storage.pool import at_once
@@ -243,7 +252,7 @@ class _Lister:
         return [roots[key] for key in sorted(roots)]
 
     def files(self) -> list[ListedFile]:
-        return [file for files in self.tree.each(self._root, self.roots) for file in files]
+        return [file for files in map_requests(self.fs, self._root, self.roots) for file in files]
 
     def _root(self, root: PathEntry) -> list[ListedFile]:
         if root.kind == "folder":
@@ -365,11 +374,14 @@ def _walk(tree: FolderTree, glob: str) -> list[PathEntry]:
             paths, matched = [f"{path}/{unescape(component)}" for path in paths], None
             continue
         is_all_needed = [rest[:1] for rest in components[number:]] in ([], ["*"])  # of what is below the matches
-        matched = list(chain.from_iterable(tree.each(partial(matches, compile_glob(component), is_all_needed), paths)))
+        matched = list(
+            chain.from_iterable(map_requests(tree.fs, partial(matches, compile_glob(component), is_all_needed), paths))
+        )
         paths = list(dict.fromkeys(entry.path for entry in matched))
     if matched is not None:
         return matched
-    return [replace(entry, path=path) for path, entry in zip(paths, tree.each(tree.entry, paths), strict=True) if entry]
+    entries = map_requests(tree.fs, tree.entry, paths)
+    return [replace(entry, path=path) for path, entry in zip(paths, entries, strict=True) if entry]
 
 
 def _is_space(fs: AbstractFileSystem, folder: str) -> bool:

@@ -10,7 +10,7 @@ from functools import partial
 
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.errors import if_permitted
-from pbio_spark.storage.listing import FolderTree
+from pbio_spark.storage.listing import map_requests
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.pool import at_once
 from pbio_spark.tables.files.listing import ListedFile
@@ -47,9 +47,7 @@ def _read_summary(folder: str, most: int) -> list[Summarized]:
             with if_permitted():
                 fs, root = locate(folder)
                 segments = [segment for segment in list_segments(fs, root) if segment.version.size <= most]
-                return [
-                    file for files in FolderTree(fs).each(partial(read_segment, fs), segments) for file in files or ()
-                ]
+                return [file for files in map_requests(fs, partial(read_segment, fs), segments) for file in files or ()]
         except FileNotFoundError:
             continue  # a writer has merged a segment into a new one
         except PbioError as error:

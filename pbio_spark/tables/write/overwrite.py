@@ -21,7 +21,7 @@ from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import opened
 from pbio_spark.storage.globs import is_hidden
-from pbio_spark.storage.listing import SPACE, FolderTree, folder_entries
+from pbio_spark.storage.listing import SPACE, FolderTree, folder_entries, map_requests
 from pbio_spark.storage.locations import full_path, is_local, real_path
 from pbio_spark.tables.files.listing import list_files, refuse_folder_of_spaces, unescape_name
 from pbio_spark.tables.files.partitions import may_have_rows
@@ -70,7 +70,7 @@ def replaced_files(fs: AbstractFileSystem, root: str, folders: Collection[str] |
     linked = [path for path in read if is_local(fs) and "=" in path.rpartition("/")[2] and os.path.isdir(path)]
     if linked:
         raise _refusal(fs, root, "an overwrite does not follow links, and records would stay in", linked)
-    is_data = dict(zip(read, FolderTree(fs).each(lambda path: _is_data(fs, path), read), strict=True))
+    is_data = dict(zip(read, map_requests(fs, lambda path: _is_data(fs, path), read), strict=True))
     data = [path for path in read if is_data[path] and without_codec_suffix(path).lower().endswith(SUFFIXES)]
     others = sorted(set(shown) - set(data))
     misnamed = [path for path in others if is_data.get(path)]

@@ -26,8 +26,8 @@ import msgspec
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.atomic import create_file, may_create
 from pbio_spark.storage.errors import translated
-from pbio_spark.storage.files import make_folder, opened_in, remove_folder
-from pbio_spark.storage.listing import FolderTree, PathEntry, find_file
+from pbio_spark.storage.files import make_folder, opened_in, remove_files, remove_folder
+from pbio_spark.storage.listing import FolderTree, PathEntry, find_file, map_requests
 from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.tables.write.job import WriteJob, refuse_spaces, warn_of_masks
 from pbio_spark.tables.write.staging import StagedFile, place_files
@@ -170,17 +170,17 @@ def _tidy(fs: AbstractFileSystem, entries: Mapping[str, PathEntry], query: str, 
     for name, entry in entries.items():
         parts = _NAME.fullmatch(name)
         if parts is not None and parts["query"] == query and int(parts["batch"]) <= number:
-            with suppress(FileNotFoundError):
-                if not parts["receipt"]:
+            if not parts["receipt"]:
+                with suppress(FileNotFoundError):
                     remove_folder(fs, entry.path)
-                elif int(parts["batch"]) != kept:
-                    fs.rm_file(entry.path)
+            elif int(parts["batch"]) != kept:
+                remove_files(fs, [entry.path])
 
 
 def _finish(fs: AbstractFileSystem, root: str, receipt: BatchReceipt) -> None:
     """Do the rest of a commit that was interrupted. A file that is no longer staged has been moved."""
     staging = f"{root}/{STREAMS}/{receipt.staging}"
-    entries = FolderTree(fs).each(lambda file: find_file(fs, f"{staging}/{file.path}"), receipt.files)
+    entries = map_requests(fs, lambda file: find_file(fs, f"{staging}/{file.path}"), receipt.files)
     staged = [file for file, entry in zip(receipt.files, entries, strict=True) if entry is not None]
     moved = [file for file, entry in zip(receipt.files, entries, strict=True) if entry is None]
     place_files(fs, staging, root, staged, moved=moved)

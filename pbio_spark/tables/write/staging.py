@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.files import make_folder, move_file
-from pbio_spark.storage.listing import FolderTree, find_file
+from pbio_spark.storage.listing import find_file, map_requests
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire.hints.sidecar import FileIndex, write_sidecar
 from pbio_spark.wire.hints.summary import Summarized, add_to_summary
@@ -58,7 +58,7 @@ def place_files(
         is_kept: as for `add_to_summary`.
         moved: files that are only indexed, if they are still there.
     """
-    bucket, tree = bucket_of(fs), FolderTree(fs)
+    bucket = bucket_of(fs)
 
     def place(file: StagedFile) -> Summarized | None:
         source, target = f"{staging}/{file.path}", f"{root}/{file.path}"
@@ -69,7 +69,7 @@ def place_files(
         size = bucket.head(source)["size"] if file.index is None else file.index.stored_size
         return _index_placed(fs, root, file, bucket.copy(source, target, size))
 
-    placed = tree.each(place, files) + tree.each(lambda file: _index_placed(fs, root, file), moved)
+    placed = map_requests(fs, place, files) + map_requests(fs, lambda file: _index_placed(fs, root, file), moved)
     add_to_summary(fs, root, [file for file in placed if file is not None], is_kept)
 
 

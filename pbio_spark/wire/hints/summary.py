@@ -24,7 +24,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import make_folder, opened_in, remove_files, write_hint
-from pbio_spark.storage.listing import FolderTree, PathEntry
+from pbio_spark.storage.listing import FolderTree, PathEntry, map_requests
 from pbio_spark.storage.locations import full_path
 from pbio_spark.versions import SUMMARY, LaterVersionError
 from pbio_spark.wire.hints.ranges import Path, Ranges
@@ -205,7 +205,7 @@ def _add(fs: AbstractFileSystem, root: str, files: Sequence[Summarized], is_kept
             return read_segment(fs, segment)
         return None
 
-    contents = FolderTree(fs).each(read, chosen)
+    contents = map_requests(fs, read, chosen)
     earlier = [file for content in contents for file in content or () if is_kept is None or is_kept(file.path)]
     if earlier:
         earlier.sort(key=lambda file: file.file_index.modified)

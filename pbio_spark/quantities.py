@@ -37,7 +37,7 @@ def parse_duration(value: object, unit: str = "s") -> float:
     elif isinstance(value, str) and (match := _DURATION.fullmatch(value.strip().lower())):
         with suppress(ValueError):
             number, its = float(match[1]), match[2]
-    elif isinstance(value, float | str | SupportsFloat) and not isinstance(value, bool):
+    elif isinstance(value, (int, float, str, SupportsFloat)) and not isinstance(value, bool):  # the last test is slow
         with suppress(ValueError, TypeError, OverflowError):
             number = float(value)
     if math.isnan(number):

@@ -113,7 +113,7 @@ def _entry(kernel: Kernel) -> tuple[int, EntryPoint]:
 
     def entry(count: int, table: int) -> int:
         result, exception = int64(), ctypes.c_void_p()
-        if function(ctypes.byref(result), ctypes.byref(exception), count, table):
+        if function(result, exception, count, table):  # ctypes passes their addresses, faster than byref
             raise SystemError(f"kernel {kernel.name} raised an exception; kernels must return a status")
         return result.value
 

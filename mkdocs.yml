@@ -8,6 +8,9 @@ exclude_docs: |
   *.py
   __pycache__
 extra_css: [site/style.css]
+plugins: [search, offline]
+extra:
+  polyfills: [site/iframe-worker.js] # for search from disk; the plugin would fetch it from another host
 
 validation:
   omitted_files: warn

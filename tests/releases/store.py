@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pyarrow as pa
 
+import pbio_spark
 from pbio_spark.channels import ChannelSpace, Columns, Submission
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
@@ -21,6 +22,7 @@ from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.wire import FileWriter
 
 IS_FIRST_RELEASE = find_spec("pbio_spark.kafka") is None
+IS_SINCE_1_0 = hasattr(ChannelSpace, "evolve_channel")
 ROOT = "@ROOT@"
 """Stands for the folder of the data in the offsets of streams."""
 
@@ -34,6 +36,9 @@ SCHEMA = pa.schema([("n", pa.int64()), ("5 min", pa.list_(pa.float64()))])
 TYPED = {"at": datetime(2026, 1, 2, tzinfo=UTC), "price": Decimal("19.99"), "raw": b"\0\xff", "v": [0.5]}
 SLOW = "{ int i; double s = 0; for (i = 0; i < input.n; i++) s += i * 0.5 + s / 3e9; return 1 / input.n >= 0; }"
 WIDE, PRODUCERS = 12_000, 2_000
+SENSOR = {"sensor": {"n": "int64", "rh": "float64"}}
+LATER_SENSOR = {"sensor": {"n": "int64", "humidity": "float64", "site": "string"}}
+RECORD_HIGH = "{ if (input.n <= param.most) return 0; param.most = input.n; return 1; }"
 
 
 def meters(*numbers):
@@ -74,14 +79,25 @@ def copy_stream(spark, root, source):
     writer.start(str(root / "sink")).awaitTermination()
 
 
+def copy_to_folder(spark, root):
+    """Copies what is new in `unsunk` into the folder `sunk`."""
+    writer = spark.readStream.format("pbio").schema("n BIGINT").load(str(root / "unsunk")).writeStream.format("pbio")
+    writer = writer.trigger(availableNow=True).option("checkpointLocation", str(root / "sinking/checkpoint"))
+    writer.start(str(root / "sunk")).awaitTermination()
+
+
+def index(path, *flags):
+    command = [sys.executable, "-c", "from pbio_spark.cli import main; main()", "index", path, *flags]
+    subprocess.run(command, check=True)
+
+
 def store_files(root):
     append(root / "indexed.ffs", 0, 1, indexed=True)
     with FileWriter(root / "large.ffs") as writer:
         for n in range(50):
             writer.data(METER, {"n": n, "site": "s" * 100_000})
         writer.data(LATER, {"tenths": 500, "site": ""})
-    command = [sys.executable, "-c", "from pbio_spark.cli import main; main()", "index", root / "large.ffs"]
-    subprocess.run(command + ([] if IS_FIRST_RELEASE else ["--checksums"]), check=True)
+    index(root / "large.ffs", *([] if IS_FIRST_RELEASE else ["--checksums"]))
 
 
 def store_space(root):
@@ -124,8 +140,43 @@ def store_with_spark(root):
         for numbers in ((0, 1), (2, 3)):
             feed(root, source, *numbers)
             copy_stream(spark, root, source)
-    for path in root.glob("checkpoints/*/offsets/[0-9]"):
+    hide_root(root, "checkpoints")
+
+
+def hide_root(root, checkpoints):
+    for path in root.glob(f"{checkpoints}/*/offsets/[0-9]"):
         path.write_text(path.read_text().replace(str(root), ROOT))
+        path.with_name(f".{path.name}.crc").unlink(missing_ok=True)
+
+
+def store_evolution(root):
+    """Since 1.0: an upgrade, the summary of compressed files, an evolved channel, a writable block, a live channel."""
+    later = evolve(SENSOR, LATER_SENSOR, changes={"rh": "humidity"}, upgrade={"site": 'n < 1 ? "roof" : "cellar"'})
+    old_row, new_row = {"n": 0, "rh": 0.25}, {"n": 1, "humidity": 0.5, "site": "hall"}
+    (root / "sensors").mkdir()
+    for name, type_, row in (("old.ffs.zst", SENSOR, old_row), ("new.ffs.gz", later, new_row)):
+        with pbio_spark.open_writer(root / "sensors" / name, type_) as writer:
+            writer.write(row)
+    index(root / "sensors")
+    space = ChannelSpace.create(str(root / "evolved"))
+    space.create_channel("now", SENSOR, live=True)
+    sensors = space.create_channel("sensors", SENSOR)
+    space.create_parameters("best", {"most": -1}, writable=True)
+    space.derive_channel("highs", "sensors", parameters="best", filter=RECORD_HIGH)
+    sensors.submit(old_row)
+    space.evolve_channel("sensors", later)
+    space.history.checkpoint()
+    sensors.submit(new_row)
+
+
+def store_receipt(root):
+    """Since 1.0: a stream that writes to a folder."""
+    from pyspark.sql import SparkSession
+
+    for numbers in ((0, 1), (2, 3)):
+        append(root / "unsunk/a.ffs", *numbers)
+        copy_to_folder(SparkSession.builder.getOrCreate(), root)
+    hide_root(root, "sinking")
 
 
 def store_in_kafka(root, broker):
@@ -150,6 +201,8 @@ def store_in_kafka(root, broker):
 if __name__ == "__main__":
     socket.gethostname = lambda: "host"  # commits name their source
     for store in (store_files, store_space, store_wide_commit, store_with_spark):
+        store(Path(sys.argv[1]))
+    for store in (store_evolution, store_receipt) if IS_SINCE_1_0 else ():
         store(Path(sys.argv[1]))
     if not IS_FIRST_RELEASE:
         store_in_kafka(Path(sys.argv[1]), sys.argv[2])

@@ -14,9 +14,8 @@ from pbio_spark.formats.body.opt_info import NOTES
 from pbio_spark.formats.format import OptInfo
 from pbio_spark.spark.bp5 import Bp5DataSource
 from pbio_spark.versions import UPGRADE
+from tests.releases.reading import COLUMNS, numbers, offset
 from tests.releases.store import METER
-from tests.releases.test_stored import numbers
-from tests.releases.test_streams import COLUMNS, offset
 from tests.spark.local import source
 
 

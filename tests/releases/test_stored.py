@@ -11,16 +11,26 @@ from pbio_spark.channels.upkeep.check import problems
 from pbio_spark.kafka.address import Address
 from pbio_spark.kafka.outward import OutwardOptions, RelayOut
 from pbio_spark.versions import UPGRADE
+from pbio_spark.wire.hints.summary import bytes_to_segment
 from tests.kafka.test_relay import messages
 from tests.kafka.test_store import make, say
-from tests.releases.conftest import after_the_first
-from tests.releases.store import LATER, METER, PRODUCERS, SCHEMA, SLOW, TYPED, WIDE, append, feed, meters
+from tests.releases.conftest import after_the_first, since_1_0
+from tests.releases.reading import numbers
+from tests.releases.store import (
+    LATER,
+    METER,
+    PRODUCERS,
+    SCHEMA,
+    SENSOR,
+    SLOW,
+    TYPED,
+    WIDE,
+    append,
+    feed,
+    meters,
+    store_evolution,
+)
 from tests.spark.local import load, plan
-
-
-def numbers(path, channel, **options):
-    subscription = pbio.ChannelSpace.open(str(path)).channel(channel).subscribe(start="earliest", **options)
-    return [event.values["n"] for event in subscription.events()]
 
 
 def test_files_keep_their_values_and_format_ids(root, release):
@@ -114,6 +124,31 @@ def test_states_continue_and_footers_are_used(root):
         file.seek(100_000)
         file.write(b"\xff" * 1000)
     assert numbers(root / "wide", "meters", filter="{ return input.n < 0; }") == [-1, -2]
+
+
+@since_1_0(store_evolution)
+def test_compressed_versions_keep_their_upgrade_and_their_summary(root):
+    rows = pbio.read_arrow(root / "sensors", readerFormat="latest").sort_by("n").to_pylist()
+    assert rows == [{"n": 0, "humidity": 0.25, "site": "roof"}, {"n": 1, "humidity": 0.5, "site": "hall"}]
+    assert list(pbio.read(root / "sensors", readerFormat="oldest", predicate="n > 0")) == [{"n": 1, "rh": 0.5}]
+    (segment,) = root.glob("sensors/_pbio_summary/*")  # queries do not trust it for copies of its files
+    counts = {file.path: sum(file.file_index.counts) for file in bytes_to_segment(segment.read_bytes())}
+    assert counts == {"old.ffs.zst": 1, "new.ffs.gz": 1}
+
+
+@since_1_0(store_evolution)
+@pytest.mark.parametrize("has_checkpoints", [True, False])
+def test_an_evolved_channel_and_a_writable_block_continue(root, has_checkpoints):
+    for checkpoint in () if has_checkpoints else root.glob("evolved/_log/*.checkpoint"):
+        checkpoint.unlink()
+    space = pbio.ChannelSpace.open(str(root / "evolved"))
+    assert space.channel("now").is_live
+    assert space.parameters("best") == {"most": 1}
+    space.create_channel("sensors", SENSOR, exist_ok=True).submit([{"n": n, "rh": 1.0} for n in (1, 2)])
+    events = space.channel("sensors").subscribe(start="earliest").events()
+    assert [event.values["site"] for event in events] == ["roof", "hall", "cellar", "cellar"]
+    assert numbers(space.root, "highs") == [0, 1, 2]
+    assert list(problems(space)) == []
 
 
 @after_the_first

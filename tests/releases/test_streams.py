@@ -3,18 +3,12 @@
 import json
 
 import pytest
-from pyspark.sql.types import LongType, StructType
 
 import pbio_spark as pbio
-from tests.releases.store import append, copy_stream, feed
-from tests.releases.test_stored import numbers
+from tests.releases.conftest import since_1_0
+from tests.releases.reading import COLUMNS, numbers, offset
+from tests.releases.store import append, copy_stream, copy_to_folder, feed, store_receipt
 from tests.spark.local import source
-
-COLUMNS = StructType().add("n", LongType()).add("day", LongType())
-
-
-def offset(root, batch, stream="folder"):
-    return json.loads((root / f"checkpoints/{stream}/offsets/{batch}").read_text().splitlines()[-1])
 
 
 def batch(root, start, end=None, **options):
@@ -34,6 +28,15 @@ def test_queries_that_died_in_a_batch_continue(root, spark):
         feed(root, stream, 4, 5)
         copy_stream(spark, root, stream)
         assert sorted(numbers(root / "sink", stream)) == [0, 1, 2, 3, 4, 5]
+
+
+@since_1_0(store_receipt)
+def test_the_receipt_keeps_a_repeated_batch_out_of_its_folder(spark, root):
+    (root / "sinking/checkpoint/commits/1").unlink()
+    (root / "sinking/checkpoint/commits/.1.crc").unlink(missing_ok=True)
+    append(root / "unsunk/a.ffs", 4, 5)
+    copy_to_folder(spark, root)
+    assert sorted(row["n"] for row in pbio.read(root / "sunk")) == [0, 1, 2, 3, 4, 5]
 
 
 @pytest.mark.parametrize("name", ["a.ffs", "rotated.ffs"])

@@ -22,6 +22,8 @@ PYTEST = $(if $(LONG),PBIO_LONG=1) $(BIN)/python -m pytest -n $(JOBS) --dist loa
 
 help:  ## Show this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@printf '\n  %s\n  %s\n' 'Missing system packages (Python, Java, the tools of `make test`) are named, and then installed.' \
+		'PBIO_NO_INSTALL=1 installs none, and prints the commands instead.'
 
 demo: $(READY_FOR_DEMO)  ## Sample this machine through three generations of a sender and read it all with Spark
 	@$(SPARK) $(BIN)/python demo/monitor.py
@@ -29,23 +31,10 @@ demo: $(READY_FOR_DEMO)  ## Sample this machine through three generations of a s
 check: $(READY)  ## Before a commit: lint, and the quick tests, without JVM, broker or kills
 	@status=0; $(MAKE) lint || status=1; $(PYTEST) --quick || status=1; exit $$status
 
-test: $(READY)  ## Lint and run all tests, JOBS=2 files at a time; LONG=1 runs their thorough forms
-	@command -v mvn >/dev/null || scripts/install.sh "Maven, for the tests' Kafka broker," \
-		apt-get:maven dnf:maven apk:maven brew:maven || true
-	@command -v npm >/dev/null || scripts/install.sh "npm, for the tests' emulator of Azure," \
-		apt-get:npm dnf:npm apk:npm brew:node || true
-	@command -v g++ >/dev/null || scripts/install.sh "gcc, for the tests' C programs," \
-		apt-get:g++ dnf:gcc-c++ apk:g++ brew:gcc || true
-	@command -v clang >/dev/null || scripts/install.sh "clang, the tests' cross compiler," \
-		apt-get:clang dnf:clang apk:clang brew:llvm || true
-	@[ "$$(uname -sm)" != "Linux x86_64" ] || echo 'int main(){}' | gcc -m32 -xc - -o /dev/null 2>/dev/null || \
-		scripts/install.sh "gcc -m32, for the tests' 32-bit programs," apt-get:gcc-multilib dnf:glibc-devel.i686 || true
-	@command -v zstd >/dev/null || scripts/install.sh "zstd, for the tests of compressed files," \
-		apt-get:zstd dnf:zstd apk:zstd brew:zstd || true
-	@command -v logrotate >/dev/null || scripts/install.sh "logrotate, for the test of rotated logs," \
-		apt-get:logrotate dnf:logrotate apk:logrotate brew:logrotate || true
-	@command -v chromium >/dev/null || scripts/install.sh "Chromium, for the test of the HTML report," \
-		apt-get:chromium dnf:chromium apk:chromium || true
+# Tests whose tool is missing are skipped. Without Python or Java, a later step fails.
+test:  ## Lint and run all tests, JOBS=2 files at a time; LONG=1 runs their thorough forms
+	@scripts/install-for-tests.sh $(BIN)/python || true
+	@$(MAKE) --silent $(READY)
 	@status=0; $(MAKE) lint || status=1; $(SPARK) $(PYTEST) || status=1; exit $$status
 
 ifeq ($(VENV),.venv)

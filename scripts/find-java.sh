@@ -1,5 +1,6 @@
 #!/bin/sh
 # Prints the home folder of a Java that Spark runs on (17 or later), installing one where that is allowed.
+# Its arguments are for install.sh.
 set -u
 here=$(dirname "$0")
 
@@ -22,10 +23,7 @@ find_home() {
 }
 
 find_home && exit 0
-"$here/install.sh" "Java 17 or later" \
-    apt-get:openjdk-21-jre-headless apt-get:openjdk-17-jre-headless \
-    dnf:java-21-openjdk-headless dnf:java-17-openjdk-headless \
-    apk:openjdk21-jre-headless apk:openjdk17-jre-headless brew:openjdk@21 >&2 || exit 1
+"$here/install.sh" "$@" java >&2 || exit 1
 find_home && exit 0
 echo "Java was installed but not found; set JAVA_HOME to its home folder." >&2
 exit 1

@@ -1,9 +1,35 @@
 #!/bin/sh
-# install.sh WHAT MANAGER:PACKAGE...
-# Installs the first package that this machine's package manager has. Where it may not, prints the command to type.
+# install.sh [--list] NEED...
+# Says which system packages the needs take, and then installs them. Where it may not, or with PBIO_NO_INSTALL=1, it
+# prints the commands to type. With --list it only repeats the needs. Fails unless it has installed all.
 set -u
-what=$1
-shift
+
+# Sets `what`, and the `choices` of MANAGER:PACKAGE, for the need $1.
+look_up() {
+    case $1 in
+    java)
+        what="Java 17 or later"
+        choices="apt-get:openjdk-21-jre-headless apt-get:openjdk-17-jre-headless
+            dnf:java-21-openjdk-headless dnf:java-17-openjdk-headless
+            apk:openjdk21-jre-headless apk:openjdk17-jre-headless brew:openjdk@21" ;;
+    python)
+        what="Python 3.11, 3.12 or 3.13"
+        choices="apt-get:python3.13-venv apt-get:python3.12-venv apt-get:python3.11-venv
+            dnf:python3.13 dnf:python3.12 dnf:python3.11 apk:python3 brew:python@3.13" ;;
+    python*-venv) what="the venv module of ${1%-venv}" choices="apt-get:$1" ;;
+    mvn) what="Maven, for the tests' Kafka broker" choices="apt-get:maven dnf:maven apk:maven brew:maven" ;;
+    npm) what="npm, for the tests' emulator of Azure" choices="apt-get:npm dnf:npm apk:npm brew:node" ;;
+    g++) what="gcc, for the tests' C programs" choices="apt-get:g++ dnf:gcc-c++ apk:g++ brew:gcc" ;;
+    gcc-m32) what="gcc -m32, for the tests' 32-bit programs" choices="apt-get:gcc-multilib dnf:glibc-devel.i686" ;;
+    clang) what="clang, the tests' cross compiler" choices="apt-get:clang dnf:clang apk:clang brew:llvm" ;;
+    zstd) what="zstd, for the tests of compressed files" choices="apt-get:zstd dnf:zstd apk:zstd brew:zstd" ;;
+    logrotate)
+        what="logrotate, for the test of rotated logs"
+        choices="apt-get:logrotate dnf:logrotate apk:logrotate brew:logrotate" ;;
+    chromium) what="Chromium, for the test of the HTML report" choices="apt-get:chromium dnf:chromium apk:chromium" ;;
+    *) echo "install.sh: unknown need $1" >&2 && exit 2 ;;
+    esac
+}
 
 # Whether the manager $1 knows the package $2.
 has() {
@@ -21,39 +47,61 @@ prefix_of() {
 }
 
 may_run() {
-    [ -z "$prefix" ] || sudo -n true 2>/dev/null
+    [ "${PBIO_NO_INSTALL:-0}" = 0 ] && { [ -z "$prefix" ] || sudo -n true 2>/dev/null; }
 }
 
-command=
-for choice; do
-    manager=${choice%%:*}
-    package=${choice#*:}
-    command -v "$manager" >/dev/null 2>&1 || continue
-    prefix=$(prefix_of "$manager")
-    if [ -z "$command" ] && may_run; then
+# Sets `command` to install the first of the choices that this machine has. Fails unless this script can run it.
+choose() {
+    command=
+    for choice in $choices; do
+        manager=${choice%%:*}
+        package=${choice#*:}
+        command -v "$manager" >/dev/null 2>&1 || continue
+        prefix=$(prefix_of "$manager")
+        if [ -z "$is_updated" ] && may_run; then
+            case $manager in
+            apt-get) $prefix apt-get update -qq >/dev/null && is_updated=yes ;;
+            apk) $prefix apk update -q && is_updated=yes ;;
+            esac
+        fi
         case $manager in
-        apt-get) $prefix apt-get update -qq >/dev/null ;;
-        apk) $prefix apk update -q ;;
+        apt-get | dnf) command="$manager install -y $package" ;;
+        apk) command="apk add $package" ;;
+        brew) command="brew install $package" ;;
         esac
+        command="${prefix:+$prefix }$command"
+        has "$manager" "$package" || continue
+        may_run
+        return
+    done
+    return 1
+}
+
+if [ "${1:-}" = --list ]; then
+    shift
+    echo "$@"
+    exit 1
+fi
+
+newline='
+'
+is_updated='' planned='' missing=''
+for need; do
+    look_up "$need"
+    if choose; then
+        planned="$planned    $command  # $what$newline"
+    else
+        missing="$missing    ${command:+$command  }# $what$newline"
     fi
-    case $manager in
-    apt-get) command="apt-get install -y $package" ;;
-    dnf) command="dnf install -y $package" ;;
-    apk) command="apk add $package" ;;
-    brew) command="brew install $package" ;;
-    esac
-    has "$manager" "$package" || continue
-    if may_run; then
-        echo "Installing $what: ${prefix:+$prefix }$command"
-        # shellcheck disable=SC2086 # the command is a list of words
-        $prefix $command </dev/null >/dev/null && exit 0
-    fi
-    break
 done
 
-echo "$what is missing. Install it${command:+ with}"
-if [ -n "$command" ]; then
-    printf '\n    %s%s\n\n' "${prefix:+$prefix }" "$command"
+if [ -n "$planned" ]; then
+    printf 'About to install these system packages; PBIO_NO_INSTALL=1 turns this off:\n\n%s\n' "$planned"
+    IFS=$newline
+    for line in $planned; do
+        sh -c "$line" </dev/null >/dev/null || missing="$missing$line$newline"
+    done
 fi
-echo "and run make again."
+[ -z "$missing" ] && exit 0
+printf 'These system packages are missing. Install them, and run make again:\n\n%s\n' "$missing"
 exit 1

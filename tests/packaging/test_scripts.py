@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
 import sys
 from pathlib import Path
+from subprocess import PIPE, STDOUT
 
 import pytest
 
@@ -34,6 +36,7 @@ def test_help_does_not_run_the_demo(tmp_path: Path) -> None:
 def put(folder: Path, name: str, text: str) -> Path:
     command = folder / name
     command.parent.mkdir(parents=True, exist_ok=True)
+    command.unlink(missing_ok=True)  # it may be a link to the machine's own command
     command.write_text(f"#!/bin/sh\n{text}\n")
     command.chmod(0o755)
     return command
@@ -75,25 +78,73 @@ def test_python_of_any_name_is_found(commands: Path) -> None:
     assert run(commands, "find-python.sh").stdout == "python3.12\n"
 
 
-def test_root_installs_the_first_package_that_there_is(commands: Path, tmp_path: Path) -> None:
+@pytest.fixture
+def debian(commands: Path) -> Path:
+    """Root on a machine with apt-get, which says on standard error what it is asked for."""
     put(commands, "id", "echo 0")
-    put(commands, "apt-get", f'echo "$@" >>{tmp_path}/log')
-    put(commands, "apt-cache", '[ "$2" = java-17 ]')
-    ran = run(commands, "install.sh", "Java", "dnf:java", "apt-get:java-21", "apt-get:java-17")
-    assert (ran.returncode, ran.stdout) == (0, "Installing Java: apt-get install -y java-17\n")
-    assert (tmp_path / "log").read_text().splitlines() == ["update -qq", "install -y java-17"]
+    put(commands, "uname", "echo Linux x86_64")
+    put(commands, "apt-get", 'echo "RAN $*" >&2')
+    put(commands, "apt-cache", '[ "$2" != openjdk-21-jre-headless ]')
+    return commands
 
 
-def test_others_are_told_what_to_type(commands: Path) -> None:
-    put(commands, "id", "echo 1000")
-    put(commands, "apt-get", "exit 1")
-    put(commands, "apt-cache", "exit 0")
-    ran = run(commands, "install.sh", "Java", "apt-get:java-21")
-    assert ran.returncode == 1
-    assert "    sudo apt-get install -y java-21\n" in ran.stdout
+def test_root_installs_the_first_package_that_there_is(debian: Path) -> None:
+    ran = run(debian, "install.sh", "java")
+    assert (ran.returncode, "apt-get install -y openjdk-17-jre-headless  # Java 17" in ran.stdout) == (0, True)
+    assert ran.stderr.splitlines() == ["RAN update -qq", "RAN install -y openjdk-17-jre-headless"]
+
+
+def test_others_are_told_what_to_type(debian: Path) -> None:
+    put(debian, "id", "echo 1000")
+    ran = run(debian, "install.sh", "zstd")
+    assert (ran.returncode, ran.stderr) == (1, "")
+    assert "    sudo apt-get install -y zstd  #" in ran.stdout
+
+
+def test_a_failed_installation_is_reported(debian: Path) -> None:
+    put(debian, "apt-get", '[ "${3:-}" != zstd ]')
+    ran = run(debian, "install.sh", "zstd", "npm")
+    missing = ran.stdout.partition("are missing")[2]
+    assert (ran.returncode, "zstd" in missing, "npm" in missing) == (1, True, False)
 
 
 def test_where_no_manager_is_known_that_is_said(commands: Path) -> None:
-    ran = run(commands, "install.sh", "Java", "apt-get:java-21")
+    ran = run(commands, "install.sh", "java")
     assert ran.returncode == 1
-    assert ran.stdout == "Java is missing. Install it\nand run make again.\n"
+    assert ran.stdout.endswith("are missing. Install them, and run make again:\n\n    # Java 17 or later\n\n")
+
+
+PACKAGES = (
+    *("python3.13-venv", "openjdk-17-jre-headless", "maven", "g++", "clang", "zstd", "logrotate", "chromium"),
+    "gcc-multilib",
+)
+"""What a machine with nothing but npm lacks."""
+
+
+def make(commands: Path, *arguments: str) -> str:
+    """All output of make, in a copy of the project that has no environment."""
+    checkout = commands.parent / "checkout"
+    shutil.copytree(SCRIPTS, checkout / "scripts", dirs_exist_ok=True)
+    shutil.copytree(SCRIPTS.parent / "conf", checkout / "conf", dirs_exist_ok=True)
+    for name in ("Makefile", "pyproject.toml"):
+        shutil.copy(SCRIPTS.parent / name, checkout)
+    put(commands, "npm", "exit 0")
+    put(commands, "awk", "exit 1")  # by which no Java of this machine is recognised
+    command = [str(shutil.which("make")), *arguments]
+    env = {"PATH": str(commands)}
+    return subprocess.run(command, cwd=checkout, env=env, stdout=PIPE, stderr=STDOUT, text=True, check=False).stdout
+
+
+def test_make_test_names_all_packages_before_it_installs_one(debian: Path) -> None:
+    before, _, after = make(debian, "test").partition("RAN install")
+    assert re.findall(r"apt-get install -y (\S+)", before) == list(PACKAGES)
+    assert "PBIO_NO_INSTALL=1" in before
+    assert re.findall(r"^(?:RAN install)? -y (\S+)", after, re.MULTILINE)[: len(PACKAGES)] == list(PACKAGES)
+
+
+def test_a_variable_turns_installing_off(debian: Path) -> None:
+    output = make(debian, "test", "PBIO_NO_INSTALL=1")
+    assert set(re.findall(r"apt-get install -y (\S+)", output)) == set(PACKAGES)
+    java_alone = run(debian, "find-java.sh", PBIO_NO_INSTALL="1")
+    assert (java_alone.returncode, "apt-get install -y openjdk" in java_alone.stderr) == (1, True)
+    assert "RAN" not in output + java_alone.stderr

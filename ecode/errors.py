@@ -11,6 +11,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
+from ecode.tracebacks import CodedError
+
 CODES: dict[str, str] = {
     "ECODE_PARSE": "The text of a program is not E-code.",
     "ECODE_NAME": "A program uses a name that is not declared, or declares one twice.",
@@ -86,7 +88,7 @@ def _escape(match: re.Match[str]) -> str:
     return f"\\x{code - 0xDC00:02x}" if 0xDC80 <= code <= 0xDCFF else f"\\u{code:04x}"
 
 
-class EcodeError(Exception):
+class EcodeError(CodedError):
     """The base of all errors of this package.
 
     Attributes:

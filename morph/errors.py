@@ -11,6 +11,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from ecode.errors import printable, printable_lines
+from ecode.tracebacks import CodedError
 
 CODES: dict[str, str] = {
     "MORPH_BAD_CHANGES": "`changes` or `upgrade` names an unknown field, or an old field is left without a value.",
@@ -28,7 +29,7 @@ CODES: dict[str, str] = {
 """The code of every error and problem of this package, with one line of meaning."""
 
 
-class MorphError(Exception):
+class MorphError(CodedError):
     """A request that cannot be met.
 
     Attributes:

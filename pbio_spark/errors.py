@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable
 from typing import Any, Self
 
 from ecode.errors import printable, printable_lines
+from ecode.tracebacks import CodedError
 
 CODES: dict[str, str] = {
     # formats
@@ -72,7 +73,7 @@ CODES: dict[str, str] = {
     "PBIO_EVENTS_GONE": "A subscriber is too far behind: events that it has not seen have been removed, or dropped.",
     "PBIO_OUT_OF_ORDER": "The events of a producer are not in the order of their sequence numbers.",
     "PBIO_NO_ADAPTER": "The optional JVM adapter cannot be compiled for this Spark.",
-    "PBIO_BAD_SETUP": "`pbio doctor` found that Java, Python or the kernel cache cannot be used.",
+    "PBIO_BAD_SETUP": "Java or the kernel cache cannot be used, or `ecode` or `morph` is another project's package.",
     "PBIO_SPARK_VERSION": "This version of Spark cannot do what was asked.",
     "PBIO_OTHER_PYTHON": "Spark starts a Python other than the one that runs the program.",
     "PBIO_OTHER_BATCH": "A batch has the number of a batch that was written, but other rows.",
@@ -124,7 +125,7 @@ _QUOTING = ("_BAD_PROGRAM", "_BAD_TRANSFORM", "_TRAP", "_REJECTED", "_CANNOT_EVO
 """The codes whose reason may go on with lines of a program, or with the explanation of a match."""
 
 
-class PbioError(Exception):
+class PbioError(CodedError):
     """An error in PBIO data or in a request for it.
 
     Attributes:

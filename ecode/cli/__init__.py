@@ -19,6 +19,7 @@ from ecode.pipe import ends_with_its_reader
 from ecode.program import Program
 from ecode.program import compile as compile_program
 from ecode.text import TextError, read_text
+from ecode.tracebacks import print_frames
 
 app = typer.Typer(
     name="ecode",
@@ -132,5 +133,6 @@ def main() -> None:
         except (EcodeError, OSError, ValueError) as error:
             if isinstance(error, BrokenPipeError):
                 raise
+            print_frames(error)
             typer.echo(str(error), err=True)
             sys.exit(1)

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Annotated, Any, BinaryIO, TypeAlias, get_type_
 import typer
 
 from ecode.errors import printable_lines as printable_lines
+from ecode.tracebacks import print_frames
 from pbio_spark.errors import PbioError, after_record
 from pbio_spark.quantities import parse_duration, parse_size
 from pbio_spark.storage.compressed import decompressed
@@ -316,6 +317,7 @@ _FOR_SHELLS = {
 def report(error: Exception) -> None:
     """Prints an error on standard error, after flushing standard output."""
     sys.stdout.flush()
+    print_frames(error)
     if isinstance(error, PbioError):
         for pythonic, in_a_shell in _FOR_SHELLS.items():
             error.hint = (error.hint or "").replace(pythonic, in_a_shell) or None

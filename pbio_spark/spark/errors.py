@@ -2,7 +2,7 @@
 
 Spark turns an error in its Python processes into one string: up to forty lines of traceback, then the message. It omits
 the traceback if the variable `SPARK_HIDE_TRACEBACK` is set. Errors of these packages have a code, a location and a
-hint; the code lines that raised them take one line at the end.
+hint; the code lines that raised them take one line at the end, as in `ecode.tracebacks`.
 """
 
 from __future__ import annotations
@@ -11,15 +11,11 @@ import functools
 import inspect
 import logging
 import os
-import traceback
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from types import TracebackType
 from typing import Any, TypeVar
 
-from ecode.errors import EcodeError
-from morph.errors import MorphError
-from pbio_spark.errors import PbioError
+from ecode.tracebacks import CodedError, raised_at, wants_all_frames
 from pbio_spark.spark.compat import in_worker
 from pbio_spark.spark.gc_freeze import settle
 from pbio_spark.spark.hadoop import checking_default
@@ -28,17 +24,12 @@ log = logging.getLogger("pbio_spark.source")
 
 C = TypeVar("C", bound=type)
 
-OURS = (PbioError, EcodeError, MorphError)
-
 CALLED = (
     *("schema", "reader", "writer", "streamReader", "streamWriter"),
     *("partitions", "read", "write", "commit", "abort"),
     *("initialOffset", "latestOffset", "reportLatestOffset", "getDefaultReadLimit", "prepareForTriggerAvailableNow"),
 )
 """The methods that Spark calls on a data source, its readers and its writers."""
-
-FRAMES = 4
-"""How many lines of code an error names, the innermost first."""
 
 
 @contextmanager
@@ -49,11 +40,11 @@ def reason_first() -> Iterator[None]:
     """
     try:
         yield
-    except OURS as error:
-        if in_worker():
+    except CodedError as error:
+        if in_worker() and not wants_all_frames():
             log.debug("%s", error, exc_info=True)
             os.environ["SPARK_HIDE_TRACEBACK"] = "1"
-            error.add_note(f"  raised at: {_lines(error.__traceback__)}")
+            error.add_note(raised_at(error))
         raise
 
 
@@ -85,13 +76,3 @@ def _each(values: Iterator[Any]) -> Iterator[Any]:
             yield from values
     finally:
         settle()
-
-
-def _lines(trace: TracebackType | None) -> str:
-    """The innermost lines of these packages, e.g. `pbio_spark.formats.merge:31, pbio_spark.tables.query.schema:12`."""
-    places: dict[str, None] = {}
-    for frame, number in reversed(list(traceback.walk_tb(trace))):
-        module = str(frame.f_globals.get("__name__", ""))
-        if module.partition(".")[0] in ("pbio_spark", "morph", "ecode") and module != __name__:
-            places[f"{module}:{number}"] = None
-    return ", ".join(list(places)[:FRAMES])

@@ -78,6 +78,17 @@ def test_a_defect_keeps_its_traceback(worker: None) -> None:
     assert said.startswith("Traceback")
 
 
+def test_a_variable_brings_the_frames_back(worker: None, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PBIO_TRACEBACK", "1")
+    sent = ""
+    try:
+        PbioDataSource({"path": "x", "nosuch": "1"}).schema()
+    except PbioError as error:
+        sent = told(error)
+    assert sent.startswith("Traceback")
+    assert "options/parse.py" in sent
+
+
 def test_outside_of_a_worker_errors_are_as_they_were(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("SPARK_PYTHON_RUNTIME", raising=False)
     monkeypatch.setenv("SPARK_HIDE_TRACEBACK", "")

@@ -18,13 +18,13 @@ import pyarrow as pa
 from pyspark.sql.datasource import DataSource
 from pyspark.sql.types import StructType
 
+from ecode.tracebacks import CodedError
 from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.spark.adapter import guards
 from pbio_spark.spark.adapter.file_columns import read_with_file_columns
 from pbio_spark.spark.adapter.filters import filters_to_predicate
 from pbio_spark.spark.adapter.notices import check_build
 from pbio_spark.spark.arrow import spark_to_arrow
-from pbio_spark.spark.errors import OURS
 from pbio_spark.spark.reader import BatchReader
 from pbio_spark.spark.table import TableSource
 from pbio_spark.tables.base import Scan
@@ -59,7 +59,7 @@ def asked(question_json: bytes) -> DataSource:
     check_build(question["build"])
     try:
         return _Answer({"value": guards.answer(question)})
-    except OURS as error:
+    except CodedError as error:
         return _Answer({"error": str(error)})
 
 

@@ -9,7 +9,7 @@
 This module exports all that a program needs (docs/reference/api.md); deeper modules may move. Each name is loaded at
 its first use, which keeps the import light. The packages below import only those before them:
 
-
+    name_clashes  other projects' packages called `ecode` or `morph`
     errors     `PbioError`, with a stable code and the facts that help to locate the problem
     extras     optional libraries, and what to install if one is missing
     keywords   misspelled keyword arguments
@@ -41,8 +41,12 @@ Only `spark` and `functions` know Spark.
 from importlib.util import find_spec
 from typing import TYPE_CHECKING
 
-from ecode.exports import lazy_exports
-from pbio_spark.text import escape_logs
+from pbio_spark.name_clashes import refuse_foreign_packages
+
+refuse_foreign_packages()
+
+from ecode.exports import lazy_exports  # noqa: E402
+from pbio_spark.text import escape_logs  # noqa: E402
 
 __version__ = "1.0.0.dev0"
 

@@ -1,11 +1,35 @@
-"""`require`: an optional library, or an error that says how to install it."""
+"""Optional libraries: `require` imports one, and `install_hint` says how to install it."""
 
 from __future__ import annotations
 
 import importlib
+import shlex
 from types import ModuleType
 
 from pbio_spark.errors import PbioError
+
+EXTRAS = {
+    "spark": ("pyspark>=4.0.5", "pandas>=2.2,<3"),
+    "connect": ("pyspark[connect]>=4.0.5",),
+    "s3": ("s3fs>=2024.12",),
+    "azure": ("adlfs>=2025.8",),
+    "gcs": ("gcsfs>=2024.12",),
+    "viz": ("matplotlib>=3.8", "pandas>=2.2"),
+    "bp5": ("blosc2>=2.5", "zfpy>=1.0.1"),
+    "c": ("libclang>=18.1.1",),
+    "kafka": ("confluent-kafka>=2.11",),
+    "testing": ("hypothesis>=6.140.2",),
+}
+"""The extras of pyproject.toml, to which a test holds this table. A zip for `--py-files` has no metadata to ask."""
+
+
+def install_hint(extra: str) -> str:
+    """The command that installs the libraries of an extra. It does not name this package, which no index has.
+
+    >>> install_hint("c")
+    "pip install 'libclang>=18.1.1'"
+    """
+    return shlex.join(("pip", "install", *EXTRAS[extra]))
 
 
 def require(module: str, extra: str) -> ModuleType:
@@ -14,10 +38,9 @@ def require(module: str, extra: str) -> ModuleType:
     >>> require("no_such_library", "viz")
     Traceback (most recent call last):
     pbio_spark.errors.PbioError: [PBIO_MISSING_EXTRA] no_such_library is not installed
-      hint: pip install 'pbio-spark[viz]'
+      hint: pip install 'matplotlib>=3.8' 'pandas>=2.2'
     """
     try:
         return importlib.import_module(module)
     except ImportError:
-        hint = f"pip install 'pbio-spark[{extra}]'"
-        raise PbioError("PBIO_MISSING_EXTRA", f"{module} is not installed", hint=hint) from None
+        raise PbioError("PBIO_MISSING_EXTRA", f"{module} is not installed", hint=install_hint(extra)) from None

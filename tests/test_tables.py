@@ -183,7 +183,7 @@ except PbioError as error:
 
 def test_everything_is_imported_from_what_is_installed() -> None:
     done = subprocess.run([sys.executable, "-c", WITHOUT], capture_output=True, text=True, check=False)
-    assert done.stdout == "PBIO_MISSING_EXTRA pip install 'pbio-spark[spark]'\n", done.stderr
+    assert done.stdout == "PBIO_MISSING_EXTRA pip install 'pyspark>=4.0.5' 'pandas>=2.2,<3'\n", done.stderr
 
 
 def test_files_need_no_spark() -> None:

@@ -12,6 +12,7 @@ import typer
 
 from pbio_spark.cli.console import printable_lines
 from pbio_spark.errors import PbioError
+from pbio_spark.name_clashes import PACKAGES, find_clash
 from pbio_spark.spark.doctor import check_adapter, check_java, check_spark, check_workers
 from pbio_spark.storage.atomic import create_file, may_create
 from pbio_spark.storage.errors import translated
@@ -23,15 +24,17 @@ from pbio_spark.storage.locations import is_local, locate
 def doctor(
     path: Annotated[str | None, typer.Argument(metavar="[PATH]", help="A folder, or the URL of one.")] = None,
 ) -> None:
-    """Check Java, Spark, the workers' Python, the JVM adapter, the kernel cache, and the store of PATH.
+    """Check the packages, Java, Spark, the workers' Python, the JVM adapter, the kernel cache, and the store of PATH.
 
-    Each failure comes with its remedy. In PATH, a hidden file is created and removed.
+    Each failure comes with its remedy. The packages `ecode` and `morph` must not be those of other projects with the
+    same names. In PATH, a hidden file is created and removed.
 
     \b
     Example:
       pbio doctor
     """
     checks: dict[str, Callable[[], str]] = {
+        "packages": _check_packages,
         "Java": check_java,
         "Spark": check_spark,
         "workers": check_workers,
@@ -52,6 +55,12 @@ def doctor(
             print(printable_lines(f"FAILED  {name:8} {error}".replace("\n", "\n" + " " * 15)), flush=True)
     if failed:
         raise typer.Exit(1)
+
+
+def _check_packages() -> str:
+    for clash in filter(None, map(find_clash, PACKAGES)):
+        raise PbioError("PBIO_BAD_SETUP", clash.reason, hint=clash.hint)
+    return f"{' and '.join(PACKAGES)} are those of pbio-spark"
 
 
 def _check_cache() -> str:

@@ -162,7 +162,7 @@ class Format:
         enums_as: Literal["name", "number"] = "name",
         **lists: Unpack[CLists],
     ) -> Format:
-        """The format of a struct in a C or C++ header, as a machine's compiler lays it out. Needs the extra `c`.
+        """The format of a struct in a C or C++ header, as a machine's compiler lays it out. Needs libclang.
 
         A format has neither bit fields nor overlapping fields. In a struct with these, each gets the bytes of its type,
         and later fields move.

@@ -11,9 +11,10 @@ from typing import Literal
 from ecode.suggest import did_you_mean
 from pbio_spark.c_parser.targets import AVR, XTENSA, describe_target, target_flags
 from pbio_spark.errors import PbioError
+from pbio_spark.extras import install_hint
 
 ByteOrder = Literal["little", "big"]
-_TARGET_HINT = "or, with the extra `c`, a target of clang, such as mips-linux-gnu"
+_TARGET_HINT = f"or a target of clang, such as mips-linux-gnu, after {install_hint('c')}"
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,5 +10,5 @@ outward      a channel -> a topic, each event once
 inward       a topic -> a channel, each record once
 serializers  dicts <-> records, as `SerializingProducer` and `DeserializingConsumer` take them
 
-The client library comes with the extra `kafka` and is imported when a broker is first needed.
+The client library (`pip install confluent-kafka`) is imported when a broker is first needed.
 """

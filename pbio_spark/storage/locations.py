@@ -17,6 +17,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, Self
 
 from pbio_spark.errors import PbioError
+from pbio_spark.extras import install_hint
 from pbio_spark.keywords import OF_ANY_FILE_SYSTEM, unknown_argument
 from pbio_spark.storage.identity import drop_ambient_azure, forget_outdated, overridden, without_configured
 from pbio_spark.storage.pool import REQUESTS
@@ -299,7 +300,7 @@ def _remote(text: str, storage_options: Mapping[str, Any]) -> tuple[AbstractFile
         kind = fsspec.get_filesystem_class(protocol)
     except ImportError as error:
         extra = _EXTRAS.get(protocol)
-        hint = f"pip install 'pbio-spark[{extra}]'" if extra else "install it where Spark's Python runs"
+        hint = install_hint(extra) if extra else "install it where Spark's Python runs"
         raise PbioError("PBIO_MISSING_EXTRA", f"{protocol} needs a library: {error}", file=text, hint=hint) from None
     except ValueError as error:
         reason = f"no file system opens the protocol {protocol}: {error}"

@@ -2,7 +2,7 @@
 
     strategies  record types, their formats on machines, and values of formats
 
-It needs hypothesis: `pip install 'pbio-spark[testing]'`.
+It needs hypothesis: `pip install hypothesis`.
 """
 
 from pbio_spark.extras import require

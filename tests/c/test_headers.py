@@ -209,7 +209,7 @@ def test_include_reads_only_the_folders_that_are_named(tmp_path) -> None:
 
 def test_without_libclang_the_error_names_the_extra(monkeypatch) -> None:
     monkeypatch.setitem(sys.modules, "clang.cindex", None)
-    assert "pbio-spark[c]" in refusal("struct never_parsed { int x; };").hint
+    assert "pip install 'libclang>=" in refusal("struct never_parsed { int x; };").hint
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,7 @@ def test_a_sound_machine(pbio, tmp_path, monkeypatch):
     ran = pbio("doctor", tmp_path)
     assert (ran.code, states(ran)) == (
         0,
-        dict.fromkeys(("Java", "Spark", "workers", "adapter", "cache", "store"), "ok"),
+        dict.fromkeys(("packages", "Java", "Spark", "workers", "adapter", "cache", "store"), "ok"),
     )
     assert list(tmp_path.iterdir()) == []
 
@@ -50,7 +50,7 @@ def test_each_failure_has_its_remedy(pbio, tmp_path, python, said):
         script(tmp_path / "python", python)
     ran = pbio("doctor", tmp_path / "absent")
     failed = dict.fromkeys(("Java", "workers", "cache", "store"), "FAILED")
-    assert (ran.code, states(ran)) == (1, {"Spark": "ok", "adapter": "skipped", **failed})
+    assert (ran.code, states(ran)) == (1, {"packages": "ok", "Spark": "ok", "adapter": "skipped", **failed})
     assert ran.out.count("hint:") == len(failed)
     assert all(part in ran.out for part in ("1.8.0_402", "JAVA_HOME", said, "PYSPARK_PYTHON=", "ECODE_CACHE_DIR"))
 

@@ -377,7 +377,7 @@ def test_brokers_that_are_none_and_what_may_be_meant(brokers: str, hint: str) ->
 
 def test_without_the_client_the_error_says_how_to_get_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(__import__("sys").modules, "confluent_kafka", None)
-    with pytest.raises(PbioError, match=r"\[PBIO_MISSING_EXTRA\](.|\n)*pip install 'pbio-spark\[kafka\]'"):
+    with pytest.raises(PbioError, match=r"\[PBIO_MISSING_EXTRA\](.|\n)*pip install 'confluent-kafka>="):
         open_store("kafka://nowhere:1/formats")
 
 

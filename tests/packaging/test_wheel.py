@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import os
-import subprocess
-import sys
-import sysconfig
-from pathlib import Path
+import tomllib
 
 import pytest
 
-ROOT = Path(__file__).parents[2]
+from pbio_spark.extras import EXTRAS
+from tests.conftest import ROOT
+from tests.packaging.environment import Environment
 
 PROGRAM = """
 import pathlib, sys
@@ -28,22 +26,11 @@ spark.stop()
 
 
 @pytest.mark.spark
-def test_the_wheel_and_spark_are_enough(tmp_path: Path) -> None:
-    def run(*command: str, **env: str) -> str:
-        there = tmp_path / "empty"
-        there.mkdir(exist_ok=True)
-        kept = {name: value for name, value in os.environ.items() if name not in ("PYSPARK_PYTHON", "PYTHONPATH")}
-        done = subprocess.run(command, cwd=there, env={**kept, **env}, capture_output=True, text=True)
-        assert done.returncode == 0, done.stderr
-        return done.stdout
+def test_the_wheel_and_spark_are_enough(installed: Environment) -> None:
+    installed.output(installed.python, "-c", PROGRAM)
+    assert installed.output(installed.pbio, "count", "loads.ffs").split()[0] == "2"
 
-    pip = (sys.executable, "-m", "pip", "--disable-pip-version-check")
-    run(*pip, "wheel", "--no-deps", "--no-build-isolation", "--wheel-dir", str(tmp_path), str(ROOT))
-    (wheel,) = tmp_path.glob("*.whl")
-    run(sys.executable, "-m", "venv", "--without-pip", str(tmp_path / "clean"))
-    python = str(tmp_path / "clean/bin/python")
-    run(*pip, "--python", python, "install", "--no-deps", "--no-index", str(wheel))
-    # Its dependencies, and Spark, are those of this environment, whose own link to the sources does not count there.
-    run(python, "-c", PROGRAM, PYTHONPATH=sysconfig.get_paths()["purelib"])
-    said = run(str(tmp_path / "clean/bin/pbio"), "count", "loads.ffs", PYTHONPATH=sysconfig.get_paths()["purelib"])
-    assert said.split()[0] == "2"
+
+def test_hints_install_what_the_extras_do() -> None:
+    extras = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
+    assert {name: tuple(libraries) for name, libraries in extras.items() if name != "test"} == EXTRAS

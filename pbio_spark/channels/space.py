@@ -111,7 +111,12 @@ class ChannelSpace:
         tcp: LiveTcp | None = None,
         **storage_options: Any,
     ) -> Self:
-        """Create a channel space in a folder; the other arguments are as for `open`.
+        """Create a channel space in a folder.
+
+        Args:
+            root: the path or URL of a new or empty folder.
+            exist_ok: open the space if the folder already is one.
+            source, concentrator, concentrator_timeout, tcp, storage_options: as for `open`.
 
         Raises PBIO_CHANNEL_SPACE if it is inside another space, or is already one, unless `exist_ok`, which then opens
         it; PBIO_NOT_EMPTY if it holds other files; PBIO_CANNOT_CREATE if the file system cannot hold a space.
@@ -136,6 +141,7 @@ class ChannelSpace:
         """Open a channel space.
 
         Args:
+            root: the path or URL of its folder.
             source: the name of this program for derived channels, and what it grants to their code.
             concentrator: whether to publish through `pbio space concentrate`: `auto` if one is running on this machine
                 for this user, `off` never, `required` always. The result is the same.
@@ -171,6 +177,8 @@ class ChannelSpace:
         """Create a channel for events that have at least the fields of a type.
 
         Args:
+            name: of the channel.
+            type: of its events: a format, a record type, its JSON, a dataclass or an Arrow schema.
             keep: which events `vacuum` may remove: none (`always`); those that every named subscriber has acknowledged,
                 once there is one (`subscribed`); those older than a duration.
             exist_ok: open an existing channel of this name and type, or whose type has evolved from it; its own `keep`
@@ -199,7 +207,7 @@ class ChannelSpace:
         Args:
             name: of the channel.
             parent: the other channel, or its name; it may be derived itself. If it is live, so is the new one.
-            modulator: the code; or its attributes as `options`, such as `filter=` and `parameters=`.
+            modulator, options: the code as a `Modulator`, or its attributes, such as `filter=` and `parameters=`.
             keep: as for `create_channel`.
             exist_ok: open an existing channel of this name, parent, type, code and parameters; current parameter
                 values, `keep`, `max_cost` and `max_traps` do not change.

@@ -5,16 +5,18 @@
     presence_timeline  the fields of the versions of a record type
     channel_flow       the events of a channel space, commit by commit
 
-Each takes a path, draws into matplotlib axes and returns them; `pip install 'pbio-spark[viz]'` brings matplotlib.
+Each takes a path, draws into matplotlib axes and returns them. They need `pip install matplotlib`.
 
-`pbio.describe` and `pbio report` need no extra:
+`pbio.describe` and `pbio report` need no further library:
 
     inventory    files, a space or a store -> formats, records and bytes
     steps        what changed from one version to the next
+    type_names   types as the JSON of a record type spells them
     readings     who can read whom
     survey       all of that, and the places of fields
     description  the survey as tables
     html         the survey as HTML
+    palette      its colours, which the pictures share
 """
 
 from pbio_spark.explore.channel_flow import channel_flow

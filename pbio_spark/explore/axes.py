@@ -1,35 +1,41 @@
-"""Axes to draw into, and the style of the pictures."""
+"""Axes to draw into, and the labels and legends of the pictures. Sizes are in inches, those of letters in points."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+import re
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from math import ceil
 from typing import TYPE_CHECKING, Any
 
+from pbio_spark.explore.palette import INK, PAPER, SOFT
 from pbio_spark.extras import require
 from pbio_spark.text import printable
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-INK = "#1f2933"
-PALE = "#cbd2d9"
-BLUE = "#2b6cb0"
-LIGHT_BLUE = "#bee3f8"
-ORANGE = "#dd6b20"
-
-LABEL = 24
-"""The most letters of a label."""
+SIZE, SMALL = 9, 8
+LINE = 0.19
+"""The height of a line of text."""
+MONO = "DejaVu Sans Mono"
+"""The font of fields and types. It comes with matplotlib."""
+LABEL = 48
+"""The most letters in a line of a label."""
+LONGEST = 400
+"""The most letters of a label, beyond which no picture has room for it."""
 MANY = 20
 """From how many rows or columns on, they are narrow, and nothing is written into them."""
 
 
 def axes_of(ax: Axes | None, width: float, height: float) -> Axes:
-    """The given axes, or new ones of a size in inches. Raises PBIO_MISSING_EXTRA."""
-    if ax is not None:
-        return ax
-    pyplot = require("matplotlib.pyplot", "viz")
-    made: Axes = pyplot.figure(figsize=(width, height), layout="constrained").add_subplot()
-    return made
+    """The given axes or new ones, without a frame. Raises PBIO_MISSING_EXTRA."""
+    if ax is None:
+        figure = require("matplotlib.pyplot", "viz").figure(figsize=(width, height), layout="constrained")
+        figure.set_facecolor(PAPER)
+        ax = figure.add_subplot(facecolor=PAPER)
+    ax.spines[:].set_visible(False)
+    ax.tick_params(length=0, labelsize=SIZE, labelcolor=INK)
+    return ax
 
 
 def with_plain_text(ax: Axes) -> Axes:
@@ -39,14 +45,19 @@ def with_plain_text(ax: Axes) -> Axes:
     return ax
 
 
-def short(key: str) -> str:
-    """A shortened key: formats differ in the ends of their IDs, hardly in the beginnings; other names keep both.
+def wrap(text: str, width: int = LABEL) -> str:
+    """A label in lines, which end between the parts of a name if they can.
 
-    >>> short("0200001b54f71865393441e7"), short("MonitoringMsg@1")
-    ('…393441e7', 'MonitoringMsg@1')
+    >>> print(wrap("interfaces.received_kb", 20))
+    interfaces.received_
+    kb
     """
-    is_id = len(key) == 24 and all(letter in "0123456789abcdef" for letter in key)
-    return f"…{key[-8:]}" if is_id else shortened(key, LABEL)
+    lines = [""]
+    for part in re.findall(rf"[^ _./-]{{1,{width - 1}}}[ _./-]?|.", shortened(text, LONGEST)):
+        if len(lines[-1] + part.rstrip()) > width:
+            lines.append("")
+        lines[-1] += part
+    return "\n".join(line.rstrip() for line in lines)
 
 
 def shortened(text: str, most: int) -> str:
@@ -59,23 +70,78 @@ def shortened(text: str, most: int) -> str:
     return text if len(text) <= most else f"{text[: most - end - 1]}…{text[-end:]}"
 
 
-def width_of(labels: Iterable[str], size: float = 10) -> float:
-    """The room that the longest of some labels needs, in inches.
+def width_of(labels: Iterable[str], size: float = SIZE, **font: str) -> float:
+    """The room that the widest of some labels needs. Raises PBIO_MISSING_EXTRA."""
+    measure = require("matplotlib.textpath", "viz").text_to_path.get_text_width_height_descent
+    properties = require("matplotlib.font_manager", "viz").FontProperties(size=size, **font)
+    lines = {line for label in labels for line in label.split("\n")}
+    return 0.1 + 1.06 * max((float(measure(line, properties, False)[0]) for line in lines), default=0) / 72
 
-    Args:
-        size: of the letters, in points.
+
+def height_of(labels: Iterable[str]) -> float:
+    """The room that the highest of some labels needs."""
+    return LINE * max((label.count("\n") + 1 for label in labels), default=1)
+
+
+def split_name(keys: Collection[str]) -> tuple[str, dict[str, str]]:
+    """The name that all versions share, if they do, and what is left of each.
+
+    >>> split_name(["Load@1", "Load@2"]), split_name(["Load@1", "v2"])
+    (('Load', {'Load@1': '@1', 'Load@2': '@2'}), ('', {'Load@1': 'Load@1', 'v2': 'v2'}))
     """
-    return 0.1 + 0.0095 * size * max((len(line) for label in labels for line in label.split("\n")), default=0)
+    names = {key.rpartition("@")[0] for key in keys}
+    name = names.pop() if len(names) == 1 else ""
+    return wrap(name) if name else "", {key: key.removeprefix(name) for key in keys}
 
 
-def slant(labels: Sequence[str], *, is_narrow: bool = False) -> tuple[dict[str, Any], float]:
-    """How labels below an axis stand, and how much room they take, in inches: upright only while they are short.
+class ColumnHeads:
+    """The labels above columns, and a title. Labels run upwards if the columns are narrow.
 
-    Args:
-        is_narrow: whether they stand so close that they run downwards.
+    Attributes:
+        width: of a column that has room for its label.
+        height: of the labels and the title.
     """
-    if is_narrow:
-        return {"rotation": 90, "fontsize": 8}, width_of(labels, 8)
-    if any(len(label) > 6 for label in labels):
-        return {"rotation": 30, "ha": "right"}, 0.2 + 0.5 * width_of(labels)
-    return {}, 0.2
+
+    def __init__(self, title: str, labels: Iterable[str], *, is_narrow: bool) -> None:
+        self._title, self._is_narrow = title, is_narrow
+        self._labels = [wrap(label, LABEL if is_narrow else LABEL // 2) for label in labels]
+        along, across = width_of(self._labels, weight="bold"), height_of(self._labels)
+        self.width, self.height = (across, along) if is_narrow else (along, across)
+        self.height += 0.1 + height_of([title]) if title else 0
+
+    def draw(self, ax: Axes) -> None:
+        ax.xaxis.tick_top()
+        ax.tick_params(length=0)
+        ax.set_xticks(range(len(self._labels)), self._labels, weight="bold", rotation=90 * self._is_narrow)
+        ax.set_title(self._title, loc="left", fontsize=SIZE + 1, weight="bold", color=INK)
+
+
+class Legend:
+    """What marks mean, in as many columns as fit into a width.
+
+    Attributes:
+        width: the given one, or more if a text needs it.
+    """
+
+    def __init__(self, marks: Sequence[tuple[str, Mapping[str, Any]]], width: float) -> None:
+        """`marks` has the texts, each with the style of a line of matplotlib."""
+        self._texts, self._styles = [wrap(text, 2 * LABEL) for text, _ in marks], [style for _, style in marks]
+        column = 0.4 + width_of(self._texts, SMALL)
+        self.width = max(width, column)
+        in_one_line = sum(0.4 + width_of([text], SMALL) for text in self._texts)
+        self._columns = max(len(marks), 1) if in_one_line <= self.width else int(self.width / column)
+        self.height = 0.15 + ceil(len(marks) / self._columns) * height_of(self._texts)
+
+    def draw(self, ax: Axes, *, is_above: bool = False) -> None:
+        if not self._texts:
+            return
+        line = require("matplotlib.lines", "viz").Line2D
+        handles = [line([], [], **{"linestyle": "none", **style}) for style in self._styles]
+        place: dict[str, Any] = {"loc": "lower left" if is_above else "upper left", "bbox_to_anchor": (0, is_above)}
+        looks: dict[str, Any] = {"fontsize": SMALL, "labelcolor": SOFT, "frameon": False, "handletextpad": 0.4}
+        ax.legend(handles, self._texts, ncols=self._columns, columnspacing=1.2, borderpad=0, **place, **looks)
+
+
+def swatch(colour: str) -> dict[str, Any]:
+    """The mark of a colour in a legend."""
+    return {"marker": "s", "markersize": 9, "color": colour}

@@ -7,20 +7,12 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from pbio_spark.explore.axes import (
-    BLUE,
-    INK,
-    LABEL,
-    LIGHT_BLUE,
-    ORANGE,
-    PALE,
-    axes_of,
-    short,
-    shortened,
-    width_of,
-    with_plain_text,
-)
+from morph import lineage
+from morph.evolution.lineages import labels_of
+from pbio_spark.explore.axes import SMALL, Legend, axes_of, height_of, width_of, with_plain_text, wrap
+from pbio_spark.explore.palette import INK, PAPER, RULE, SERIES, SOFT
 from pbio_spark.extras import require
+from pbio_spark.formats.formats_to_graph import formats_to_graph
 from pbio_spark.text import size_text
 
 if TYPE_CHECKING:
@@ -32,10 +24,13 @@ MAX_CHANNELS = 100
 """The most channels that are drawn by default."""
 MAX_COMMITS = 1000
 """The number of recent commits that are drawn."""
-COUNT: dict[str, Any] = {"textcoords": "offset points", "va": "center", "fontsize": 6, "color": INK}
-COLUMNS = 3
-"""Of the legend."""
-COLORS = (BLUE, ORANGE, "#2f855a", "#805ad5", "#b7791f", "#c53030")
+MAX_NAMES = 6
+"""The most subscribers of a channel whose names are written."""
+NOTE: dict[str, Any] = {"textcoords": "offset points", "size": SMALL, "color": SOFT}
+SHAPES = "osDPX"
+"""Of dots, when the colours are used up."""
+TRIANGLE: dict[str, Any] = {"marker": "^", "markersize": 6, "color": PAPER, "markeredgecolor": INK}
+ARROW: dict[str, Any] = {"linestyle": "--", "linewidth": 0.8, "color": SOFT}
 
 
 def channel_flow(
@@ -64,74 +59,85 @@ def channel_flow(
     first = max(1, last - MAX_COMMITS + 1)
     flows = flows_of(space, lines, first, last)
     counts = counts_of(space, infos)
-    names = [shortened(info.name, LABEL) for info in infos]
-    keys = _keys(space, list(dict.fromkeys(format_id for _, _, format_id in flows)))
-    legend = min(len(keys), COLUMNS) * (0.4 + width_of(keys.values(), 7))
-    width = max(3 + min(0.12 * (last - first + 1), 9), legend)
-    ax = axes_of(ax, 0.3 + width_of(names) + width, 1.2 + 0.15 * len(keys) / COLUMNS + 0.6 * max(len(infos), 1))
+    names = [wrap(info.name) for info in infos]
+    formats = _label_formats(space, list(dict.fromkeys(format_id for _, _, format_id in flows)))
+    dots = {
+        format_id: {"color": SERIES[number % len(SERIES)], "marker": SHAPES[number // len(SERIES) % len(SHAPES)]}
+        for number, format_id in enumerate(formats)
+    }
+    parents = {info.id: info.derivation.parent for info in infos if info.derivation and info.derivation.parent in lines}
+    subscribers = _group_subscribers(space, lines, first, last)
+    marks: list[tuple[str, Mapping[str, Any]]] = [(formats[format_id], dot) for format_id, dot in dots.items()]
+    most = max(flows.values(), default=1)
+    marks += [(f"the largest dot is {most:,} events", {"marker": "o", "markersize": 12, "color": RULE})] * (most > 1)
+    marks += [("leads to a derived channel", ARROW)] * bool(parents)
+    marks += [("a subscriber has come this far", TRIANGLE)] * bool(subscribers)
+    notes = ["\n".join(filter(None, groups.values())) for groups in subscribers.values()]
+    width = max(4.5 + min(0.12 * (last - first + 1), 8), 2 * width_of([*notes, *counts.values()], SMALL) + 0.5)
+    legend = Legend(marks, width)
+    below = 0.2 + height_of(notes)
+    row = max(below + 0.3, height_of(names))
+    ax = axes_of(
+        ax, 0.2 + width_of(names, weight="bold") + legend.width, 0.6 + legend.height + row * max(len(infos), 1)
+    )
+    middle = (first + last + 1) / 2
     for info in infos:
         y, start = lines[info.id], max(info.id, first)
-        ax.plot((start, last + 0.5), (y, y), color=PALE, linewidth=1, zorder=0)
-        parent = None if info.derivation is None else lines.get(info.derivation.parent)
-        if parent is not None:
-            arrow = {"arrowstyle": "-|>", "color": INK, "linestyle": "--", "linewidth": 0.8}
-            ax.annotate("", (start, y), (start, parent), arrowprops=arrow)
+        ax.plot((start, last + 0.5), (y, y), color=RULE, linewidth=1.5, zorder=0)
+        if info.id in parents:
+            ax.annotate("", (start, y), (start, lines[parents[info.id]]), arrowprops={"arrowstyle": "-|>", **ARROW})
             if info.id in counts:
-                between = y - 0.5 if parent < y else y + 0.5
-                ax.annotate(counts[info.id], (start, between), (4, 0), **COUNT)
-    _draw_events(ax, keys, flows, lines)
-    _draw_subscribers(ax, space, lines, first, last)
-    ax.set_yticks(range(len(infos)), names)
-    ax.set_ylim(max(len(infos), 1) - 0.4, -0.6)
-    ax.set_xlim(first - 0.5, last + 1.5)
+                _write_beside(ax, counts[info.id], (start, y), 18, is_right=start <= middle)
+        drop = 0.0
+        for version, text in subscribers.get(info.id, {}).items():
+            place = (version - 0.5, y + (0.16 + drop) / row)
+            ax.plot(*place, zorder=3, **TRIANGLE)
+            _write_beside(ax, text, place, 4, is_right=version - 0.5 <= middle)
+            drop += height_of([text]) if text else 0
+    for format_id, dot in dots.items():
+        places = [(version, lines[channel], n) for (version, channel, of), n in flows.items() if of == format_id]
+        versions, ys, events = zip(*places, strict=True)
+        ax.scatter(versions, ys, s=[15 + 130 * count / most for count in events], zorder=2, **dot)
+    ax.set_yticks(range(len(infos)), names, weight="bold")
+    ax.set(xlim=(first - 0.5, last + 1), ylim=(max(len(infos), 1) - 1 + below / row, below / row - 1))
     ax.xaxis.set_major_locator(require("matplotlib.ticker", "viz").MaxNLocator(integer=True))
-    ax.set_xlabel("commit", fontsize=9)
-    ax.spines[["top", "right", "left"]].set_visible(False)
-    ax.tick_params(axis="y", length=0)
+    ax.set_xlabel("Commit", size=SMALL, color=SOFT)
+    ax.spines["bottom"].set(visible=True, color=RULE)
+    legend.draw(ax, is_above=True)
     return with_plain_text(ax)
 
 
-def _keys(space: ChannelSpace, formats: Sequence[str]) -> dict[str, str]:
-    """What the legend calls formats, by ID: with the ends of IDs where names are not enough."""
-    found = {format_id: space.formats.get(bytes.fromhex(format_id)) for format_id in formats}
-    names = {key: key if form is None else f"{form.name}, {form.machine}" for key, form in found.items()}
-    times = Counter(names.values())
-    return {key: shortened(name, LABEL) + (f", {short(key)}" if times[name] > 1 else "") for key, name in names.items()}
+def _write_beside(ax: Axes, text: str, place: tuple[float, float], top: float, *, is_right: bool) -> None:
+    """A note whose upper edge is `top` points above a place."""
+    ax.annotate(text, place, (7 if is_right else -7, top), ha="left" if is_right else "right", va="top", **NOTE)
 
 
-def _draw_subscribers(ax: Axes, space: ChannelSpace, lines: Mapping[int, int], first: int, last: int) -> None:
-    """A triangle for those of a channel that have come equally far, with their names."""
-    there: dict[tuple[int, int], list[str]] = {}
-    for subscriber in space.subscribers():
+def _label_formats(space: ChannelSpace, format_ids: Sequence[str]) -> dict[str, str]:
+    """What the legend calls formats: by version and machine, and also by ID where these are not enough."""
+    known = {form.id.hex(): form for form in space.formats}
+    versions = labels_of(lineage(formats_to_graph(known.values())).types)
+    labels = {key: f"{versions[key]}, {known[key].machine}" if key in known else key for key in format_ids}
+    times = Counter(labels.values())
+    return {key: f"{label}, {key}" if times[label] > 1 else label for key, label in labels.items()}
+
+
+def _group_subscribers(
+    space: ChannelSpace, lines: Mapping[int, int], first: int, last: int
+) -> dict[int, dict[int, str]]:
+    """By the ID of a channel and a version, the names of the subscribers that have come that far."""
+    groups: dict[int, dict[int, list[str]]] = {}
+    for subscriber in sorted(space.subscribers(), key=lambda subscriber: subscriber.position.version):
         if subscriber.channel in lines:
             version = min(max(subscriber.position.version, first), last + 1)
-            there.setdefault((lines[subscriber.channel], version), []).append(subscriber.name)
-    middle = (first + last) / 2
-    # Names of neighbours take turns in two lines, and lead from the triangle to where there is room.
-    for number, ((y, version), names) in enumerate(sorted(there.items())):
-        place, is_right = (version - 0.5, y + 0.28), version <= middle
-        ax.plot(*place, marker="^", color=LIGHT_BLUE, markeredgecolor=INK, markersize=6, zorder=3)
-        text = f"{names[0]} +{len(names) - 1}" if len(names) > 1 else names[0]
-        offset = (6 if is_right else -6, -3 if number % 2 == 0 else -10)
-        side = "left" if is_right else "right"
-        how: dict[str, Any] = {"textcoords": "offset points", "fontsize": 7, "color": INK, "ha": side}
-        ax.annotate(shortened(text, LABEL), place, offset, **how)
-
-
-def _draw_events(
-    ax: Axes, keys: Mapping[str, str], flows: Mapping[tuple[int, int, str], int], lines: Mapping[int, int]
-) -> None:
-    """The dots of each format, and the legend of their colours; `lines` has the positions of the channels."""
-    most = max(flows.values(), default=1)
-    drawn = []
-    for number, format_id in enumerate(keys):
-        dots = [(version, lines[channel], n) for (version, channel, of), n in flows.items() if of == format_id]
-        x, y, counts = zip(*dots, strict=True)
-        sizes = [15 + 135 * count / most for count in counts]
-        drawn.append(ax.scatter(x, y, s=sizes, color=COLORS[number % len(COLORS)], zorder=2))
-    if keys:
-        how: dict[str, Any] = {"loc": "lower left", "bbox_to_anchor": (0, 1), "ncols": COLUMNS, "frameon": False}
-        ax.legend(drawn, list(keys.values()), fontsize=7, **how)
+            groups.setdefault(subscriber.channel, {}).setdefault(version, []).append(subscriber.name)
+    texts: dict[int, dict[int, str]] = {channel: {} for channel in groups}
+    for channel, by_version in groups.items():
+        room = MAX_NAMES
+        for version, names in by_version.items():
+            more = f" and {len(names) - room:,} more" if 0 < room < len(names) else ""
+            texts[channel][version] = wrap(", ".join(names[:room]) + more)
+            room = max(room - len(names), 0)
+    return texts
 
 
 def counts_of(space: ChannelSpace, infos: Iterable[ChannelInfo]) -> dict[int, str]:

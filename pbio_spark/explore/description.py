@@ -99,7 +99,9 @@ class FormatDescription:
         rows: list[_Row] = []
         for step in self._survey.steps:
             transform = self._survey.transform_of(step)
-            changes: list[_Row] = [(".".join(one.path), str(one.kind), *before_and_after(one)) for one in step.changes]
+            changes: list[_Row] = [
+                (".".join(one.path), str(one.kind), *before_and_after(one, step.type_names)) for one in step.changes
+            ]
             ecode = None if transform is None else transform.ecode
             rows += [(step.old.label, step.new.label, *change, ecode) for change in changes or [(None,) * 4]]
         return self._part("changes", "old new field change before after transform", rows)
@@ -107,18 +109,20 @@ class FormatDescription:
     @cached_property
     def readers(self) -> DescriptionPart:
         """A row for each pair of related versions: whether the reader gets the writer's records `complete`, `lossy` or
-        `rejected`, through which versions, which of its fields suffer, which fields it ignores, and why."""
+        `rejected`, through which versions, which of its fields suffer, which fields it ignores, why, and what would
+        end a rejection."""
         rows = (
             (
                 *(one.writer, one.reader, str(one.outcome), list(one.route)),
                 *(list(dict(one.lost)), list(one.ignored)),
                 "; ".join((one.why, *(f"{path}: {how}" for path, how in one.lost), *one.problems)),
+                one.remedy or None,
             )
             for _, matrix in self._survey.matrices
             for row in matrix
             for one in row
         )
-        return self._part("readers", "writer reader outcome route lost ignored why", rows)
+        return self._part("readers", "writer reader outcome route lost ignored why remedy", rows)
 
     @cached_property
     def layouts(self) -> DescriptionPart:

@@ -1,36 +1,43 @@
-"""`lineage_plot`: record types, what changed in each, and the transforms between them; the oldest at the bottom."""
+"""`lineage_plot`: record types, what changed in each, and the transforms between them; the oldest at the top."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
 
 from morph import Lineage
 from morph.evolution.changes import ChangeKind
 from pbio_spark.explore.axes import (
-    BLUE,
-    INK,
-    LABEL,
-    LIGHT_BLUE,
-    PALE,
+    LINE,
+    MONO,
+    SIZE,
+    SMALL,
+    Legend,
     axes_of,
-    short,
-    shortened,
+    height_of,
     width_of,
     with_plain_text,
+    wrap,
 )
 from pbio_spark.explore.given import Formats, given_to_lineage
-from pbio_spark.explore.steps import VersionStep, families_of, in_short, steps_of
+from pbio_spark.explore.palette import AMBER, BLUE, GREEN, GREY, INK, PAPER, RED, RULE, SOFT, mix
+from pbio_spark.explore.steps import VersionStep, families_of, steps_of
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
     from morph.evolution.lineages import Relative
 
-LINES, LINE = 4, 72
-"""The most lines about the changes of a version, and the most letters of each."""
-ROW, CURVES = 0.8, 0.6
-"""The height of a version, and the room for arrows that pass others, in inches."""
+MAX_CHANGES = 24
+"""The most changes that are listed for one step."""
+GAP, CURVES, CHIP = 0.25, 0.5, 0.8
+"""The room between versions, for arrows that pass others, and for the kind of a change, in inches."""
+HUES = {ChangeKind.ADDED: GREEN, ChangeKind.REMOVED: RED}
+ARROW = {"linestyle": "solid", "linewidth": 1, "marker": ">", "markersize": 4, "color": SOFT}
+UNKNOWN = {"linestyle": "dashed", "linewidth": 1, "color": GREY}
+
+_Remark = tuple[ChangeKind | None, str]
+"""A change beside a version, or without a kind a note."""
 
 
 def lineage_plot(lineage: Lineage | Formats, ax: Axes | None = None) -> Axes:
@@ -43,71 +50,91 @@ def lineage_plot(lineage: Lineage | Formats, ax: Axes | None = None) -> Axes:
     Raises PBIO_MISSING_EXTRA, PBIO_BAD_VALUE for anything else, and what `pbio.describe` raises.
     """
     lineage = given_to_lineage(lineage)
-    places = places_of(lineage)
-    texts = {relative.key: _text(relative) for relative in lineage.types}
-    changes = {step.new.key: _changes(step, places) for step in steps_of(lineage)}
-    half = 0.1 + width_of(texts.values(), 9) / 2
-    ax = axes_of(ax, CURVES + 2 * half + width_of(changes.values(), 7), 0.2 + ROW * max(len(places), 1))
+    versions = [version for family in families_of(lineage) for version in family]
+    rows = {version.key: row for row, version in enumerate(versions)}
+    labels = {version.key: _label(version) for version in versions}
+    remarks: dict[str, list[_Remark]] = {key: [] for key in rows}
+    for step in steps_of(lineage):
+        remarks[step.new.key] += _list_changes(step, rows)
+    middles, ends, height = {}, [], 0.0
+    for key in rows:
+        room = GAP + max(height_of([labels[key]]) + 0.15, _height(remarks[key]))
+        middles[key], height = height + room / 2, height + room
+        ends.append(height)
+    arrows = [(version.key, older) for version in versions for older in version.older]
+    left = CURVES if any(rows[newer] - rows[older] != 1 for newer, older in arrows) else 0
+    box = 0.2 + width_of(labels.values())
+    texts = [text for listed in remarks.values() for _, text in listed]
+    marks: list[tuple[str, Mapping[str, Any]]] = [("a transform, from the newer to the older version", ARROW)] * bool(
+        arrows
+    )
+    marks += [("a format that is not here", UNKNOWN)] * any(not version.name for version in versions)
+    legend = Legend(marks, left + box + (0.15 + CHIP + width_of(texts, SMALL, family=MONO) if texts else 0))
+    ax = axes_of(ax, 0.15 + legend.width, 0.1 + height + legend.height)
     boxes = {}
-    for relative in lineage.types:
-        box = {
-            "boxstyle": "round,pad=0.5",
-            "facecolor": LIGHT_BLUE if relative.name else "white",
-            "edgecolor": BLUE if relative.name else PALE,
-            "linestyle": "solid" if relative.name else "dashed",
+    if texts:
+        ax.hlines(ends[:-1], left + box + 0.1, legend.width, color=RULE, linewidth=0.8)
+    for version in versions:
+        looks = (
+            {"facecolor": mix(BLUE, 0.2), "linewidth": 0} if version.name else {"facecolor": PAPER, "edgecolor": GREY}
+        )
+        frame = {"boxstyle": "round,pad=0.6,rounding_size=0.4", "linestyle": "dashed", **looks}
+        place, label = (left + box / 2, middles[version.key]), labels[version.key]
+        boxes[version.key] = ax.text(*place, label, ha="center", va="center", size=SIZE, color=INK, bbox=frame)
+        _draw_remarks(ax, remarks[version.key], (left + box + 0.15, middles[version.key]))
+    for newer, older in arrows:
+        # Straight between neighbours; a curve on the left avoids the boxes in between.
+        is_straight, distance = rows[newer] - rows[older] == 1, middles[newer] - middles[older]
+        bend = 0 if is_straight else -2 * CURVES * distance / (abs(distance) + 2) / (abs(distance) or 1)
+        start, end = ((0.5, 1), (0.5, 0)) if is_straight else ((-0.06, 0.5), (-0.06, 0.5))
+        gap = 7 if is_straight else 0
+        arrow = {
+            "arrowstyle": "-|>",
+            "color": SOFT,
+            "shrinkA": gap,
+            "shrinkB": gap,
+            "connectionstyle": f"arc3,rad={bend}",
         }
-        place, text = places[relative.key], texts[relative.key]
-        boxes[relative.key] = ax.text(*place, text, ha="center", va="center", fontsize=9, color=INK, bbox=box, zorder=3)
-    for relative in lineage.types:
-        for older in relative.older:
-            # Straight between neighbours; a curve on the left avoids the boxes in between.
-            rows = places[relative.key][1] - places[older][1]
-            style = {"arrowstyle": "-|>", "color": INK, "linewidth": 1, "shrinkA": 5, "shrinkB": 5}
-            bend = 0 if rows == 1 else 2 * CURVES * abs(rows) / (abs(rows) + 2) / (ROW * (rows or 1))
-            start, end = ((0.5, 0), (0.5, 1)) if rows == 1 else ((-0.04, 0.5), (-0.04, 0.5))
-            arrow = {**style, "connectionstyle": f"arc3,rad={bend}"}
-            ax.annotate("", end, start, xycoords=boxes[older], textcoords=boxes[relative.key], arrowprops=arrow)
-    ax.set_xticks([])
-    ax.yaxis.tick_right()
-    ax.set_yticks([places[key][1] for key in changes], list(changes.values()), fontsize=8, color=INK, va="center")
-    ax.tick_params(length=0)
-    ax.spines[:].set_visible(False)
-    ax.set_xlim(-half - CURVES, half)
-    ax.set_ylim(-0.5, max(len(places), 1) - 0.5)
+        ax.annotate("", end, start, xycoords=boxes[older], textcoords=boxes[newer], arrowprops=arrow)
+    ax.set(xticks=[], yticks=[], xlim=(0, legend.width), ylim=(height or 1, 0))
+    legend.draw(ax)
     return with_plain_text(ax)
 
 
-def _text(relative: Relative) -> str:
-    more = f" +{len(relative.others)}" if relative.others else ""
-    return f"{shortened(relative.label, LABEL)}\n{short(relative.key)}{more}"
+def _label(version: Relative) -> str:
+    more = f"\nand {len(version.others)} more format{'s' * (len(version.others) > 1)}" if version.others else ""
+    return f"{wrap(version.label)}\n{wrap(version.key)}{more}"
 
 
-def _changes(step: VersionStep, places: Mapping[str, tuple[float, float]]) -> str:
-    first = (ChangeKind.ADDED, ChangeKind.REMOVED, ChangeKind.RENAMED)
-    changes = sorted(step.changes, key=lambda change: change.kind not in first)
-    said = [shortened(in_short(change), LINE) for change in changes] or ["the same fields"]
+def _list_changes(step: VersionStep, rows: Mapping[str, int]) -> Iterator[_Remark]:
     if step.old.key not in step.new.older:
-        said.insert(0, "(no transform)")
-    elif places[step.new.key][1] - places[step.old.key][1] != 1:
-        said.insert(0, f"(since {shortened(step.old.label, LABEL)})")
-    lines = _filled(said)
-    if len(lines) > LINES:
-        lines[LINES - 1 :] = [[f"and {sum(map(len, lines[LINES - 1 :]))} more"]]
-    return "\n".join("   ".join(line) for line in lines)
+        yield None, wrap(f"No transform to {step.old.label}")
+    elif rows[step.new.key] - rows[step.old.key] != 1 or len(step.new.older) > 1:
+        yield None, wrap(f"Since {step.old.label}")
+    for change in step.changes[:MAX_CHANGES]:
+        yield change.kind, wrap(f"{'.'.join(change.path)}  {step.detail(change)}", 72)
+    if len(step.changes) > MAX_CHANGES:
+        yield None, f"and {len(step.changes) - MAX_CHANGES:,} more"
+    if not step.changes:
+        yield None, "The same fields"
 
 
-def _filled(texts: Sequence[str]) -> list[list[str]]:
-    """A line for each text; if they are many, as many in a line as fit."""
-    lines: list[list[str]] = []
-    for text in texts:
-        if len(texts) > LINES and lines and len("   ".join((*lines[-1], text))) <= LINE:
-            lines[-1].append(text)
+def _height(remarks: Sequence[_Remark]) -> float:
+    return sum(height_of([text]) + 0.03 for _, text in remarks)
+
+
+def _draw_remarks(ax: Axes, remarks: Sequence[_Remark], middle: tuple[float, float]) -> None:
+    """Offsets are in points, so that lines keep their distance in axes of any size."""
+    top = _height(remarks) / 2
+    looks: dict[str, Any] = {"textcoords": "offset points", "va": "center"}
+    for kind, text in remarks:
+        y = 72 * (top - (height_of([text]) + 0.03) / 2)
+        if kind is None:
+            ax.annotate(text, middle, (0, y), size=SMALL, color=SOFT, **looks)
         else:
-            lines.append([text])
-    return lines
-
-
-def places_of(lineage: Lineage) -> dict[str, tuple[float, float]]:
-    """The position of each record type: one in a row, related ones together, above those that it has transforms to."""
-    ordered = (one for family in families_of(lineage) for one in family)
-    return {one.key: (0.0, float(row)) for row, one in enumerate(ordered)}
+            hue = HUES.get(kind, AMBER)
+            chip = {"boxstyle": "round,pad=0.3,rounding_size=0.7", "facecolor": mix(hue, 0.18), "linewidth": 0}
+            ink, place = mix(hue, 0.45, INK), (0, 72 * (top - (LINE + 0.03) / 2))
+            ax.annotate(f" {kind} ", middle, place, size=SMALL - 1, weight="bold", color=ink, bbox=chip, **looks)
+            ax.annotate(text, middle, (72 * CHIP, y), size=SMALL, family=MONO, color=INK, **looks)
+        top -= height_of([text]) + 0.03

@@ -15,6 +15,7 @@ from morph.evolution.lineages import Relative
 from morph.resolution import Verdict
 from pbio_spark.errors import PbioError
 from pbio_spark.explore.steps import before_and_after
+from pbio_spark.explore.type_names import TypeNames
 from pbio_spark.formats import Format
 
 _UNREAD = (ChangeKind.ADDED, ChangeKind.RENAMED)
@@ -38,6 +39,7 @@ class Reading:
         ignored: the fields that arrive, and that the reader lacks.
         why: the reason for the outcome.
         problems: of transforms that were not used.
+        remedy: what would end a rejection, as the error of a read says it.
     """
 
     writer: str
@@ -48,6 +50,7 @@ class Reading:
     ignored: tuple[str, ...]
     why: str
     problems: tuple[str, ...]
+    remedy: str
 
 
 def readings_by(
@@ -63,7 +66,8 @@ def readings_by(
         # A reader does not follow a guessed rename, so nothing else about that field matters.
         renamed = [one.path for one in changes if one.kind is ChangeKind.RENAMED]
         changes = tuple(one for one in changes if not any(_is_part(one, path) for path in renamed))
-        lost = tuple((".".join(one.path), how) for one in changes if (how := _loss(one)))
+        type_names = TypeNames(*map(graph.known, (reader.key, writer.key, *(hop.target for hop in found.route[-1:]))))
+        lost = tuple((".".join(one.path), how) for one in changes if (how := _loss(one, type_names)))
         outcome = (
             ReadOutcome.REJECTED
             if isinstance(answer, Rejection)
@@ -80,6 +84,7 @@ def readings_by(
             tuple(".".join((*one.path[:-1], one.new.name)) for one in changes if one.new and one.kind in _UNREAD),
             _refusal(answer, found) if isinstance(answer, Rejection) else _acceptance(answer, writer is reader),
             tuple(dict.fromkeys(_problem(one, labels) for one in found.problems)),
+            answer.hint if isinstance(answer, Rejection) else "",
         )
 
 
@@ -95,28 +100,28 @@ def _is_part(change: FieldChange, renamed: tuple[str, ...]) -> bool:
 
 
 def _differs_in_case(change: FieldChange) -> bool:
-    before, after = before_and_after(change)
-    return change.kind is ChangeKind.RENAMED and str(before).lower() == str(after).lower()
+    names = {field.name.lower() for field in (change.old, change.new) if field is not None}
+    return change.kind is ChangeKind.RENAMED and len(names) == 1
 
 
 def _depends_on_the_plan(change: FieldChange) -> bool:
     return (change.kind is ChangeKind.RETYPED and bool(change.loss)) or _differs_in_case(change)
 
 
-def _loss(change: FieldChange) -> str:
+def _loss(change: FieldChange, type_names: TypeNames) -> str:
     """What happens to a field of the reader, who may be the newer of the two; empty if it gets its value."""
-    wanted, sent = before_and_after(change)
     default = None if change.old is None else change.old.notes.default
     empty = "null" if default is None else f"the default {default!r}"
     match change.kind:
         case ChangeKind.REMOVED:
             return f"{empty}, not in the records"
-        case ChangeKind.RENAMED:
-            return f"{empty}, perhaps called {sent} in the records"
+        case ChangeKind.RENAMED if change.new is not None:
+            return f"{empty}, perhaps called {change.new.name} in the records"
         case ChangeKind.UNWRITTEN:
             return "null, no transform writes it"
     if not change.loss or change.loss.startswith("narrowed:"):  # the reader's type is the wider one
         return ""
+    wanted, sent = before_and_after(change, type_names)
     if change.kind is ChangeKind.UNIT:
         return f"in {sent}, and not converted to {wanted}"
     if change.loss.startswith(TOO_WIDE):
@@ -143,7 +148,7 @@ def _refusal(answer: Rejection, found: Compatibility) -> str:
         return f"a read fails: {answer.reason if best else found.rejection or answer.reason}"
     return (
         f"too many of the reader's fields would stay empty: the mismatch ratio {best.comparison.mismatch_ratio:.2f} is "
-        "over the threshold; add a transform, or raise mismatchThreshold"
+        "over the threshold"
     )
 
 

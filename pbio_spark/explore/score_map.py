@@ -7,17 +7,35 @@ from typing import TYPE_CHECKING
 
 import morph
 from ecode.types import Record
-from morph import Scores
+from morph import Policy, Scores
 from pbio_spark.errors import PbioError
-from pbio_spark.explore.axes import INK, MANY, axes_of, short, slant, width_of, with_plain_text
+from pbio_spark.explore.axes import (
+    MANY,
+    SIZE,
+    SMALL,
+    ColumnHeads,
+    Legend,
+    axes_of,
+    height_of,
+    split_name,
+    swatch,
+    width_of,
+    with_plain_text,
+    wrap,
+)
 from pbio_spark.explore.given import Formats, given_to_versions
+from pbio_spark.explore.palette import AMBER, GREEN, INK, PAPER, RED, SOFT, mix
+from pbio_spark.extras import require
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
+THRESHOLD = Policy().mismatch_threshold
+
 
 def score_map(scores: Scores | Mapping[str, Record] | Formats, ax: Axes | None = None) -> Axes:
-    """A row for each incoming format, a column for each reader schema; the darker, the more fields stay empty.
+    """A row for each version that is written, a column for each that a reader asks for. A cell has the share of the
+    reader's fields that stay empty without transforms; it is red above the default threshold.
 
     Args:
         scores: from `morph.scores`; or record types by their labels, formats or a path, to compare all with all.
@@ -29,24 +47,39 @@ def score_map(scores: Scores | Mapping[str, Record] | Formats, ax: Axes | None =
     rows, columns = len(scores.incoming), len(scores.wanted)
     if not (rows and columns):
         raise PbioError("PBIO_BAD_VALUE", "the scores are empty", hint="give morph.scores at least one record type")
-    left, labels = [short(key) for key in scores.incoming], [short(key) for key in scores.wanted]
     is_narrow = max(rows, columns) > MANY
-    looks, below = slant(labels, is_narrow=is_narrow)
-    # The bar of colours beside it needs a height for its own label.
-    width, height = (0.25, 0.25) if is_narrow else (0.7, 0.45)
-    ax = axes_of(ax, 2 + width_of(left) + width * columns, 0.5 + below + max(height * rows, 1.5))
-    image = ax.imshow(scores.mismatch_ratios, cmap="Blues", vmin=0, vmax=1, aspect="auto")
-    ax.set_xticks(range(columns), labels, **looks)
-    ax.set_yticks(range(rows), left)
-    ax.set_xlabel("wanted")
-    ax.set_ylabel("incoming")
-    ax.spines[:].set_visible(False)
-    ax.tick_params(length=0)
-    if not is_narrow:
-        for y, row in enumerate(scores.rows):
-            for x, comparison in enumerate(row):
-                ratio = comparison.mismatch_ratio
-                text = "✓" if comparison.is_perfect else f"{ratio:.2f}"
-                ax.text(x, y, text, ha="center", va="center", color="white" if ratio > 0.6 else INK, fontsize=9)
-    ax.figure.colorbar(image, ax=ax, label="mismatch ratio", aspect=max(20, rows), fraction=0.05)
+    name, labels = split_name([*scores.incoming, *scores.wanted])
+    title = f"{name}\nMismatch ratios without transforms".lstrip("\n")
+    heads = ColumnHeads(title, (labels[key] for key in scores.wanted), is_narrow=is_narrow)
+    writers = [wrap(labels[key]) for key in scores.incoming]
+    marks = [
+        ("every field of the reader gets a value", swatch(_colour(0))),
+        (f"up to {THRESHOLD:.0%} of its fields stay empty", swatch(_colour(THRESHOLD))),
+        ("more stay empty: rejected by default", swatch(_colour((1 + THRESHOLD) / 2))),
+        *[("a perfect match", {"marker": "$✓$", "color": INK, "markeredgewidth": 0})] * (not is_narrow),
+    ]
+    column, row = max(heads.width, 0 if is_narrow else 0.7), max(height_of(writers), 0 if is_narrow else 0.45)
+    legend = Legend(marks, max(column * columns, width_of([title], SIZE + 1, weight="bold")))
+    height = 0.4 + heads.height + max(row * rows, 0.7) + legend.height
+    ax = axes_of(ax, 0.4 + width_of(writers, weight="bold") + legend.width, height)
+    to_rgb = require("matplotlib.colors", "viz").to_rgb
+    colours = [[to_rgb(_colour(ratio)) for ratio in ratios] for ratios in scores.mismatch_ratios]
+    edges = ([place - 0.5 for place in range(count + 1)] for count in (columns, rows))
+    ax.pcolormesh(*edges, colours, edgecolors=PAPER, linewidth=0.5 if is_narrow else 2)
+    ax.set_ylim(rows - 0.5, -0.5)
+    ax.set_yticks(range(rows), writers, weight="bold")
+    heads.draw(ax)
+    ax.xaxis.set_label_position("top")
+    ax.set_xlabel("Read as", size=SMALL, color=SOFT)
+    ax.set_ylabel("Written as", size=SMALL, color=SOFT)
+    for y, comparisons in enumerate(() if is_narrow else scores.rows):
+        for x, comparison in enumerate(comparisons):
+            text = "✓" if comparison.is_perfect else f"{comparison.mismatch_ratio:.2f}"
+            ax.text(x, y, text, ha="center", va="center", color=INK, size=SIZE)
+    legend.draw(ax)
     return with_plain_text(ax)
+
+
+def _colour(ratio: float) -> str:
+    """The hue of the outcome, and the more of it the greater the ratio."""
+    return mix(GREEN if ratio == 0 else AMBER if ratio <= THRESHOLD else RED, 0.24 + 0.26 * ratio)

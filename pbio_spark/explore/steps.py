@@ -7,17 +7,10 @@ from dataclasses import dataclass
 
 from ecode.types import Field
 from morph import Lineage
-from morph.evolution.changes import ChangeKind, FieldChange, field_changes, type_text
+from morph.evolution.changes import ChangeKind, FieldChange, field_changes
 from morph.evolution.lineages import Relative
 from morph.evolution.renames import known_renames
-
-SIGNS = {
-    ChangeKind.ADDED: "+",
-    ChangeKind.REMOVED: "\N{MINUS SIGN}",
-    ChangeKind.RENAMED: "~",
-    ChangeKind.RETYPED: "~",
-    ChangeKind.UNIT: "~",
-}
+from pbio_spark.explore.type_names import TypeNames
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,6 +20,13 @@ class VersionStep:
     old: Relative
     new: Relative
     changes: tuple[FieldChange, ...]
+    type_names: TypeNames
+
+    def detail(self, change: FieldChange) -> str:
+        """What stands beside the name of a changed field: `int32`, `→ new_name`, `float32 → float64`."""
+        before, after = before_and_after(change, self.type_names)
+        details = {ChangeKind.ADDED: after, ChangeKind.REMOVED: before, ChangeKind.RENAMED: f"→ {after}"}
+        return details.get(change.kind) or f"{before or 'none'} → {after or 'none'}"
 
 
 def steps_of(lineage: Lineage) -> Iterator[VersionStep]:
@@ -38,7 +38,8 @@ def steps_of(lineage: Lineage) -> Iterator[VersionStep]:
         for old in olds or ([latest[new.name]] if new.name in latest else []):
             if old.record is not None and new.record is not None:
                 renames = {} if lineage.graph is None else known_renames(lineage.graph, old.key, new.key)
-                yield VersionStep(old, new, field_changes(old.record, new.record, renames))
+                changes = field_changes(old.record, new.record, renames)
+                yield VersionStep(old, new, changes, TypeNames(old.record, new.record))
         latest[new.name] = new
 
 
@@ -55,20 +56,14 @@ def families_of(lineage: Lineage) -> list[list[Relative]]:
     return list(families.values())
 
 
-def before_and_after(change: FieldChange) -> tuple[str | None, str | None]:
+def before_and_after(change: FieldChange, type_names: TypeNames) -> tuple[str | None, str | None]:
     """The name, the unit or the type that a change is about, in the old and in the new version."""
 
-    def said(field: Field | None) -> str | None:
+    def describe(field: Field | None) -> str | None:
         if field is None:
             return None
-        return {ChangeKind.RENAMED: field.name, ChangeKind.UNIT: field.notes.units}.get(change.kind, type_text(field))
+        if change.kind is ChangeKind.UNIT:
+            return field.notes.units
+        return field.name if change.kind is ChangeKind.RENAMED else type_names.spell(field)
 
-    return said(change.old), said(change.new)
-
-
-def in_short(change: FieldChange) -> str:
-    """A change in a few letters: `+ host`, `~ load: float32 → float64`."""
-    before, after = before_and_after(change)
-    how = {ChangeKind.ADDED: "", ChangeKind.REMOVED: "", ChangeKind.RENAMED: f" → {after}"}
-    changed = f": {before or 'no unit'} → {after or 'no unit'}"
-    return f"{SIGNS[change.kind]} {'.'.join(change.path)}{how.get(change.kind, changed)}"
+    return describe(change.old), describe(change.new)

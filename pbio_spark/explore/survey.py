@@ -14,6 +14,7 @@ from morph.units import count_paths
 from pbio_spark.explore.inventory import Advance, Inventory
 from pbio_spark.explore.readings import Reading, readings_by
 from pbio_spark.explore.steps import VersionStep, families_of, steps_of
+from pbio_spark.explore.type_names import TypeNames
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.slots import slot_content, slot_size
 from pbio_spark.formats.formats_to_graph import formats_to_graph
@@ -114,6 +115,7 @@ class FormatSurvey:
 def spans_of(form: Format) -> dict[str, list[ByteSpan]]:
     """The bytes of each structure of a format, from the first to the last."""
     lengths = {layout.name: layout.record_length for layout in form.structs}
+    type_names = TypeNames(form.record)
     found = {}
     for layout, struct in zip(form.structs, form.record.structs, strict=True):
         spans, end = list[ByteSpan](), 0
@@ -123,7 +125,7 @@ def spans_of(form: Format) -> dict[str, list[ByteSpan]]:
             _, content = slot_content(field.type)
             is_in_place = isinstance(content, Ref) or (isinstance(content, Basic) and content.kind is not Kind.STRING)
             size = slot_size(field.type, lengths, form.pointer_size)
-            spans.append(ByteSpan(field.name, str(field.type), place.offset, size, not is_in_place))
+            spans.append(ByteSpan(field.name, type_names.spell(field), place.offset, size, not is_in_place))
             end = max(end, place.offset + size)
         if layout.record_length > end:
             spans.append(ByteSpan(None, None, end, layout.record_length - end))

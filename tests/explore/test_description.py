@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import sys
 from collections.abc import Callable
 from datetime import timedelta
@@ -91,6 +92,27 @@ def test_the_outcome_is_that_of_a_read(tmp_path: Path, sent: dict[str, str], out
     else:
         [got] = pbio.read(tmp_path / "2.ffs", readerFormat=reader.record)
         assert row["lost"] == [name for name, value in got.items() if value is None]
+
+
+def test_the_remedy_of_a_rejection_lets_the_read_succeed(tmp_path: Path) -> None:
+    write(tmp_path / "1.ffs", form({"id": "int32", "temp": "int32", "rain": "int32"}))
+    write(tmp_path / "2.ffs", form({"id": "int32", "temp_k": "int32", "rain_mm": "int32"}))
+    remedies = {(row["writer"], row["reader"]): row["remedy"] for row in pbio.describe(tmp_path).readers}
+    assert remedies["T@1", "T@1"] is None
+    changes = json.loads(re.search(r"{.*}", remedies["T@2", "T@1"])[0])
+    with pytest.raises(PbioError, match="PBIO_REJECTED"):
+        pbio.read_arrow(tmp_path, readerFormat="T@1")
+    transforms = [{"from": "T@2", "to": "T@1", "changes": changes}]
+    assert list(pbio.read(tmp_path, readerFormat="T@1", transforms=transforms)) == [{"id": 1, "temp": 1, "rain": 1}] * 2
+
+
+def test_types_are_spelled_as_they_were_declared() -> None:
+    added = {"at": "timestamp", "data": "binary", "values": "float64[]", "day": "*date"}
+    old, new = form({"price": "decimal(12,2)"}), form({"price": "decimal(14,2)", **added})
+    description = pbio.describe(pbio.MemoryStore([old, new]))
+    assert {row["field"]: row["after"] for row in description.changes} == {"price": "decimal(14,2)", **added}
+    assert {row["field"]: row["type"] for row in description.layouts}.items() >= added.items()
+    assert "not every decimal(14,2) fits decimal(12,2)" in description.to_html()
 
 
 def test_a_transform_to_a_missing_format_is_named_as_unused() -> None:

@@ -10,14 +10,15 @@ from typing import Any
 import pytest
 from hypothesis import given, settings
 from matplotlib import pyplot
-from matplotlib.text import Text
+from matplotlib.axes import Axes
+from matplotlib.colors import to_hex
+from matplotlib.text import Annotation, Text
 
 from ecode.types import FLOAT32, FLOAT64, INT32, Field, Pointer, Record, Ref, Struct, record
 from morph import Transform, TransformGraph, lineage, scores
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
 from pbio_spark.explore import channel_flow, lineage_plot, presence_timeline, score_map
-from pbio_spark.explore.lineage_plot import places_of
 from pbio_spark.explore.presence_timeline import field_types
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.formats_to_graph import formats_to_graph
@@ -39,9 +40,21 @@ def closed() -> Iterator[None]:
     pyplot.close("all")
 
 
+def legend_of(ax: Axes) -> list[str]:
+    return [text.get_text() for text in ax.get_legend().get_texts()]
+
+
+def boxes_of(ax: Axes) -> dict[str, float]:
+    """The texts of the versions in a lineage, and how far down they are."""
+    return {text.get_text(): text.get_position()[1] for text in ax.texts if not isinstance(text, Annotation)}
+
+
 def test_the_map_of_scores_has_a_number_in_every_cell() -> None:
     ax = score_map(scores({"v1": flat("r", "a"), "v2": flat("r", "ab"), "v3": flat("r", "abcd")}))
     assert [text.get_text() for text in ax.texts] == ["✓", "0.50", "0.75", "0.00", "✓", "0.50", "0.00", "0.00", "✓"]
+    assert len(legend_of(ax)) == 4
+    cells, keys = ax.collections[0].get_array(), [key.get_color() for key in ax.get_legend().legend_handles]
+    assert [to_hex(cell) for cell in cells[0]] == keys[:3]
     assert [label.get_text() for label in ax.get_xticklabels()] == ["v1", "v2", "v3"]
     ax.figure.canvas.draw()
 
@@ -52,15 +65,18 @@ def test_the_timeline_has_a_bar_where_a_field_is() -> None:
         {
             "v1": record("r", [Field("id", INT32), Field("t", FLOAT32)]),
             "v2": record("r", [Field("id", INT32), Field("t", FLOAT64), Field("p", Ref("point"))], [point]),
+            "v3": record("r", [Field("t", FLOAT64), Field("p", Ref("point"))], [point]),
         }
     )
     assert [label.get_text() for label in ax.get_yticklabels()] == ["id", "t", "p", "p.x"]
-    assert [(bar.get_x() + 0.5, round(bar.get_y() + 0.35)) for bar in ax.patches] == [
-        *((0, 0), (1, 0)),
-        *((0, 1), (1, 1)),
-        *((1, 2), (1, 3)),
+    meanings = {key.get_color(): text for key, text in zip(ax.get_legend().legend_handles, legend_of(ax), strict=True)}
+    cells = {(bar.get_x() + 0.5, bar.get_y() + 0.5): meanings[to_hex(bar.get_facecolor())] for bar in ax.patches}
+    assert [[cells.get((x, y)) for x in range(3)] for y in range(4)] == [
+        ["present", "present", "removed"],
+        ["present", "another type or unit", "present"],
+        *[[None, "added", "present"]] * 2,
     ]
-    assert [text.get_text() for text in ax.texts] == ["float64"]
+    assert [text.get_text() for text in ax.texts if text.get_position()[1] == 1] == ["float32", "float64", "float64"]
     ax.figure.canvas.draw()
 
 
@@ -69,10 +85,11 @@ def test_the_plot_of_a_lineage_has_a_box_for_each_type_and_an_arrow_for_each_tra
     graph.add_format("old, elsewhere", flat("r", "a"))
     graph.add_transform(Transform("old", "0200001b54f71865393441e7", "{ }"))
     ax = lineage_plot(lineage(graph))
-    assert [text.get_text() for text in ax.texts if text.get_text()] == ["?\n…393441e7", "r@1\nold +1", "r@2\nnew"]
+    boxes = boxes_of(ax)
+    assert list(boxes) == ["?\n0200001b54f71865393441e7", "r@1\nold\nand 1 more format", "r@2\nnew"]
+    assert sorted(boxes.values()) == list(boxes.values())
     assert sum(not text.get_text() for text in ax.texts) == 2  # arrows are annotations without text
-    places = places_of(lineage(graph))
-    assert places["new"][1] > places["old"][1] > places["0200001b54f71865393441e7"][1]
+    assert len(legend_of(ax)) == 2
     ax.figure.canvas.draw()
 
 
@@ -85,13 +102,13 @@ def test_what_users_have_is_a_picture(tmp_path: Path) -> None:
         with open_writer(tmp_path / f"{number}.ffs", form) as writer:
             writer.write({"n": 1} if form is old else {"n": 1, "v": [1]})
     for said in (tmp_path, str(tmp_path), [tmp_path / "0.ffs", tmp_path / "1.ffs"], [old, new]):
-        texts = [text.get_text() for text in lineage_plot(said).texts]
-        assert [text.partition("\n")[0] for text in texts if text] == ["load@1", "load@2"]
+        assert [text.partition("\n")[0] for text in boxes_of(lineage_plot(said))] == ["load@1", "load@2"]
         ax = presence_timeline(said)
         assert [label.get_text() for label in ax.get_yticklabels()] == ["n", "v"]  # not the hidden count of v
-        assert [label.get_text() for label in ax.get_xticklabels()] == ["load@1", "load@2"]
+        assert [label.get_text() for label in ax.get_xticklabels()] == ["@1", "@2"]
+        assert ax.get_title("left") == "load"
     graph = formats_to_graph([old, new])
-    assert len(lineage_plot(graph).texts) == 3
+    assert len(boxes_of(lineage_plot(graph))) == 2
     assert len(presence_timeline(graph).get_yticklabels()) == 2
 
 
@@ -108,7 +125,7 @@ def test_cycles_have_places() -> None:
     graph = TransformGraph(
         {"a": flat("r", "a"), "b": flat("r", "b")}, [Transform("a", "b", "{ }"), Transform("b", "a", "{ }")]
     )
-    assert len(set(places_of(lineage(graph)).values())) == 2
+    assert len(set(boxes_of(lineage_plot(graph)).values())) == 2
     lineage_plot(lineage(graph)).figure.canvas.draw()
 
 
@@ -138,7 +155,7 @@ def test_without_matplotlib_the_error_says_what_to_install(monkeypatch: pytest.M
     monkeypatch.setitem(sys.modules, "matplotlib.pyplot", None)
     with pytest.raises(PbioError, match=r"^\[PBIO_MISSING_EXTRA\]") as caught:
         score_map(scores({"a": flat("r", "a")}))
-    assert caught.value.hint == "pip install 'pbio-spark[viz]'"
+    assert caught.value.hint == "pip install 'matplotlib>=3.8' 'pandas>=2.2'"
 
 
 def test_the_flow_has_a_line_for_each_channel_and_a_dot_for_its_events_in_each_commit(tmp_path: Path) -> None:
@@ -152,7 +169,10 @@ def test_the_flow_has_a_line_for_each_channel_and_a_dot_for_its_events_in_each_c
     assert [label.get_text() for label in ax.get_yticklabels()] == ["counts", "odd"]
     dots = sorted(tuple(map(float, place)) for drawn in ax.collections for place in drawn.get_offsets())
     assert dots == [(3, 0), (3, 1), (4, 0), (4, 1)]
-    assert [text.get_text() for text in ax.get_legend().get_texts()] == ["count, le64", "tally, be32"]
+    assert legend_of(ax) == [
+        *("count@1, le64", "tally@1, be32", "the largest dot is 2 events"),
+        *("leads to a derived channel", "a subscriber has come this far"),
+    ]
     [row] = space.derivations()
     saved = row.parent_bytes - row.bytes
     assert 0 < saved < row.bytes
@@ -164,9 +184,10 @@ def test_the_flow_has_a_line_for_each_channel_and_a_dot_for_its_events_in_each_c
 
 
 def test_the_lineage_says_what_changed(tmp_path: Path) -> None:
-    assert [label.get_text() for label in lineage_plot(three(tmp_path)).get_yticklabels()] == [
-        "(no transform)\n\N{MINUS SIGN} flag\n+ place",
-        "~ place → places\n~ station: int32 → int64\n~ temp: C → K",
+    remarks = [text.get_text().strip() for text in lineage_plot(three(tmp_path)).texts if isinstance(text, Annotation)]
+    assert [remark for remark in remarks if remark] == [
+        *("No transform to Reading@1", "removed", "flag  int16", "added", "place  string"),
+        *("retyped", "station  int32 → int64", "other unit", "temp  C → K", "renamed", "place  → places"),
     ]
 
 

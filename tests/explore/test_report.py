@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Page, sync_playwright
 
-from pbio_spark import describe
+from pbio_spark import Format, describe, evolve, parse_record
 from tests.command import Ran
-from tests.explore.samples import ODD, many, odd, three
+from tests.explore.samples import ODD, many, odd, three, write
 from tests.selection import missing
 
 OFFLINE = "--disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-component-update"
@@ -65,7 +65,7 @@ def why(page: Page) -> str:
 
 def fits(page: Page, width: int) -> bool:
     page.set_viewport_size({"width": width, "height": 900})
-    boxes = "[document.documentElement, ...document.querySelectorAll('.scroll')]"
+    boxes = "[document.documentElement, ...document.querySelectorAll('.scroll, pre')]"
     return bool(page.evaluate(f"{boxes}.every(box => box.scrollWidth <= box.clientWidth)"))
 
 
@@ -82,6 +82,22 @@ def test_a_click_on_a_cell_shows_its_explanation(show: Callable[[Path], None], p
     assert why(page).startswith("Reading@2 read as Reading@2 complete")
     assert fits(page, 1280)
     assert fits(page, 400)
+
+
+@pytest.mark.slow
+def test_long_transforms_wrap_and_a_rejection_has_a_remedy(
+    show: Callable[[Path], None], page: Page, tmp_path: Path
+) -> None:
+    old = Format.of(parse_record({"Sum": {"total": "int32"}}))
+    names = [f"part_{number}" for number in range(20)]
+    new = evolve(old, {"Sum": dict.fromkeys(names, "int32")}, changes={"total": " + ".join(names)})
+    write(tmp_path / "sums.ffs", new)
+    show(tmp_path / "sums.ffs")
+    assert page.locator("pre").text_content().strip() == new.transforms[0].ecode.strip()
+    assert fits(page, 1280)
+    assert fits(page, 400)
+    assert 'REMEDY Add a transform from Sum@1 to Sum@2, such as "changes": {"part_0": null,' in click(page, 1, 2)
+    assert "REMEDY" not in click(page, 2, 1)
 
 
 @pytest.mark.slow

@@ -99,6 +99,15 @@ def test_pictures_of_formats_have_room(given: str) -> None:
     assert flaws(score_map(scores(by_id))) == []
 
 
+@pytest.mark.parametrize("draw", [lineage_plot, presence_timeline, score_map])
+def test_long_names_are_whole(draw: Callable[[list[Format]], Axes]) -> None:
+    ax = draw(rising(2, 2 * FIELD, 2 * NAME))
+    written = "".join(text.get_text() for text in ax.findobj(Text)).replace("\n", "")
+    assert 2 * NAME in written
+    assert f"{2 * FIELD}1" in written or draw is score_map
+    assert flaws(ax) == []
+
+
 def test_the_flow_has_room(tmp_path: Path) -> None:
     space = ChannelSpace.create(str(tmp_path / "space"))
     assert flaws(channel_flow(space)) == []

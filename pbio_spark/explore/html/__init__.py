@@ -12,6 +12,7 @@ from base64 import b64encode
 from hashlib import sha256
 from importlib.resources import files
 
+from pbio_spark.explore import palette
 from pbio_spark.explore.html.layouts import layouts
 from pbio_spark.explore.html.markup import Markup, counted, joined, tag
 from pbio_spark.explore.html.matrix import readers
@@ -28,10 +29,10 @@ SECTIONS = {
 _PROBLEMS = 20
 _ROOT = "div.pbio.tex2jax_ignore.mathjax_ignore"
 """Without these classes, Jupyter typesets what stands between two dollar signs."""
-_PAGE = """
-:root { color-scheme: light dark; color: #1d2430; background: #fff; }
-@media (prefers-color-scheme: dark) { :root { color: #e3e7ee; background: #14171c; } }
-body { max-width: 1160px; margin: 0 auto; padding: clamp(16px, 4vw, 48px) clamp(16px, 3vw, 32px) 64px; }
+_PAGE = f"""
+:root {{ color-scheme: light dark; color: {palette.INK}; background: {palette.PAPER}; }}
+@media (prefers-color-scheme: dark) {{ :root {{ color: #e3e7ee; background: #14171c; }} }}
+body {{ max-width: 1160px; margin: 0 auto; padding: clamp(16px, 4vw, 48px) clamp(16px, 3vw, 32px) 64px; }}
 """
 
 
@@ -39,7 +40,7 @@ def for_notebook(survey: FormatSurvey, part: str | None = None) -> str:
     """All sections, or one."""
     content = _all(survey, is_page=False) if part is None else SECTIONS[part][1](survey)
     script = tag("script", _asset("report.js")) if part in (None, "readers") else None
-    return str(joined([tag("style", _asset("report.css")), tag(_ROOT, content), script]))
+    return str(joined([tag("style", Markup(palette.CSS), _asset("report.css")), tag(_ROOT, content), script]))
 
 
 def page(survey: FormatSurvey) -> str:
@@ -52,7 +53,7 @@ def page(survey: FormatSurvey) -> str:
         f'<meta http-equiv="Content-Security-Policy" content="{policy}">'
     )
     title = tag("title", f"Formats in {survey.title}" if survey.title else "Formats")
-    style = tag("style", Markup(_PAGE), _asset("report.css"))
+    style = tag("style", Markup(_PAGE + palette.CSS), _asset("report.css"))
     body = tag("body", tag("main", tag(_ROOT, _all(survey, is_page=True))), tag("script", script))
     return f"<!doctype html>\n{tag('html', tag('head', head, title, style), body, lang='en')}\n"
 

@@ -6,7 +6,7 @@ from textwrap import dedent
 
 from morph.evolution.changes import ChangeKind, FieldChange
 from pbio_spark.explore.html.markup import Markup, counted, folded, joined, tag
-from pbio_spark.explore.steps import VersionStep, before_and_after
+from pbio_spark.explore.steps import VersionStep
 from pbio_spark.explore.survey import FormatSurvey
 from pbio_spark.formats import Format
 from pbio_spark.text import size_text
@@ -56,7 +56,7 @@ def versions(survey: FormatSurvey) -> Markup:
 def changes(survey: FormatSurvey) -> Markup:
     if not survey.steps:
         return tag("p.note", "Each record type has one version.")
-    note = "A transform fills the old version from the new one. A rename is a guess from names, types and places."
+    note = "A transform fills the old version from the new one. Without one, a rename is a guess."
     if any(step.old.key not in step.new.older for step in survey.steps):
         is_store = set(survey.inventory.places) == {"format store"}
         order = "of their IDs, since a store keeps no other" if is_store else "of their appearance"
@@ -68,13 +68,14 @@ def changes(survey: FormatSurvey) -> Markup:
 def _step(survey: FormatSurvey, step: VersionStep) -> Markup:
     old = f"@{step.old.version}" if step.old.name == step.new.name else step.old.label
     name = tag("div.name", tag("b", step.new.label), " ", tag("div.soft", f"since {old}"))
-    said = tag("div.changes", map(_change, step.changes)) if step.changes else tag("div.soft", "The same fields")
+    listed = [_change(step, change) for change in step.changes]
+    said = tag("div.changes", listed) if listed else tag("div.soft", "The same fields")
     transform = survey.transform_of(step)
     if transform is None:
         return tag("div.step", name, said, tag("div.soft", "No transform"))
     first, *rest = transform.ecode.strip().expandtabs(4).split("\n")
     lines = [first, *dedent("\n".join(rest)).splitlines()]
-    code = tag("pre" if rest else "pre.wrapped", Markup("\n".join(map(joined, lines))))
+    code = tag("pre", map(_code_line, lines))
     flaw = survey.flaw_of(transform)
     summary = tag("summary", f"Transform to {old}", tag("span.soft", f" · {counted(len(lines), 'line')}"))
     bridge = tag("details", summary, code, open="" if flaw or len(survey.steps) <= 3 else None)
@@ -83,10 +84,13 @@ def _step(survey: FormatSurvey, step: VersionStep) -> Markup:
     )
 
 
-def _change(change: FieldChange) -> list[Markup]:
-    before, after = before_and_after(change)
-    how = {ChangeKind.ADDED: after, ChangeKind.REMOVED: before, ChangeKind.RENAMED: f"→ {after}"}
+def _code_line(line: str) -> Markup:
+    """A line that is too long continues below, further in than it began."""
+    indent = len(line) - len(line.lstrip(" "))
+    return tag("span", line, Markup("\n"), style=f"--indent:{indent + 2}ch")
+
+
+def _change(step: VersionStep, change: FieldChange) -> list[Markup]:
     colour = {ChangeKind.ADDED: "complete", ChangeKind.REMOVED: "rejected"}.get(change.kind, "lossy")
-    detail = how.get(change.kind, f"{before or 'none'} → {after or 'none'}")
-    field = tag("span", tag("code", ".".join(change.path)), " ", tag("code.soft", detail))
+    field = tag("span", tag("code", ".".join(change.path)), " ", tag("code.soft", step.detail(change)))
     return [tag(f"span.chip.{colour}", str(change.kind)), field]

@@ -187,7 +187,7 @@ class ChannelSpace:
 
         Raises:
             PbioError: PBIO_CHANNEL_EXISTS, with `exist_ok` only if it is of another type, or derived; PBIO_BAD_OPTION
-                for an invalid name; what `event_format` raises for the type.
+                for an invalid name; PBIO_BAD_TYPE.
         """
         check_name(name, "channel")  # checked before the type, as the two may be swapped
         return self._create(name, resolve_label(type, self.formats), None, keep, exist_ok, live)
@@ -260,7 +260,7 @@ class ChannelSpace:
 
         Raises:
             PbioError: nothing has changed. PBIO_CANNOT_EVOLVE, which names the event, derived channel or version that
-                could not be served; PBIO_UNKNOWN_CHANNEL; PBIO_BAD_OPTION; what `event_format` raises for the type.
+                could not be served; PBIO_UNKNOWN_CHANNEL; PBIO_BAD_OPTION; PBIO_BAD_TYPE.
         """
         if new_format is None and keep is None:
             raise PbioError("PBIO_BAD_OPTION", "nothing is to change", hint="give a new format, keep=, or both")

@@ -6,6 +6,9 @@ import difflib
 import re
 from collections.abc import Iterable, Mapping
 
+_LISTED, _NEAREST = 8, 4
+"""How many names a hint lists in full, and how many it picks from more."""
+
 
 def did_you_mean(word: str, known: Iterable[str], written: Mapping[str, str] | None = None) -> str:
     """A hint such as `did you mean 'formatName'?`, or an empty string when no word is close.
@@ -21,6 +24,30 @@ def did_you_mean(word: str, known: Iterable[str], written: Mapping[str, str] | N
         return ""
     found = by_folded[near[0]]
     return f"did you mean {found if written is None else written[found]!r}?"
+
+
+def suggest_names(word: str, known: Iterable[str], all_in: str = "") -> str:
+    """The hint for an unknown option or keyword: the one that is meant, or else a few that there are.
+
+    Args:
+        all_in: what lists all of them.
+
+    >>> suggest_names("pace", ["path", "mode"]), suggest_names("moed", ["path", "mode"])
+    ('there are path, mode', "did you mean 'mode'?")
+    >>> suggest_names("glob", "mode lob_size pathGlobFilter globalLimit columns a b c d".split(), "the manual")
+    'the nearest are globalLimit, pathGlobFilter, lob_size, b; the manual lists all'
+    """
+    names, folded = list(known), word[:80].casefold()
+    if meant := did_you_mean(word, names):
+        return meant
+    if len(names) <= _LISTED:
+        return f"there are {', '.join(names) or 'none'}"
+
+    def nearness(name: str) -> tuple[bool, float]:
+        return folded in name.casefold(), difflib.SequenceMatcher(None, folded, name.casefold()).ratio()
+
+    nearest = sorted(names, key=nearness, reverse=True)[:_NEAREST]
+    return f"the nearest are {', '.join(nearest)}" + (f"; {all_in} lists all" if all_in else "")
 
 
 def no_attribute(module: str, name: str, known: Iterable[str]) -> AttributeError:

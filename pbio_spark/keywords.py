@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from functools import wraps
 from typing import ParamSpec, TypeVar
 
-from ecode.suggest import did_you_mean
+from ecode.suggest import did_you_mean, suggest_names
 from pbio_spark.errors import PbioError
 
 P = ParamSpec("P")
@@ -53,9 +53,7 @@ def suggesting_class(made: type[T]) -> type[T]:
 
 def unknown_argument(name: str, known: Iterable[str]) -> PbioError:
     """The error for an unknown keyword."""
-    names = list(known)
-    hint = did_you_mean(name, names) or f"known: {', '.join(names)}"
-    return PbioError("PBIO_BAD_OPTION", f"unknown argument {name!r}", hint=hint)
+    return PbioError("PBIO_BAD_OPTION", f"unknown argument {name!r}", hint=suggest_names(name, known))
 
 
 def check_storage_options(given: Iterable[str], own: Iterable[str], *, is_local: bool) -> None:

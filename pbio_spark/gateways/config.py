@@ -15,7 +15,7 @@ from typing import Any, TypeVar, get_args, get_type_hints
 
 import msgspec
 
-from ecode.suggest import did_you_mean
+from ecode.suggest import suggest_names
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.access import OPEN, Access
 from pbio_spark.gateways.evpath.settings import Stone, ThinSettings
@@ -182,5 +182,5 @@ def _table(said: object, where: str, hint: str = "") -> dict[str, Any]:
 def _check_keys(table: dict[str, Any], known: Sequence[str], where: str) -> None:
     for key in table:
         if key not in known:
-            hint = did_you_mean(key, known) or f"there are {', '.join(known)}"
+            hint = suggest_names(key, known)
             raise PbioError("PBIO_UNKNOWN_OPTION", f"{where} of the gateway's configuration has no {key!r}", hint=hint)

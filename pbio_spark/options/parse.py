@@ -23,7 +23,7 @@ from json import JSONDecodeError
 from typing import Any
 
 from ecode.json_text import DuplicateKeyError
-from ecode.suggest import did_you_mean
+from ecode.suggest import suggest_names
 from ecode.text import TextError
 from pbio_spark.errors import PbioError
 from pbio_spark.kafka.address import is_kafka, parse_address
@@ -312,7 +312,7 @@ def _unknown(table_of: type[Any], key: str, scopes: tuple[Scope, ...]) -> PbioEr
         reason, hint = f"option {name!r} does not apply to {place}", f"it is an option of {places[name]}"
         return PbioError("PBIO_UNKNOWN_OPTION", reason, hint=hint)
     known = [name for name, its in table.items() if set(scopes) & set(its)]
-    hint = did_you_mean(key, known) or f"the options are {', '.join(known)}"
+    hint = suggest_names(key, known, "docs/reference/options.md")
     if name in elsewhere:
         own = elsewhere[name]
         hint = f"it is called {own!r} here" + ("" if own in known else f", an option of {places[own]}")

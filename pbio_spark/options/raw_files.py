@@ -13,7 +13,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
 from ecode.json_text import parse_json
-from ecode.suggest import did_you_mean
+from ecode.suggest import suggest_names
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CHeader, CStruct, said_header
@@ -164,7 +164,7 @@ def _entry(pattern: str, said: object) -> dict[str, str] | None:
         raise ValueError(f"{pattern!r} has no header")
     for name in own:
         if name.lower() not in spelling:
-            near = did_you_mean(name, OF_HEADERS) or f"it may have {', '.join(OF_HEADERS)}"
+            near = suggest_names(name, OF_HEADERS)
             raise ValueError(f"{pattern!r} has the unknown option {name!r}; {near}")
     return {spelling[name.lower()]: one if isinstance(one, str) else json.dumps(one) for name, one in own.items()}
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Literal, TypedDict
 
-from ecode.suggest import did_you_mean
+from ecode.suggest import suggest_names
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.c.unpacking import FlexibleArray, Unpacking
 from pbio_spark.formats.format import Format
@@ -85,8 +85,8 @@ def make_header(
     chosen: dict[str, Any] = {"struct": struct, "machine": machine_named(machine), "enums_as": enums_as}
     for name, given in lists.items():
         if name not in CLists.__annotations__:
-            near = did_you_mean(name, [*CLists.__annotations__, *chosen])
-            raise PbioError("PBIO_BAD_OPTION", f"Format.from_c has no argument {name!r}", hint=near or None)
+            near = suggest_names(name, [*CLists.__annotations__, *chosen])
+            raise PbioError("PBIO_BAD_OPTION", f"Format.from_c has no argument {name!r}", hint=near)
         listed = list(given) if isinstance(given, Iterable) and not isinstance(given, str) else [given]
         if isinstance(given, Mapping) or not all(isinstance(one, str | os.PathLike) for one in listed):
             raise PbioError("PBIO_BAD_OPTION", f"{name} cannot be {given!r:.80}", hint="give a list of strings")

@@ -139,8 +139,8 @@ def test_seconds_and_dates_are_not_taken_for_milliseconds() -> None:
 def test_unknown_options_suggest_a_near_one() -> None:
     with pytest.raises(PbioError, match=r"(?s)PBIO_UNKNOWN_OPTION.*'formatnames'.*'formatName'"):
         parse_options({"formatnames": "a"}, Scope.READ)
-    with pytest.raises(PbioError, match=r"(?s)PBIO_UNKNOWN_OPTION.*formatStore, "):
-        parse_options({"xyzzy": "a"}, Scope.READ)
+    with pytest.raises(PbioError, match=r"hint: the nearest are pathGlobFilter, \w+, \w+, \w+; docs"):
+        parse_options({"glob": "a"}, Scope.READ)
 
 
 def test_an_option_of_another_scope_says_so() -> None:

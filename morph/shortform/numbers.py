@@ -11,6 +11,7 @@ the value ends the record, as it does where fields match by name.
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from fractions import Fraction
 
 from ecode.semantics.arithmetic import limits, plain
@@ -22,6 +23,8 @@ from morph.shortform.places import Spot, quote
 from morph.shortform.refusals import TRAP
 
 _AMOUNTS = {Kind.INTEGER, Kind.UNSIGNED, Kind.FLOAT, Kind.BOOLEAN}
+_CODES = {Kind.CHAR, Kind.ENUMERATION}
+"""Readers take these for unsigned numbers, and E-code for signed ones."""
 _WORDS = {1: "char", 2: "short", 4: "int", 8: "long"}
 _DIGITS = re.compile(r"decimal\(\d{1,2}, ?(\d{1,2})\)")
 
@@ -62,11 +65,14 @@ def convert_value(source: Spot, target: Spot, scale: Scale | None) -> str:
     assert isinstance(want, Basic)
     if scale is None and source.notes.symbols and (target.notes.symbols or want.kind is Kind.STRING):
         return _map_symbols(source, target)
+    is_converted = scale is None
     if scale is None:
         scale = notes_to_scale(source.notes, target.notes)
     if have == want and scale == SAME and (plain(have) or have.kind is Kind.STRING):
         return source.value
     refuse_wide_decimals(source, target)
+    if is_converted and have.kind in _CODES and want.kind in (Kind.INTEGER, Kind.UNSIGNED) and plain(have):
+        source = replace(source, text=_to_unsigned(source), type=(have := Basic(Kind.UNSIGNED, have.size)))
     if not (plain(have) and plain(want) and (have.kind is want.kind or {have.kind, want.kind} <= _AMOUNTS)):
         raise NotExpressibleError(f"E-code does not convert {have} to {want}")
     if scale != SAME and have.kind not in _AMOUNTS:
@@ -118,13 +124,18 @@ def _range(type_: Basic) -> tuple[int, int]:
     return (0, 1) if type_.kind is Kind.BOOLEAN else limits(plain(type_) or type_)
 
 
+def _to_unsigned(source: Spot) -> str:
+    assert isinstance(source.core, Basic)
+    return f"(unsigned {_WORDS[source.core.size]}) {source.value}"
+
+
 def _map_symbols(source: Spot, target: Spot) -> str:
     """Enumerations match by the names of their values."""
     assert isinstance(source.core, Basic)
     numbers = dict(target.notes.symbols)
     if source.core == target.core and set(source.notes.symbols) <= set(target.notes.symbols):
         return source.value
-    value = f"(unsigned {_WORDS[source.core.size]}) {source.value}"
+    value = _to_unsigned(source)
     results = {
         number: numbers[name] if numbers else quote(name)
         for name, number in source.notes.symbols

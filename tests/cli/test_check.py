@@ -98,6 +98,25 @@ def test_a_suggestion_has_renames_and_leaves_the_rest_null(pbio) -> None:
 
 
 @pytest.mark.parametrize(
+    ("before", "after", "written", "read"),
+    [
+        ("uint8[4]", "char[4]", "aé", [97, 195, 169, 0]),
+        ("uint8", "char", 200, 200),
+        ("*int16", "*char", 200, 200),
+        ("uint32", "enumeration", 4_000_000_000, 4_000_000_000),
+        ("int64", enum(off=0, on=7), "on", 7),
+    ],
+)
+def test_a_suggestion_keeps_what_readers_convert(pbio, tmp_path, before, after, written, read) -> None:
+    old, new = typed(a="double", v=before), typed(b="double", v=after)
+    suggestion = short_form(pbio("check", old, new, "--suggest").out)
+    assert suggestion == {"changes": {"a": "b"}}
+    with pb.open_writer(tmp_path / "new.ffs", pb.evolve(old, new, **suggestion)) as writer:
+        writer.write({"id": 1, "key": "k", "b": 0.5, "v": written})
+    assert list(pb.read(tmp_path, readerFormat=old)) == [{"id": 1, "key": "k", "a": 0.5, "v": read}]
+
+
+@pytest.mark.parametrize(
     ("transform", "reason"),
     [
         ('{"change": {}}', "did you mean 'changes'?"),

@@ -75,7 +75,7 @@ def options() -> str:
         "# Options",
         "",
         "Names and words may be in any case. An unknown option, or a value that an option cannot have, is an error.",
-        'The calls after "bp5" are those of `format("bp5")`; the others are those of `format("pbio")`.',
+        'In "applies to", `bp5:` marks the calls of the BP5 source, `format("bp5")`.',
     ]
     of_pbio, of_bp5 = ({entry.name: entry for entry in fields(table)} for table in (Options, Bp5Options))
     for name in of_pbio | of_bp5:
@@ -110,6 +110,9 @@ def errors() -> str:
         "offset, format, field) and a hint follow. Through Spark the code is in the first line, or for an error in a",
         "task in the second, after `An exception was thrown from the Python worker:`. Usage errors of commands have no",
         "code.",
+        "",
+        "An uncaught error shows the frames of your program, and not those of the package. Set `PBIO_TRACEBACK=1` to",
+        "see all of them. An exception without a code always shows its whole traceback.",
     ]
     for heading, codes in (
         ("Records, files and Spark", PBIO_CODES),

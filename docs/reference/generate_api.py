@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import inspect
 import re
+import textwrap
 import types
+from operator import attrgetter
 
 import pbio_spark as pbio
+from docs.reference.api_examples import EXAMPLES
 
 GROUPS = {
     "Record types": (
@@ -42,26 +45,98 @@ MADE_BY_OTHERS = (
 )
 """Classes that no program calls."""
 
+INTERNAL = {
+    "Record": "subrecord flattened",
+    "Struct": "like null_bits null_marks controls",
+    "Notes": "null_bit null_items",
+    "Format": "float_format body_version is_called verify_id layouts struct is_variant_struct is_recursive",
+    "Machine": "float_format",
+    "KafkaStore": "place",
+    "ChannelSpace": "folder history publisher preparer is_there live derived_format attach publish_to find",
+    "Columns": "names",
+    "Modulator": "is_shared output_format to_derivation",
+    "Source": "holder granted",
+    "LiveTcp": "keys endpoint",
+    "ThinGateway": "start stop serve compile is_ready",
+    "PbioError": "at",
+}
+"""By class, the members that only this package uses. They keep working, but the page leaves them out."""
+
+ARGUMENTS_OF = {
+    "read_arrow": (pbio.read_batches,),
+    "Channel.submit": (pbio.Submission, pbio.ChannelSpace.publish),
+}
+"""Calls whose arguments are described with others."""
+
+COMMON = [name for calls in EXAMPLES.values() for name in calls]
+
+_CITATION = re.compile(r" \((?:ffs-wire-format |DESIGN )?(?:decision )?\d+(?:\.\d+)?\)")
+
 
 def api() -> str:
     """The page."""
     missing = set(pbio.__all__) ^ {name for names in GROUPS.values() for name in names}
     assert not missing, f"docs/reference/generate_api.py and pbio_spark.__all__ differ in {missing}"
     lines = [
-        "# What `import pbio_spark as pbio` gives",
+        "# Python API",
         "",
-        "Each name is loaded on first use. Calls such as `help(pbio.read_batches)` show all arguments and errors.",
+        "`import pbio_spark as pbio` gives all of these names. The calls that most programs use come first. Their",
+        "examples continue one another, and run in an empty folder. [The other names](#record-types) follow in short;",
+        "`help(pbio.NAME)` shows their arguments and errors. The data source has a page of [options](options.md).",
+        "",
+        "| task | calls |",
+        "| --- | --- |",
+        *(f"| {title} | {', '.join(map(_link, calls))} |" for title, calls in EXAMPLES.items()),
+        "",
         "[`ecode`](../programs/e-code.md) has E-code itself, and [`morph`](../programs/matching.md) has MaxMatch.",
     ]
+    for title, calls in EXAMPLES.items():
+        lines += ["", f"## {title}"]
+        for name, example in calls.items():
+            lines += ["", *_common_entry(name, example)]
     for title, names in GROUPS.items():
         lines += ["", f"## {title}"]
+        if above := [name for name in names if name in COMMON]:
+            lines += ["", f"See also {', '.join(map(_link, above))}."]
         constants = [name for name in names if name.isupper()]
         for name in names:
-            if name not in constants:
+            if name not in (*constants, *COMMON):
                 lines += ["", *_entry(name)]
         if constants:
-            lines += ["", f"`{'`, `'.join(constants)}`"]
+            lines += ["", f"Constants: `{'`, `'.join(constants)}`"]
     return "\n".join(lines) + "\n"
+
+
+def _link(name: str) -> str:
+    return f"[`{name}`](#{name.replace('.', '').lower()})"
+
+
+def _common_entry(name: str, example: str) -> list[str]:
+    """The signature, what the call does, its example, and every argument."""
+    call = attrgetter(name)(pbio)
+    summary, *details = _prose(call)
+    described = {
+        argument: (names, meaning)
+        for source in (*ARGUMENTS_OF.get(name, ()), call)
+        for names, meaning in (*_section(source, "Attributes"), *_section(source, "Args"))
+        for argument in names.split(", ")
+    }
+    own = [argument for argument in inspect.signature(call).parameters if argument != "self"]
+    if inspect.getfullargspec(inspect.unwrap(call)).varkw not in (None, *described):
+        own = [*own[:-1], *described]  # its keywords are described one by one
+    assert set(own) <= set(described), f"the docstring of {name} lacks {set(own) - set(described)}"
+    rows = dict(described[argument] for argument in own)
+    return [
+        *(f"### `{name}`", "", f"`{name.rpartition('.')[2]}{_signature(call)}`", "", summary, ""),
+        *("```pycon", textwrap.dedent(example).strip(), "```", "", "| argument | meaning |", "| --- | --- |"),
+        *(f"| `{names.replace(', ', '`, `')}` | {_sentence(names, text)} |" for names, text in rows.items()),
+        *(line for paragraph in details for line in ("", paragraph)),
+    ]
+
+
+def _sentence(argument: str, meaning: str) -> str:
+    """In a docstring, "of the file" goes on from the name of the argument."""
+    return f"The {argument} {meaning}" if meaning.startswith("of ") else meaning[0].upper() + meaning[1:]
 
 
 def _entry(name: str) -> list[str]:
@@ -70,19 +145,27 @@ def _entry(name: str) -> list[str]:
         members = [(member, getattr(value, member)) for member in value.__all__]
         rooms = [f"`{member}`" for member, held in members if isinstance(held, types.ModuleType)]
         listed = [f"- `{member}{_signature(held)}`: {_paragraph(held)}" for member, held in members if callable(held)]
-        return [f"### `pbio.{name}`", "", _paragraph(value), "", *listed, *rooms]
-    lines = [f"### `pbio.{name}{_signature(value)}`", "", _paragraph(value)]
-    if isinstance(value, type):
-        methods = [f"- `{names.replace(', ', '`, `')}`: {said}" for names, said in _attributes(value)]
-        for member, held in vars(value).items():
-            if member.startswith("_") or not (said := _paragraph(held)):
-                continue
-            if isinstance(held, property):
-                methods.append(f"- `{member}`: {said}")
-            elif callable(getattr(value, member)):
-                methods.append(f"- `{member}{_signature(getattr(value, member))}`: {said}")
-        lines += ["", *methods] if methods else []
-    return lines
+        return [f"### `{name}`", "", _paragraph(value), "", *listed, *rooms]
+    call = ["", f"`{name}{signature}`"] if (signature := _signature(value)) else []
+    members = _members(name, value) if isinstance(value, type) else []
+    return [f"### `{name}`", *call, "", _paragraph(value), *(["", *members] if members else [])]
+
+
+def _members(name: str, cls: type) -> list[str]:
+    """The attributes and methods of a class, without the internal ones."""
+    items = {names: f"`{names.replace(', ', '`, `')}`: {meaning}" for names, meaning in _section(cls, "Attributes")}
+    for member, held in vars(cls).items():
+        if member.startswith("_") or not (summary := _paragraph(held)):
+            continue
+        if f"{name}.{member}" in COMMON:
+            items[member] = f"{_link(f'{name}.{member}')}: {summary}"
+        elif isinstance(held, property):
+            items[member] = f"`{member}`: {summary}"
+        elif callable(getattr(cls, member)):
+            items[member] = f"`{member}{_signature(getattr(cls, member))}`: {summary}"
+    internal = set(INTERNAL.get(name, "").split())
+    assert internal <= set(items), f"{name} has no {internal - set(items)}"
+    return [f"- {item}" for member, item in items.items() if member not in internal]
 
 
 def _signature(value: object) -> str:
@@ -101,16 +184,31 @@ def _signature(value: object) -> str:
         if parameter.name not in ("self", "cls") and not parameter.name.startswith("_")
     ]
     text = str(signature.replace(parameters=shown, return_annotation=inspect.Signature.empty))
+    text = re.sub(r"=(Notes|Columns)\((?:[^()]|\(\))*\)", "=...", text).replace("datetime.timedelta", "timedelta")
     return re.sub(r"<[^<>]*>|\w+\(\)", "...", text) if "<" in text else text
 
 
-def _attributes(value: type) -> list[tuple[str, str]]:
-    """The names and descriptions in the section "Attributes" of a class's docstring."""
-    section = (inspect.getdoc(value) or "").partition("\nAttributes:\n")[2].partition("\n\n")[0]
+def _section(value: object, title: str) -> list[tuple[str, str]]:
+    """The names and descriptions in a section of a docstring, such as "Args"."""
+    section = (inspect.getdoc(value) or "").partition(f"\n{title}:\n")[2].partition("\n\n")[0]
     return [
-        (names, " ".join(said.split()))
-        for names, said in re.findall(r"^    (\w[\w, ]*): (.*(?:\n     .*)*)", section, re.MULTILINE)
+        (names, _one_line(meaning))
+        for names, meaning in re.findall(r"^    (\w[\w, ]*): (.*(?:\n     .*)*)", section, re.MULTILINE)
     ]
+
+
+def _prose(call: object) -> list[str]:
+    """The paragraphs of a docstring, without its arguments and examples."""
+    paragraphs = (inspect.getdoc(call) or "").split("\n\n")
+    kept = (_one_line(text) for text in paragraphs if not text.startswith(("Args:", ">>>")))
+    sentences = (re.sub(r"(?:^Raises: )?\b(\w+Error): ", r"Raises `\1`: ", text) for text in kept)
+    return [re.sub(r"\b(?:PBIO|MORPH)_[A-Z0-9_]+", r"`\g<0>`", text) for text in sentences]
+
+
+def _one_line(text: str) -> str:
+    """Without the citations of specifications, and with links for the paths of pages."""
+    line = _CITATION.sub("", " ".join(text.split()))
+    return re.sub(r"\bdocs/([\w/-]+)\.md", lambda page: f"[{page[1].rpartition('/')[2]}](../{page[1]}.md)", line)
 
 
 def _paragraph(value: object) -> str:
@@ -122,4 +220,4 @@ def _paragraph(value: object) -> str:
     first, _, rest = (said or "").partition("\n\n")
     if first.endswith(":") and isinstance(held, types.ModuleType):
         first += " " + rest.partition("\n\n")[0]
-    return " ".join(first.split())
+    return _one_line(first)

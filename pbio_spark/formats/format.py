@@ -135,8 +135,12 @@ class Format:
 
     @staticmethod
     def of(record: Record | type | np.dtype[Any], machine: str | Machine = "native") -> Format:
-        """The format that a C compiler for a machine gives a record type: a `Record`, a dataclass, a structured numpy
-        dtype or a ctypes structure. On the native machine, the last two keep their own offsets and byte order.
+        """The format that a C compiler for a machine gives a record type.
+
+        Args:
+            record: a `Record`, a dataclass, a structured numpy dtype or a ctypes structure. On the native machine, the
+                last two keep their own offsets and byte order.
+            machine: a name from `MACHINES`, such as `x86-64` or `sparc`, or a `Machine`.
 
         Raises PBIO_UNKNOWN_MACHINE, PBIO_BAD_TYPE, PBIO_UNSUPPORTED_TYPE, PBIO_BAD_LAYOUT, PBIO_BAD_TYPE_STRING.
 
@@ -170,6 +174,7 @@ class Format:
         Args:
             text: of the header, or its path.
             struct: its typedef or tag; by default the only struct that no other contains.
+            machine: a name from `MACHINES`, or a target of clang, such as `mips-linux-gnu`.
             include_path: the folders that `#include` searches after the header's own, like the compiler's `-I`.
             defines: macros, as the compiler's `-D` takes them: `NAME` or `NAME=VALUE`.
             union_members: the members of unions to read, by their paths from the record: `payload.gps`.

@@ -40,7 +40,10 @@ def spark_session(builder: SparkSession.Builder | None = None) -> SparkSession:
     package only while its environment is active. This sets the variable to the running Python, unless it is set.
 
     Unless the session has `spark.sql.execution.arrow.maxBytesPerBatch`, it is set to its greatest value, which makes
-    writes 1.3 to 2.5 times as fast (docs/spark/performance.md). The JVM adapter is switched on, as by `register`.
+    writes faster (docs/spark/performance.md). The JVM adapter is switched on, as by `register`.
+
+    Args:
+        builder: with the session's settings, such as `SparkSession.builder.master("local[4]")`.
 
     Raises PBIO_BAD_OPTION if given anything but a builder; PBIO_OTHER_PYTHON if Spark's JVM is already running and
     starts another Python.
@@ -66,6 +69,9 @@ def register(spark: SparkSession) -> bool:
     fit this Spark. Queries give the same answers without it (docs/spark/pushdown.md).
     Either way the sources get Hadoop's settings, and plans hide the options `storage.*` (docs/spark/storage.md).
     It also registers the sources if Spark has not found them, as with `--py-files`.
+
+    Args:
+        spark: a classic session, or one of Spark Connect.
 
     Raises PBIO_BAD_OPTION if given anything but a session.
     """

@@ -122,6 +122,7 @@ def read_formats(paths: Path | Sequence[Path], **storage_options: Any) -> list[F
     """The formats that files describe, in the order of their appearance, each with its `history` among them.
 
     Args:
+        paths: files, folders or globs, or several of them.
         storage_options: arguments for fsspec, or options `storage.*`.
 
     Raises PBIO_PATH_NOT_FOUND, PBIO_NOT_FFS, PBIO_BAD_OPTION.

@@ -127,8 +127,10 @@ class RecordWriter:
     def write(self, rows: Any) -> None:
         """Write a row, several rows, or the rows of a table. A field that a row leaves out is null.
 
-        A row is a mapping, or an instance of a dataclass, a ctypes structure or a structured dtype. A table is Arrow's,
-        a pandas frame, a structured array, or anything with `__arrow_c_stream__`, which is read batch by batch.
+        Args:
+            rows: a row is a mapping, or an instance of a dataclass, a ctypes structure or a structured dtype. A table
+                is Arrow's, a pandas frame, a structured array, or anything with `__arrow_c_stream__`, which is read
+                batch by batch.
 
         Raises PBIO_UNKNOWN_COLUMN, PBIO_BAD_VALUE, PBIO_CANNOT_BE_NULL, with the number of the row since the writer was
         opened. They may come from `flush` or `close`, since some hundreds of rows are collected and encoded together.

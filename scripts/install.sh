@@ -34,7 +34,7 @@ look_up() {
 # Whether the manager $1 knows the package $2.
 has() {
     case $1 in
-    apt-get) apt-cache show "$2" ;;
+    apt-get) apt-cache show "$2" | grep . ;; # it succeeds without a word for a name that other packages only mention
     dnf) dnf -q list "$2" ;;
     apk) apk search -e "$2" | grep . ;;
     brew) brew info "$2" ;;

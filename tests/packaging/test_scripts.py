@@ -84,7 +84,7 @@ def debian(commands: Path) -> Path:
     put(commands, "id", "echo 0")
     put(commands, "uname", "echo Linux x86_64")
     put(commands, "apt-get", 'echo "RAN $*" >&2')
-    put(commands, "apt-cache", '[ "$2" != openjdk-21-jre-headless ]')
+    put(commands, "apt-cache", '[ "$2" = openjdk-21-jre-headless ] || echo "Package: $2"')  # as on Debian 12
     return commands
 
 

@@ -38,6 +38,7 @@ its first use, which keeps the import light. The packages below import only thos
 Only `spark` and `functions` know Spark.
 """
 
+import concurrent.futures.thread  # noqa: F401 - a thread that outlives the main one could no longer import it
 from importlib.util import find_spec
 from typing import TYPE_CHECKING
 

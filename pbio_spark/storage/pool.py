@@ -15,8 +15,9 @@ from collections.abc import Callable, Generator, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import suppress
 from functools import cache, partial
-from typing import TypeVar
+from typing import ParamSpec, TypeVar
 
+P = ParamSpec("P")
 T = TypeVar("T")
 R = TypeVar("R")
 
@@ -25,17 +26,28 @@ REQUESTS = 32
 _NAME = "pbio-requests"
 
 
+class Threads(ThreadPoolExecutor):
+    """Also for a caller that outlives the main thread: Python then refuses new work, so the caller does it."""
+
+    def submit(self, function: Callable[P, R], /, *given: P.args, **named: P.kwargs) -> Future[R]:
+        with suppress(RuntimeError):
+            return super().submit(function, *given, **named)
+        return _run_here(partial(function, *given, **named))
+
+
 @cache
-def _pool(pid: int) -> ThreadPoolExecutor:
+def _pool(pid: int) -> Threads:
     """By the process, since a fork inherits no threads."""
-    return ThreadPoolExecutor(REQUESTS, _NAME)
+    return Threads(REQUESTS, _NAME)
 
 
 def submit(work: Callable[[], R]) -> Future[R]:
     """Start some work."""
-    if not threading.current_thread().name.startswith(_NAME):
-        with suppress(RuntimeError):  # the interpreter is ending
-            return _pool(os.getpid()).submit(work)
+    is_in_pool = threading.current_thread().name.startswith(_NAME)
+    return _run_here(work) if is_in_pool else _pool(os.getpid()).submit(work)
+
+
+def _run_here(work: Callable[[], R]) -> Future[R]:
     done: Future[R] = Future()
     try:
         done.set_result(work())

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -24,6 +24,7 @@ from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.state import State
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.storage.pool import Threads
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,7 +114,7 @@ def pack_all(
         writing.append(disk.submit(folder.add, name, data))
 
     try:
-        with ThreadPoolExecutor(1, "pbio-data-files") as disk:
+        with Threads(1, "pbio-data-files") as disk:
             for events in filter(None, pieces):
                 contents = Contents() if summing is None else contents_of_all(events, summing)
                 packed = pack(add, deriver, events, state, ranging)

@@ -14,7 +14,6 @@ import os
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -37,7 +36,7 @@ from pbio_spark.reading.request import BatchLimits
 from pbio_spark.storage.compressed import decompressed, frames_of
 from pbio_spark.storage.files import opened_as_stored
 from pbio_spark.storage.locations import locate
-from pbio_spark.storage.pool import at_once
+from pbio_spark.storage.pool import Threads, at_once
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.base import PARTITION_BYTES
 from pbio_spark.tables.files.listing import ListedFile, list_files
@@ -124,7 +123,7 @@ def index_files(
     def index(wanted: Iterable[ListedFile]) -> None:
         left = [file for file in wanted if file.path not in by_path]
         paths = [file.path for file in left]
-        with ThreadPoolExecutor(min(THREADS, os.cpu_count() or 1)) as pool:  # on a disk, the processors are the limit
+        with Threads(min(THREADS, os.cpu_count() or 1)) as pool:  # on a disk, the processors are the limit
             each = at_once if any("://" in path for path in paths) else pool.map
             by_path.update(zip(paths, each(file_index, left), strict=True))
 

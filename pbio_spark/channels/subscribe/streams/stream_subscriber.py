@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Collection
-from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar
 
 from pbio_spark.channels.log.files import Folder
@@ -13,6 +12,7 @@ from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.subscribe.follower import READERS, LogFollower
 from pbio_spark.channels.subscribe.offset import LogOffset
+from pbio_spark.storage.pool import Threads
 
 T = TypeVar("T")
 
@@ -84,5 +84,5 @@ class StreamSubscriber:
 
 def _at_once(call: Callable[[int], T], channels: Collection[int]) -> dict[int, T]:
     """Calls a function for each channel, concurrently: each call waits for a disk or a server."""
-    with ThreadPoolExecutor(READERS) as pool:
+    with Threads(READERS) as pool:
         return dict(zip(channels, pool.map(call, channels), strict=True))

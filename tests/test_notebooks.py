@@ -3,18 +3,48 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
+from base64 import b64decode, b64encode
+from io import BytesIO
 from pathlib import Path
+from textwrap import dedent
 from typing import Any
 
 import pytest
 from jupyter_client.manager import AsyncKernelManager
 from nbclient import NotebookClient
 from nbformat import NotebookNode, read, write
+from nbformat.v4 import new_code_cell
+from PIL import Image
 
 from tests.test_layers import ROOT
 
 NOTEBOOKS = sorted((ROOT / "notebooks").glob("*.ipynb"))
+
+CHECKS = {
+    "01-evolving-formats": {
+        "oldest = spark": """
+            rows = [tuple(row) for row in oldest.orderBy("host").collect()]
+            assert rows[::2] == [("ada", 0.5, 2048), ("cyd", 1.5, 65536 - 60000), ("eve", 3.5, 1048576 - 94304)]
+            """,
+        "def read_latest": """
+            import pytest
+            with pytest.raises(Exception, match="PBIO_REJECTED"):
+                read_latest().collect()
+            """,
+    },
+    "04-from-a-simulation": {
+        "SCALARS = ": """
+            total = energy["moving"] + energy["field_energy"]
+            assert abs(total / total[0] - 1).max() < 0.05
+            assert energy["field_energy"].max() > 20 * energy["field_energy"][0]
+            """,
+        "fast = opened": "assert 20 < fast.count() < 200",
+    },
+    "05-over-the-network": {"client.recv(1)": 'assert answer == b""'},
+}
+"""What stored text does not show: by notebook and by a piece of one of its cells, code that runs after that cell."""
 
 
 class KernelManager(AsyncKernelManager):
@@ -27,6 +57,10 @@ class KernelManager(AsyncKernelManager):
 def execute(path: Path) -> NotebookNode:
     """The notebook with what its cells show. Raises `CellExecutionError` for a cell that fails."""
     notebook = read(path, as_version=4)
+    cells = list(notebook.cells)
+    for piece, check in CHECKS.get(path.stem, {}).items():
+        [place] = [place for place, cell in enumerate(notebook.cells) if piece in cell.source]
+        notebook.cells.insert(place + 1, new_code_cell(dedent(check)))
     client = NotebookClient(
         notebook,
         timeout=None,
@@ -36,23 +70,37 @@ def execute(path: Path) -> NotebookNode:
     )
     environment = {"PYTHONPATH": str(ROOT), "PYSPARK_PYTHON": sys.executable, "SPARK_CONF_DIR": str(ROOT / "conf")}
     client.execute(env={**os.environ, **environment})
-    for cell in notebook.cells:
-        cell.metadata = {}
-        if "outputs" in cell:
-            # What Spark logs is not the notebook's.
-            cell.outputs = [output for output in cell.outputs if output.get("name") != "stderr"]
+    notebook.cells = cells
+    for count, cell in enumerate((cell for cell in cells if cell.cell_type == "code"), 1):
+        cell.metadata, cell.execution_count = {}, count
+        # What Spark logs is not the notebook's.
+        cell.outputs = [output for output in cell.outputs if output.get("name") != "stderr"]
+        for output in cell.outputs:
+            if "execution_count" in output:
+                output.execution_count = count
+            if "image/png" in output.get("data", ()):
+                output.data["image/png"] = with_fewer_colours(output.data["image/png"])
     notebook.metadata.language_info = {"name": "python"}
     return notebook
 
 
+def with_fewer_colours(png: str) -> str:
+    """A picture in base64, as a smaller one."""
+    picture, smaller = Image.open(BytesIO(b64decode(png))).convert("RGB"), BytesIO()
+    picture.quantize(method=Image.Quantize.MAXCOVERAGE, dither=Image.Dither.NONE).save(smaller, "png", optimize=True)
+    return b64encode(smaller.getvalue()).decode()
+
+
 def shown(notebook: NotebookNode) -> list[list[str]]:
-    """The text that the cells show; of pictures, that there is one."""
+    """The text and the reports that the cells show; of pictures, that there is one."""
     return [[_shown(output) for output in cell.get("outputs", [])] for cell in notebook.cells]
 
 
 def _shown(output: Any) -> str:
     if output.output_type == "stream":
         return str(output.text)
+    if 'class="pbio ' in output.data.get("text/html", ""):  # that of pandas differs between its versions
+        return str(output.data["text/html"])
     return "a picture" if "image/png" in output.data else str(output.data["text/plain"])
 
 
@@ -62,10 +110,14 @@ def test_notebooks_run_and_show_what_they_are_stored_with(path: Path) -> None:
     assert shown(execute(path)) == shown(read(path, as_version=4)), "`make notebooks` stores what they show now"
 
 
-def test_there_are_notebooks() -> None:
-    assert NOTEBOOKS
+def test_notebooks_name_their_requirements_and_keep_checks_out_of_sight() -> None:
+    assert CHECKS.keys() <= {path.stem for path in NOTEBOOKS}
+    for path in NOTEBOOKS:
+        first, *others = (cell.source for cell in read(path, as_version=4).cells)
+        assert "(../README.md#install)" in first
+        assert [source for source in others if re.search(r"\bassert\b|PYSPARK_PYTHON|SparkSession", source)] == []
 
 
 if __name__ == "__main__":
-    for notebook in NOTEBOOKS:
+    for notebook in map(Path, sys.argv[1:] or NOTEBOOKS):
         write(execute(notebook), notebook)

@@ -24,6 +24,12 @@ PAGES = {
 }
 """By the path in the repository, that in the site."""
 LINK = re.compile(r"(?<=\]\()[^)#:\s]+(?=[)#])")
+FRAMES = """<style>
+.dataframe { border: 0; border-collapse: collapse; font-size: 13px; }
+.dataframe :is(th, td) { padding: 3px 12px; border: 0; text-align: right; }
+.dataframe tr { border-bottom: 1px solid var(--md-typeset-table-color); }
+</style>"""
+"""The style of the tables of pandas, which otherwise a notebook supplies."""
 PROSE = 70
 """The characters from which a cell of a table needs a wide column."""
 
@@ -48,7 +54,7 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
     for source, place in pages.items():
         text = (root / source).read_text(encoding="utf-8")
         if source in notebooks:
-            text = "\n\n".join(map(_cell, json.loads(text)["cells"]))
+            text = "\n\n".join(map(_cell_to_markdown, json.loads(text)["cells"]))
         text = LINK.sub(lambda found, source=source: moved(found[0], source), text)
         if file := files.get_file_from_path(place):
             files.remove(file)
@@ -65,16 +71,20 @@ def on_page_content(content: str, **_: Any) -> str:
     return re.sub(r"<td>(.*?)</td>", marked, content)
 
 
-def _cell(cell: dict[str, Any]) -> str:
+def _cell_to_markdown(cell: dict[str, Any]) -> str:
     source = "".join(cell["source"])
     if cell["cell_type"] != "code":
         return source
-    return "\n\n".join([f"```python\n{source}\n```", *map(_output, cell["outputs"])])
+    outputs = (f'<div class="output" data-search-exclude>{_output_to_html(shown)}</div>' for shown in cell["outputs"])
+    return "\n\n".join([f"```python\n{source}\n```", *outputs])
 
 
-def _output(output: dict[str, Any]) -> str:
+def _output_to_html(output: dict[str, Any]) -> str:
     data = {kind: "".join(value) for kind, value in output.get("data", {}).items()}
     if "image/png" in data:
         return f'<img alt="A picture that the code draws" src="data:image/png;base64,{data["image/png"].strip()}">'
+    if "text/html" in data:
+        # In a shadow tree, the theme's styles do not reach the output, nor the output's the page.
+        return f'<div><template shadowrootmode="open">{FRAMES}{data["text/html"]}</template></div>'
     text = data.get("text/plain") or "".join(output.get("text", ()))
-    return f"<pre><code>{html.escape(text.rstrip())}</code></pre>"
+    return f"<pre><samp>{html.escape(text.rstrip())}</samp></pre>"

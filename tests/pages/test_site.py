@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.explore.browser import open_browser
 from tests.test_layers import ROOT
 
 pytestmark = pytest.mark.slow
@@ -21,18 +22,39 @@ def build(root: Path, site: Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, cwd=root, capture_output=True, text=True, check=False)
 
 
-def test_the_site_is_whole(tmp_path: Path) -> None:
-    built = build(ROOT, tmp_path)
+@pytest.fixture(scope="module")
+def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    folder = tmp_path_factory.mktemp("site")
+    built = build(ROOT, folder)
     assert built.returncode == 0, built.stderr
-    index = json.loads((tmp_path / "search" / "search_index.json").read_text(encoding="utf-8"))
+    return folder
+
+
+def test_the_site_is_whole(site: Path) -> None:
+    index = json.loads((site / "search" / "search_index.json").read_text(encoding="utf-8"))
     assert "reference/options.html#raw-c-structs" in {
         one["location"] for one in index["docs"] if "cHeader" in one["text"]
     }
-    assert "data:image/png" in (tmp_path / "notebooks" / "01-evolving-formats.html").read_text(encoding="utf-8")
-    assert (tmp_path / "repository" / "Makefile.txt").read_bytes() == (ROOT / "Makefile").read_bytes()
+    assert "data:image/png" in (site / "notebooks" / "01-evolving-formats.html").read_text(encoding="utf-8")
+    assert (site / "repository" / "Makefile.txt").read_bytes() == (ROOT / "Makefile").read_bytes()
     # The theme fetches a script for diagrams, and figures about a repository, if a page asks for them.
     fetched = re.compile(r"""<(?!a )\w[^>]* (?:src|href)=["']?(?:https?:)?//|class="mermaid|component="source""")
-    assert [page.name for page in tmp_path.rglob("*.html") if fetched.search(page.read_text(encoding="utf-8"))] == []
+    assert [page.name for page in site.rglob("*.html") if fetched.search(page.read_text(encoding="utf-8"))] == []
+
+
+def test_from_disk_a_notebook_has_its_report_and_the_search_finds(site: Path) -> None:
+    with open_browser() as browser:
+        page, requested = browser.new_page(), []
+        page.set_default_timeout(0)  # no limit
+        page.on("request", lambda request: requested.append(request.url))
+        page.goto((site / "notebooks" / "01-evolving-formats.html").as_uri())
+        assert page.locator(".matrix td.rejected").count() == 1
+        page.click(".matrix td.rejected")
+        assert "Add a transform from Monitor@1 to Monitor@3" in page.inner_text(".why")
+        assert page.locator(".md-search__input").is_visible()
+        page.locator(".md-search__input").press_sequentially("cHeader")
+        page.wait_for_selector(".md-search-result__link[href*='c-structs.html']")
+    assert [url for url in requested if not url.startswith("file:")] == []
 
 
 def test_broken_links_fail_the_build(tmp_path: Path) -> None:

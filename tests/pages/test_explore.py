@@ -10,12 +10,14 @@ from pathlib import Path
 import pytest
 from matplotlib import pyplot
 
+from demo.monitor import write_files
 from tests.command import Ran
 from tests.test_layers import ROOT
 
 
 def test_the_blocks_run(pbio: Callable[..., Ran], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
+    list(write_files())
     pyplot.switch_backend("agg")
     page = (ROOT / "docs" / "explore.md").read_text(encoding="utf-8")
     code, printed = "".join(re.findall(r"```python\n(.*?)```", page, re.DOTALL)), list[str]()
@@ -24,6 +26,6 @@ def test_the_blocks_run(pbio: Callable[..., Ran], tmp_path: Path, monkeypatch: p
     pyplot.close("all")
     assert printed == re.findall(r"^print.*  # (.*)$", code, re.MULTILINE)
     [command] = re.findall(r"^pbio (.*)$", page, re.MULTILINE)
-    assert pbio(*shlex.split(command)).out == "report.html: 3 versions, 9,700 records\n"
+    assert pbio(*shlex.split(command)).out == "report.html: 3 versions, 9 records\n"
     for part in ("versions", "changes", "readers", "layouts"):
-        assert f"| `{'`, `'.join(getattr(names['found'], part).columns)}` |" in page
+        assert f"| `{'`, `'.join(getattr(names['description'], part).columns)}` |" in page

@@ -61,15 +61,9 @@ def channel_flow(
     counts = counts_of(space, infos)
     names = [wrap(info.name) for info in infos]
     formats = _label_formats(space, list(dict.fromkeys(format_id for _, _, format_id in flows)))
-    dots = {
-        format_id: {"color": SERIES[number % len(SERIES)], "marker": SHAPES[number // len(SERIES) % len(SHAPES)]}
-        for number, format_id in enumerate(formats)
-    }
     parents = {info.id: info.derivation.parent for info in infos if info.derivation and info.derivation.parent in lines}
     subscribers = _group_subscribers(space, lines, first, last)
-    marks: list[tuple[str, Mapping[str, Any]]] = [(formats[format_id], dot) for format_id, dot in dots.items()]
-    most = max(flows.values(), default=1)
-    marks += [(f"the largest dot is {most:,} events", {"marker": "o", "markersize": 12, "color": RULE})] * (most > 1)
+    marks = _explain_dots(formats.values(), max(flows.values(), default=1))
     marks += [("leads to a derived channel", ARROW)] * bool(parents)
     marks += [("a subscriber has come this far", TRIANGLE)] * bool(subscribers)
     notes = ["\n".join(filter(None, groups.values())) for groups in subscribers.values()]
@@ -88,16 +82,8 @@ def channel_flow(
             ax.annotate("", (start, y), (start, lines[parents[info.id]]), arrowprops={"arrowstyle": "-|>", **ARROW})
             if info.id in counts:
                 _write_beside(ax, counts[info.id], (start, y), 18, is_right=start <= middle)
-        drop = 0.0
-        for version, text in subscribers.get(info.id, {}).items():
-            place = (version - 0.5, y + (0.16 + drop) / row)
-            ax.plot(*place, zorder=3, **TRIANGLE)
-            _write_beside(ax, text, place, 4, is_right=version - 0.5 <= middle)
-            drop += height_of([text]) if text else 0
-    for format_id, dot in dots.items():
-        places = [(version, lines[channel], n) for (version, channel, of), n in flows.items() if of == format_id]
-        versions, ys, events = zip(*places, strict=True)
-        ax.scatter(versions, ys, s=[15 + 130 * count / most for count in events], zorder=2, **dot)
+        _draw_subscribers(ax, subscribers.get(info.id, {}), y, row, middle)
+    _draw_events(ax, formats, flows, lines)
     ax.set_yticks(range(len(infos)), names, weight="bold")
     ax.set(xlim=(first - 0.5, last + 1), ylim=(max(len(infos), 1) - 1 + below / row, below / row - 1))
     ax.xaxis.set_major_locator(require("matplotlib.ticker", "viz").MaxNLocator(integer=True))
@@ -105,6 +91,38 @@ def channel_flow(
     ax.spines["bottom"].set(visible=True, color=RULE)
     legend.draw(ax, is_above=True)
     return with_plain_text(ax)
+
+
+def _dot(number: int) -> dict[str, Any]:
+    """The look of the events of the format with a number."""
+    return {"color": SERIES[number % len(SERIES)], "marker": SHAPES[number // len(SERIES) % len(SHAPES)]}
+
+
+def _explain_dots(labels: Iterable[str], most: int) -> list[tuple[str, dict[str, Any]]]:
+    """For the legend: the colours of formats, and the size of the dot with the most events."""
+    largest = f"the largest dot is {most:,} events", {"marker": "o", "markersize": 12, "color": RULE}
+    return [*((label, _dot(number)) for number, label in enumerate(labels)), *[largest] * (most > 1)]
+
+
+def _draw_events(
+    ax: Axes, format_ids: Iterable[str], flows: Mapping[tuple[int, int, str], int], lines: Mapping[int, int]
+) -> None:
+    """The dots of each format; `lines` has the positions of the channels."""
+    most = max(flows.values(), default=1)
+    for number, format_id in enumerate(format_ids):
+        dots = [(version, lines[channel], n) for (version, channel, of), n in flows.items() if of == format_id]
+        x, y, counts = zip(*dots, strict=True)
+        ax.scatter(x, y, s=[15 + 130 * count / most for count in counts], zorder=2, **_dot(number))
+
+
+def _draw_subscribers(ax: Axes, names: Mapping[int, str], y: int, row: float, middle: float) -> None:
+    """Below a channel, a triangle before each version with its names, each in a line of its own."""
+    drop = 0.16
+    for version, text in names.items():
+        place = (version - 0.5, y + drop / row)
+        ax.plot(*place, zorder=3, **TRIANGLE)
+        _write_beside(ax, text, place, 4, is_right=version - 0.5 <= middle)
+        drop += height_of([text]) if text else 0
 
 
 def _write_beside(ax: Axes, text: str, place: tuple[float, float], top: float, *, is_right: bool) -> None:

@@ -14,6 +14,7 @@ from itertools import count
 import numpy as np
 
 from pbio_spark import ChannelSpace, Modulator
+from pbio_spark.channels.lifetime import deferring_interrupt
 from pbio_spark.channels.live import node
 
 PROCESS, BEGUN, DONE = range(3)
@@ -49,11 +50,12 @@ def source(root, table, place, size):
             time.sleep(0.02 * (n % 20 == 0))
             if forks and not has_forked:
                 has_forked = True
-                if not os.fork():
-                    rows[place + 1, PROCESS] = os.getpid()
-                    for _ in range(100):
-                        _submit(live, rows[place + 1], size)
-                    os._exit(0)
+                with deferring_interrupt():  # Python drops a Ctrl-C that comes in a hook of fork, such as logging's
+                    if not os.fork():
+                        rows[place + 1, PROCESS] = os.getpid()
+                        for _ in range(100):
+                            _submit(live, rows[place + 1], size)
+                        os._exit(0)
 
 
 def subscriber(root, table, has_code, options):

@@ -39,27 +39,27 @@ nav:
   - Start: index.md
   - Tutorial: tutorial.md
   - When to use it: why.md
-  - Formats:
-      - explore.md
-      - programs/evolution.md
-      - programs/matching.md
-      - programs/check.md
-      - programs/e-code.md
-      - Safe filters: programs/safe-filters.md
-      - programs/python-types.md
-      - c-structs.md
-      - bp5.md
   - Spark:
-      - Streams: spark/streams.md
+      - Reading and writing: spark/reading-and-writing.md
+      - spark/streams.md
       - spark/pushdown.md
       - spark/tables.md
       - spark/compression.md
       - spark/storage.md
       - spark/clusters.md
       - spark/connect.md
-      - Differences: spark/differences-from-built-in-sources.md
       - spark/performance.md
       - spark/troubleshooting.md
+  - Formats:
+      - programs/evolution.md
+      - programs/matching.md
+      - programs/check.md
+      - explore.md
+      - programs/e-code.md
+      - Safe filters: programs/safe-filters.md
+      - programs/python-types.md
+      - c-structs.md
+      - bp5.md
   - Events:
       - events/channels.md
       - events/live.md
@@ -82,6 +82,19 @@ nav:
       - reference/errors.md
       - Upgrading: upgrading.md
       - changelog.md
+  - Rules and edge cases:
+      - Differences from Parquet: reference/differences.md
+      - Schema evolution: reference/evolution-rules.md
+      - reference/maxmatch.md
+      - Streams: reference/stream-rules.md
+      - Pushdown: reference/pushdown-rules.md
+      - reference/stores.md
+      - reference/c-headers.md
+      - BP5: reference/bp5-rules.md
+      - Channels: reference/channel-rules.md
+      - Derived channels: reference/derived-channels.md
+      - Gateways: reference/gateway-rules.md
+      - Kafka: reference/kafka-rules.md
   - Specifications:
       - FFS: spec/ffs.md
       - E-code: spec/e-code.md

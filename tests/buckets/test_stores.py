@@ -19,7 +19,7 @@ from pbio_spark.storage.locations import locate
 from pbio_spark.storage.settings import with_options
 from tests.bp5.made import make
 from tests.buckets.conftest import connection, on_azure, on_s3
-from tests.pages.test_blocks import code
+from tests.pages.manual import code
 from tests.selection import sample
 from tests.spark import by_hand
 

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import doctest
-import re
-from pathlib import Path
 
 import pytest
 
 from pbio_spark import read_arrow
 from pbio_spark.spark.compat import VERSION
-from tests.pages.test_docs import DOCS, PROSE
+from tests.pages.manual import PROSE, blocks, code, printed_lines
 from tests.test_layers import ROOT
 
 HERE = "tests/pages/test_blocks.py"
@@ -27,14 +25,18 @@ RUN_BY = {
     "docs/programs/check.md": {"console": "tests/cli/test_check.py"},
     "docs/programs/e-code.md": {"ecode json": "tests/ecode/test_pages.py"},
     "docs/programs/evolution.md": {"pycon": "tests/pages/test_evolution.py"},
-    "docs/programs/matching.md": {"pycon": "tests/pages/test_matching.py"},
+    "docs/programs/matching.md": {"pycon": HERE},
     "docs/programs/python-types.md": {"pycon": "tests/values/test_python_types.py"},
     "docs/programs/safe-filters.md": {"ecode json": "tests/ecode/test_pages.py"},
+    "docs/reference/api.md": {"pycon": "tests/pages/test_api.py"},
     "docs/reference/cli.md": {"sh": "tests/cli/test_examples.py"},
+    "docs/reference/evolution-rules.md": {"pycon": HERE},
+    "docs/reference/maxmatch.md": {"pycon": "tests/pages/test_matching.py"},
     "docs/spark/compression.md": {"pycon": "tests/spark/files/test_compression.py"},
     "docs/spark/connect.md": {"python": "tests/spark/test_session.py"},
     "docs/spark/performance.md": {"python": "tests/pages/test_performance.py"},
     "docs/spark/pushdown.md": {"python": "tests/pushdown/test_adapter.py", "sh": "tests/cli/test_examples.py"},
+    "docs/spark/reading-and-writing.md": {"python": HERE},
     "docs/spark/storage.md": {"python": "tests/buckets/test_stores.py"},
     "docs/spark/streams.md": {"python": HERE},
     "docs/spark/tables.md": {"sql": HERE},
@@ -45,28 +47,30 @@ RUN_BY = {
 """By page, the languages of its blocks and the test that runs them."""
 
 
-def blocks(page: Path) -> list[tuple[str, str]]:
-    """The language and the text of each block."""
-    return re.findall(r"^ *```(\w*)\n(.*?)^ *```$", page.read_text(encoding="utf-8"), re.DOTALL | re.MULTILINE)
-
-
-def code(page: str, language: str) -> str:
-    return "".join(text for said, text in blocks(DOCS / page) if said == language)
-
-
 @pytest.mark.parametrize("page", [str(page.relative_to(ROOT)) for page in PROSE])
 def test_every_block_has_a_test(page: str) -> None:
     languages = {language for language, _ in blocks(ROOT / page)} - {"text"}
     assert languages == {language for some in RUN_BY.get(page, ()) for language in some.split()}
 
 
-def test_the_log() -> None:
-    found = doctest.testfile(str(DOCS / "spec" / "log.md"), module_relative=False)
-    assert (found.failed, found.attempted > 0) == (0, True)
+@pytest.mark.parametrize("page", [page for page, tests in RUN_BY.items() if tests.get("pycon") == HERE])
+def test_sessions_print_what_is_shown(page: str) -> None:
+    results = doctest.testfile(str(ROOT / page), module_relative=False)
+    assert (results.failed, results.attempted > 0) == (0, True)
 
 
 def test_the_command_for_the_jar_is_the_example_of_its_help() -> None:
     assert code("spark/pushdown.md", "sh") in code("reference/cli.md", "sh")
+
+
+def test_reading_and_writing(on, tmp_path, capsys) -> None:
+    page = "spark/reading-and-writing.md"
+    try:
+        exec(code(page, "python").replace("build/", f"{tmp_path}/"), names := {})
+    finally:
+        on.catalog.dropTempView("loads")
+    assert printed_lines(capsys.readouterr().out) == printed_lines(code(page, "text"))
+    assert (names["bad"].columns, names["bad"].count(), names["busiest"]) == (["reason"], 0, "bob")
 
 
 def test_streams(on, tmp_path, capsys) -> None:

@@ -13,23 +13,21 @@ import pytest
 
 from docs.reference.generate import PAGES, REFERENCE
 from ecode.errors import CODES, Category, CostError, NotCompilable, ParameterError, TrapKind
+from tests.pages.manual import DOCS, PROSE
 from tests.test_layers import ROOT, SOURCES
 
-DOCS = ROOT / "docs"
 CITED = {
     "DESIGN": DOCS / "design.md",
     "ffs-wire-format": DOCS / "spec" / "ffs.md",
     "ecode-language": DOCS / "spec" / "e-code.md",
-    "spark-datasource": DOCS / "spec" / "spark-data-sources.md",
 }
 """The word under which code and pages cite a page."""
 CITATION = re.compile(
-    r"\b(DESIGN|ffs-wire-format|ecode-language|spark-datasource)\s+(section |decision )?(\d+(?:\.\d+)?)"
+    r"\b(DESIGN|ffs-wire-format|ecode-language)\s+(section |decision )?(\d+(?:\.\d+)?)"
     r"((?:(?:,\s*|,?\s+(?:and|to)\s+)\d+(?:\.\d+)?)*)"
 )
 
 CODE = [*(ROOT / "tests").rglob("*.py"), *(ROOT / "benchmarks").rglob("*.py"), *SOURCES.values()]
-PROSE = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted(DOCS.rglob("*.md"))]
 
 
 @pytest.mark.parametrize("name", PAGES)

@@ -1,4 +1,4 @@
-"""The page about gateways: its examples and commands run, in their order, and its table is complete."""
+"""The pages about gateways: the examples and commands run, in their order, and the table of settings is complete."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ from tests.command import Ran
 from tests.conftest import ROOT
 
 PAGE = (ROOT / "docs" / "events" / "gateways.md").read_text(encoding="utf-8")
+REFERENCE = (ROOT / "docs" / "reference" / "gateway-rules.md").read_text(encoding="utf-8")
 
 
 @pytest.mark.slow
@@ -38,7 +39,7 @@ def test_every_example_and_every_command_of_the_page_runs(
 
 def rows_of(section: str) -> dict[str, str]:
     """Of the table's part about a section: what each key is without it."""
-    part = PAGE.partition(f"| **`[{section}]`**")[2].partition("\n| **")[0]
+    part = REFERENCE.partition(f"| **`[{section}]`**")[2].partition("\n| **")[0]
     rows = re.findall(r"^\| (`[^|]*) \|([^|]*)\|", part, re.MULTILINE)
     found = {}
     for keys, values in rows:

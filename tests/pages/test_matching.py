@@ -1,4 +1,4 @@
-"""The page on matching says what the code does: its examples run, its tables are the code's."""
+"""The page on MaxMatch says what the code does: its examples run, its tables are the code's."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from morph import PAPER
 from morph.comparison.convertible import CONVERTIBLE
 from tests.test_layers import ROOT
 
-PAGE = ROOT / "docs" / "programs" / "matching.md"
+PAGE = ROOT / "docs" / "reference" / "maxmatch.md"
 
 
 def test_the_examples_run() -> None:

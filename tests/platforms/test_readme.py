@@ -9,7 +9,7 @@ import pyspark
 import pytest
 
 from tests.conftest import ROOT
-from tests.pages.test_readme import BLOCKS
+from tests.pages.manual import README, code, printed_lines
 
 
 @pytest.mark.spark
@@ -23,15 +23,16 @@ def test_the_examples_run_from_a_wheel_on_a_cluster(tmp_path):
             [sys.executable, *arguments], env=known | more, cwd=tmp_path, capture_output=True, text=True
         )
         assert ran.returncode == 0, ran.stderr
+        return ran.stdout
 
     site = tmp_path / "site"
     run("-m", "pip", "install", "--no-deps", "--no-build-isolation", "--target", site, ROOT)
-    run("-c", "from demo.monitor import write_files; list(write_files())", PYTHONPATH=str(ROOT))
     paths = os.pathsep.join(map(str, (site, Path(pyspark.__file__).parents[1])))
     (tmp_path / "spark-defaults.conf").write_text(
         "spark.master local-cluster[1,2,1024]\nspark.sql.shuffle.partitions 2\n"
     )
-    examples = "".join(text for language, text in BLOCKS if language == "python")
+    examples = code(README, "python")
     checks = f"assert pbio.__file__.startswith({str(site)!r}) and spark.version == {pyspark.__version__!r}\n"
     checks += "assert spark.sparkContext.master.startswith('local-cluster')\n"
-    run("-c", examples + checks, PYTHONPATH=paths, SPARK_CONF_DIR=str(tmp_path), SPARK_LOCAL_IP="127.0.0.1")
+    output = run("-c", examples + checks, PYTHONPATH=paths, SPARK_CONF_DIR=str(tmp_path), SPARK_LOCAL_IP="127.0.0.1")
+    assert printed_lines(output) == printed_lines(code(README, "text"))

@@ -1,0 +1,27 @@
+"""The pages of the manual and their code blocks, for the tests that run them."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+from tests.conftest import ROOT
+
+DOCS = ROOT / "docs"
+README = ROOT / "README.md"
+PROSE = [README, ROOT / "CONTRIBUTING.md", *sorted(DOCS.rglob("*.md"))]
+
+
+def blocks(page: Path) -> list[tuple[str, str]]:
+    """The language and the text of each block."""
+    return re.findall(r"^ *```(\w*)\n(.*?)^ *```$", page.read_text(encoding="utf-8"), re.DOTALL | re.MULTILINE)
+
+
+def code(page: str | Path, language: str) -> str:
+    """All blocks of a language, joined. A relative path of a page starts in `docs`."""
+    return "".join(text for marked, text in blocks(DOCS / page) if marked == language)
+
+
+def printed_lines(output: str) -> list[str]:
+    """Output as a page shows it, where the empty lines after Spark's tables do not count."""
+    return [line.rstrip() for line in output.splitlines() if line.strip()]

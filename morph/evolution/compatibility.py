@@ -13,8 +13,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
-from ecode.types import Field, Record
-from morph.effects import Computed, Copy, Linear, unwritten_paths
+from ecode.types import Basic, Field, Record, references
+from morph.effects import Computed, Copy, Effect, Linear, effect_at, unwritten_paths
 from morph.errors import Problem
 from morph.evolution.changes import TOO_WIDE, ChangeKind, FieldChange, field_changes, value_changes
 from morph.evolution.renames import known_renames
@@ -76,16 +76,38 @@ def _of_route(route: Route, wanted: Record, graph: TransformGraph) -> Iterator[F
     """The fields that transforms never write, copy although they need converting, or pass through too narrow a type."""
     if not route:
         return
-    effects = graph.effects(route)
+    effects, first = graph.effects(route), graph.known(route[0].source)
     for path in unwritten_paths(effects, graph.known(route[-1].target)):
         if (field := field_at(wanted, path)) is not None:
             yield FieldChange(ChangeKind.UNWRITTEN, path, field, None, "the transform gives it no value")
     for path, effect in effects.items():
-        assigned = effect.assigned if isinstance(effect, Computed) else effect
-        if isinstance(assigned, Copy | Linear):
-            old, new = field_at(wanted, path), field_at(graph.known(route[0].source), assigned.source)
-            if old is not None and new is not None and not old.notes.hidden:
+        if (old := field_at(wanted, path)) is None or old.notes.hidden:
+            continue
+        if (assigned := _assigned(effect)) is not None:
+            if (new := field_at(first, assigned.source)) is not None:
                 yield from _of_assignment(path, assigned, old, new)
+        elif isinstance(effect, Computed) and not any(references(old.type)):
+            for operand in _operands(route, path, graph):
+                if (narrow := narrowest(operand.operations)) and (new := field_at(first, operand.source)):
+                    yield _passed_through(path, narrow, old, new)
+                    break
+
+
+def _operands(route: Route, path: Path, graph: TransformGraph) -> Iterator[Copy | Linear]:
+    """How the earlier transforms of a route assign the values from which later ones compute a field."""
+    needed = {path}
+    for last in range(len(route) - 1, 0, -1):
+        step, before = graph.effects(route[last : last + 1]), graph.effects(route[:last])
+        sources, needed = {source for own in needed for source in effect_at(step, own).sources}, set()
+        for source in sorted(sources):
+            if (assigned := _assigned(effect_at(before, source))) is None:
+                needed.add(source)
+            else:
+                yield assigned
+
+
+def _assigned(effect: Effect) -> Copy | Linear | None:
+    return effect.assigned if isinstance(effect, Computed) else effect if isinstance(effect, Copy | Linear) else None
 
 
 def _of_assignment(path: Path, assigned: Copy | Linear, old: Field, new: Field) -> Iterator[FieldChange]:
@@ -97,10 +119,9 @@ def _of_assignment(path: Path, assigned: Copy | Linear, old: Field, new: Field) 
     is_reported = any(change.loss == TOO_WIDE for change in changes)
     # Scaling is taken to make values fit the reader's type, but not a narrower one on the way to it.
     if narrow is not None and not is_reported and narrow != assigned.operations[-1].type:
-        yield FieldChange(
-            ChangeKind.RETYPED,
-            path,
-            replace(old, type=narrow),
-            new,
-            f"{TOO_WIDE}: a transform passes it through {narrow}",
-        )
+        yield _passed_through(path, narrow, old, new)
+
+
+def _passed_through(path: Path, narrow: Basic, old: Field, new: Field) -> FieldChange:
+    loss = f"{TOO_WIDE}: a transform passes it through {narrow}"
+    return FieldChange(ChangeKind.RETYPED, path, replace(old, type=narrow), new, loss)

@@ -168,6 +168,19 @@ def test_a_narrow_field_in_the_middle_is_a_loss(tmp_path) -> None:
     assert outcomes == {"S@1": "complete", "S@2": "complete", "S@3": "lossy"}
 
 
+@pytest.mark.parametrize(("middle", "outcome"), [("uint32", "lossy"), ("int64", "complete")])
+@pytest.mark.parametrize("copies", [1, 2])
+def test_a_narrow_field_in_the_middle_is_a_loss_for_what_is_computed_from_it(tmp_path, middle, outcome, copies) -> None:
+    versions = [form(free="int64")]
+    versions.append(pbio.evolve(versions[0], form(total=middle, used=middle), "old.free = new.total - new.used;"))
+    for before, after in [("total", "size"), ("size", "room")][:copies]:
+        later = form(**{after: "int64"}, used=middle)
+        versions.append(pbio.evolve(versions[-1], later, f"old.{before} = new.{after}; old.used = new.used;"))
+    readers = described(tmp_path, *versions).readers
+    outcomes = [row["outcome"] for row in readers if row["reader"] == "S@1"]
+    assert outcomes == ["complete", "complete", *[outcome] * copies]
+
+
 def test_a_transform_overrules_guessed_renames(tmp_path) -> None:
     old = form(load="float32", left="int", right="int")
     text = "old.load = new.cpus * new.busy; old.left = new.second; old.right = 2 * new.first;"

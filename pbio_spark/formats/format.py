@@ -32,9 +32,8 @@ from pbio_spark.formats.body.struct_layout import FieldLayout, OptInfo, StructLa
 from pbio_spark.formats.machine import ByteOrder, Machine, machine_named
 
 if TYPE_CHECKING:
-    import numpy as np
-
     from pbio_spark.formats.c.header import CLists
+    from pbio_spark.formats.spellings import RecordType
 
 __all__ = ["FieldLayout", "Format", "OptInfo", "StructLayout", "check_format"]
 
@@ -134,12 +133,12 @@ class Format:
         )
 
     @staticmethod
-    def of(record: Record | type | np.dtype[Any], machine: str | Machine = "native") -> Format:
+    def of(record: RecordType, machine: str | Machine = "native") -> Format:
         """The format that a C compiler for a machine gives a record type.
 
         Args:
-            record: a `Record`, a dataclass, a structured numpy dtype or a ctypes structure. On the native machine, the
-                last two keep their own offsets and byte order.
+            record: a type in any spelling, such as a dict or a dataclass. On the native machine, a numpy dtype and a
+                ctypes structure keep their own offsets and byte order.
             machine: a name from `MACHINES`, such as `x86-64` or `sparc`, or a `Machine`.
 
         Raises PBIO_UNKNOWN_MACHINE, PBIO_BAD_TYPE, PBIO_UNSUPPORTED_TYPE, PBIO_BAD_LAYOUT, PBIO_BAD_TYPE_STRING.
@@ -148,14 +147,9 @@ class Format:
         >>> Format.of(record("count", [Field("n", INT32)]), "sparc").byte_order
         'big'
         """
-        from pbio_spark.formats.layout import record_to_format  # which makes formats
+        from pbio_spark.formats.spellings import type_to_format  # which makes formats
 
-        if not isinstance(record, Record):
-            from pbio_spark.formats.python_types import is_python_type, python_to_format
-
-            if is_python_type(record):
-                return python_to_format(record, machine)
-        return record_to_format(cast(Record, record), machine)
+        return type_to_format(record.record if isinstance(record, Format) else record, machine)
 
     @staticmethod
     def from_c(

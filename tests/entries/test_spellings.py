@@ -171,3 +171,17 @@ def test_a_version_that_is_not_there_is_named(space):
 def test_bodies_that_are_not_those_of_their_ids_are_refused(bodies, tmp_path):
     with pytest.raises(pbio.PbioError, match=r"PBIO_BAD_OPTION.*formatBodies"):
         pbio.read_arrow(write(tmp_path / "old.ffs", V1, IN_KM), formatBodies=bodies)
+
+
+@spellings(WHOLE)
+def test_the_format_for_a_machine(type_):
+    form = pbio.Format.of(type_, "sparc")
+    assert (form.byte_order, [field.name for field in form.record.fields]) == ("big", ["id", "km"])
+
+
+@spellings(WHOLE)
+def test_grid_events(type_):
+    types = {"trip": type_}
+    with pbio.GridProducer.open(types) as producer, pbio.GridConsumer.open(producer.address, types) as consumer:
+        producer.publish("trip", IN_KM)
+        assert consumer.query("trip").values == IN_KM

@@ -9,7 +9,7 @@ from contextlib import AsyncExitStack
 from datetime import datetime
 from typing import Any, Self, TypeVar
 
-from ecode.types import Record
+from pbio_spark.formats.spellings import RecordType
 from pbio_spark.gateways.grid.peers.consumer import GridConsumer, GridSubscription, Types
 from pbio_spark.gateways.grid.peers.events import GridEvent
 from pbio_spark.gateways.grid.peers.parameters import Asked
@@ -130,7 +130,7 @@ class BlockingProducer(_Closing):
         address: where it listens.
     """
 
-    def __init__(self, types: Mapping[str | EventName, Record], address: str, options: Mapping[str, Any]) -> None:
+    def __init__(self, types: Mapping[str | EventName, RecordType], address: str, options: Mapping[str, Any]) -> None:
         self._producer = GridProducer(types)
         listening = self._producer.listen(address, **options)
         self._loop = _Loop()

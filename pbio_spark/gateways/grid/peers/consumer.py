@@ -10,8 +10,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Self
 
 from ecode.suggest import did_you_mean
-from ecode.types import Record
 from pbio_spark.errors import PbioError
+from pbio_spark.formats.spellings import RecordType
 from pbio_spark.gateways.grid.peers.answers import Role
 from pbio_spark.gateways.grid.peers.connecting import Connection, connect, listening
 from pbio_spark.gateways.grid.peers.events import GridEvent, item_to_event, node_to_event, to_name
@@ -32,7 +32,7 @@ from pbio_spark.keywords import suggesting
 if TYPE_CHECKING:
     from pbio_spark.gateways.grid.peers.blocking import BlockingConsumer
 
-Types = Mapping["str | EventName", Record]
+Types = Mapping["str | EventName", RecordType]
 """Record types by the name of the event: a string is one of the working group's name space."""
 
 _Plans = Mapping[EventName, EventPlan]

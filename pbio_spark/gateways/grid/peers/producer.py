@@ -13,8 +13,8 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Self
 
 from ecode.suggest import did_you_mean
-from ecode.types import Record
 from pbio_spark.errors import PbioError
+from pbio_spark.formats.spellings import RecordType
 from pbio_spark.gateways.grid.peers.answers import Role, none_yet
 from pbio_spark.gateways.grid.peers.connecting import Connection, connect, listening
 from pbio_spark.gateways.grid.peers.events import to_name
@@ -63,7 +63,7 @@ class GridProducer:
     until its connection is cut (`GatewayLimits.slow`).
     """
 
-    def __init__(self, types: Mapping[str | EventName, Record]) -> None:
+    def __init__(self, types: Mapping[str | EventName, RecordType]) -> None:
         """
         Args:
             types: the record types of its events, by name: a string is one of the working group's name space.
@@ -102,7 +102,7 @@ class GridProducer:
 
     @classmethod
     def open(
-        cls, types: Mapping[str | EventName, Record], address: str = "127.0.0.1:0", **options: Any
+        cls, types: Mapping[str | EventName, RecordType], address: str = "127.0.0.1:0", **options: Any
     ) -> BlockingProducer:
         """The producer without asyncio: a context manager that listens, and whose methods block.
 

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from ecode.suggest import did_you_mean
 from ecode.types import Array, Basic, Field, Kind, Pointer, Record, Type
 from pbio_spark.errors import PbioError
+from pbio_spark.formats.spellings import RecordType, type_to_format
 from pbio_spark.gateways.grid.protocol.nodes import is_name
 from pbio_spark.gateways.grid.values import scalars
 from pbio_spark.gateways.grid.values.scalars import ValueSyntax
@@ -128,7 +129,7 @@ class EventPlan:
         return replace(self, group=replace(self.group, members=members))
 
 
-def record_to_plan(record: Record, name: str, namespace: str) -> EventPlan:
+def record_to_plan(type_: RecordType, name: str, namespace: str) -> EventPlan:
     """The plan of a record type for an event.
 
     Raises:
@@ -140,6 +141,7 @@ def record_to_plan(record: Record, name: str, namespace: str) -> EventPlan:
 
     if not is_name(name):
         raise _unsupported(f"{name[:80]!r} cannot be the name of an event in XML", "$")
+    record = type_ if isinstance(type_, Record) else type_to_format(type_).record
     group = _group(map_columns(record, ColumnSpec(record_to_arrow(record))))
     time = group.members.get(TIME)
     if time is not None and not (isinstance(time.part, Leaf) and time.part.scalar in (scalars.TIME, scalars.STRING)):

@@ -50,7 +50,7 @@ Symbols: TypeAlias = tuple[tuple[str, int], ...]
 
 NOTHING: Final[Mapping[str, Any]] = MappingProxyType({})
 
-WIDEN = "ask for a wider type, or leave the column out"
+WIDEN = "ask for its own type or a wider one, or leave the column out"
 
 
 class FieldRule(StrEnum):

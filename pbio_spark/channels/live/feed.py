@@ -280,9 +280,7 @@ class SocketFeed:
         self._node.wake()
         for source, size in sizes.items():
             if size != 0:
-                self._count(gap := Gap(source, size, _CLOSED))
-                if self._on_gap is not None:
-                    self._on_gap(gap)
+                self._count(Gap(source, size, _CLOSED))
 
     def abandon(self) -> None:
         """`leave`, and tell the sources that wait for events in the queue that these are lost."""
@@ -450,19 +448,20 @@ class SocketFeed:
     def _count(self, gap: Gap) -> None:
         self.lost += gap.size or 0
         self.gaps.append(gap)
+        if self._on_gap is not None:
+            self._on_gap(gap)
 
     def report(self, gap: Gap) -> None:
         """Count a gap, and tell the subscriber in the way that it has chosen."""
         self._count(gap)
+        if self._on_gap is not None:
+            return
         size = "any later events" if gap.size is None else numbered(gap.size, "event")
         message = f"channel {self._channel.name}: lost {size} of process {gap.source[:40]!r}: {gap.reason}"
-        if self._on_gap is not None:
-            self._on_gap(gap)
-        elif self._consumer.options.fail_on_loss and self.max_wait and not self._node.is_expelled(gap.source):
+        if self._consumer.options.fail_on_loss and self.max_wait and not self._node.is_expelled(gap.source):
             hint = "reading again continues after the gap; with on_gap= or fail_on_loss=False it is no error"
             raise PbioError("PBIO_EVENTS_GONE", message, file=self._consumer.folder.root, hint=hint)
-        else:
-            log.warning("%s", message)
+        log.warning("%s", message)
 
     def expel(self, arrival: Arrival, error: PbioError) -> None:
         """End the link of a source whose records are malformed; its events are a gap."""

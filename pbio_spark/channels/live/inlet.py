@@ -3,9 +3,11 @@ positions, and hands the subscriptions what comes."""
 
 from __future__ import annotations
 
+import math
 import os
 import sys
 import threading
+import time
 from dataclasses import dataclass, field
 from typing import Protocol
 
@@ -71,11 +73,18 @@ class Recipient(Protocol):
 
 @dataclass(slots=True)
 class _Credit:
-    """The bytes of one source and channel: all that have come, how far they are granted, and when to look again."""
+    """The bytes of one source and channel: all that have come, how far they are granted, and when to look again.
+
+    Attributes:
+        answered: those that had come at the last grant.
+        deadline: when more than these get a grant however few they are, so that a slow reader shows that it reads.
+    """
 
     received: int = 0
     limit: int = 0
     due: int = 0
+    answered: int = 0
+    deadline: float = math.inf
 
 
 @dataclass(slots=True)
@@ -169,7 +178,7 @@ class Inlet:
 
     def _want(self, process: str, channels: list[int], *, is_all: bool) -> None:
         if (link := self._sources[process].link) is not None:
-            waits = {key: max((sink.max_wait for sink in self.sinks.get(key, ())), default=None) for key in channels}
+            waits = {channel: self._max_wait(channel) for channel in channels}
             limits = {channel: self._renew(process, channel) for channel in channels}
             link.tell(Want(self._serial, waits, is_all, limits))
 
@@ -215,7 +224,11 @@ class Inlet:
     def _renew(self, process: str, channel: int) -> int:
         credit = self._sources[process].credits.setdefault(channel, _Credit())
         credit.limit, credit.due = self._limit(process, channel, credit), credit.received + self._window(channel) // 4
+        credit.answered, credit.deadline = credit.received, time.monotonic() + (self._max_wait(channel) or math.inf) / 4
         return credit.limit
+
+    def _max_wait(self, channel: int) -> float | None:
+        return max((sink.max_wait for sink in self.sinks.get(channel, ())), default=None)
 
     def _limit(self, process: str, channel: int, credit: _Credit) -> int:
         debt = max((sink.debts.get(process, 0) for sink in self.sinks.get(channel, ())), default=0)
@@ -307,9 +320,16 @@ class Inlet:
             for process, source in list(self._sources.items()):
                 if source.link is None and (counts := read_counts(self._directory.inbox(process))) is not None:
                     self._count_unlinked(process, source, counts)
+                self._grant_overdue(process, source)
         for sinks in list(self.sinks.values()):
             for sink in sinks:
                 sink.tick()
+
+    def _grant_overdue(self, process: str, source: _Source) -> None:
+        now = time.monotonic()
+        for channel, credit in source.credits.items():
+            if credit.received != credit.answered and now >= credit.deadline:
+                self.grant(process, channel, is_prompt=True)
 
     def _count_unlinked(self, process: str, source: _Source, counts: dict[int, int]) -> None:
         """Nothing is on its way from a source without a link, so all that it has counted is lost."""

@@ -164,6 +164,15 @@ def test_a_handler_may_submit(live):
     assert seen == list(range(2000, -1, -1))
 
 
+def test_events_that_a_failing_filter_costs_go_to_on_gap(live):
+    gaps = []
+    with live.subscribe(filter="{ return 1 / input.n; }", on_gap=gaps.append) as subscription:
+        live.submit([sample(0), sample(1)])
+        with pytest.raises(PbioError, match="PBIO_TRAP"):
+            list(subscription.events())
+    assert [gap.size for gap in gaps] == [subscription.lost] == [2]
+
+
 def test_a_full_queue_loses_events_and_says_how_many(live):
     found = []
     with live.subscribe(capacity=2500, max_wait=0, on_gap=found.append) as subscription:

@@ -401,6 +401,17 @@ def test_a_source_sends_only_the_bytes_that_are_granted(live, peer):
     assert (max(sizes) < 2 << 20, mine.lost, source.result()) == (True, 0, 100)
 
 
+@pytest.mark.slow
+def test_a_slow_reader_of_a_large_window_only_slows_its_source(live, peer):
+    source = peer()
+    source("live.submit(sample(-1))")
+    with live.subscribe(capacity="1m", max_wait=2) as mine:
+        source.start("len([live.submit(sample(n)) for n in range(3000)])")
+        for event in islice(mine.events(None), 3000):  # a quarter of the window lasts longer than max_wait
+            time.sleep(0.01 * (event.values["n"] < 450))
+    assert (mine.lost, source.result()) == (0, 3000)
+
+
 def test_a_recording_stores_the_events_that_are_on_their_way_when_it_is_closed(space, live, peer):
     source = peer()
     with space.record(live, "all") as recording:

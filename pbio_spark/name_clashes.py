@@ -18,8 +18,8 @@ if TYPE_CHECKING:
 PACKAGES = ("ecode", "morph")
 
 _PROJECT = "pbio-spark"
-_MARK = b"from ecode.exports import lazy_exports"
-"""A line that the `__init__.py` of both packages has."""
+_MARK = b"ecode.exports"
+"""What the `__init__` of both packages imports. The name is in their bytecode too, which a zip file may hold."""
 
 
 class NameClash(NamedTuple):

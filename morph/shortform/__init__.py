@@ -7,6 +7,7 @@ numbers      the text of a conversion between numbers
 writer       what fills each field -> E-code
 fills        `changes` and `upgrade` -> what fills each field
 inverse      a transform -> the program towards the newer version
+division     the mistake of dividing integers for a floating-point field
 complete     `changes` and E-code beside them -> a complete program
 suggest      two record types -> the `changes` to start from
 """

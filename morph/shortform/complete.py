@@ -26,6 +26,7 @@ from morph.comparison.convertible import shape
 from morph.effects import programs_to_effects
 from morph.errors import MorphError
 from morph.field_map import fills_by_name
+from morph.shortform.division import check_divisions
 from morph.shortform.expressions import NotExpressibleError, text_to_path
 from morph.shortform.fills import Changes, check_gaps, parse_fills
 from morph.shortform.inverse import compile_upgrade, draft_upgrade, invert_effects
@@ -69,6 +70,7 @@ def complete_transform(
         draft, source = draft_upgrade(old, new, fills)
         check_gaps({path: gap for path, gap in draft.gaps.items() if gap is not NO_SOURCE}, "upgrade", new)
         compile_upgrade(draft, source, new)
+        check_divisions(fills, "upgrade", old, new)
         paths = {name: text_to_path(name, new) or () for name in implied}
         implied = {name: implied[name] for name in implied if all(paths[name][: len(path)] != path for path in fills)}
     return CompleteTransform(ecode, tuple((implied | dict(upgrade or {})).items()))
@@ -95,6 +97,7 @@ def _write_program(old: Record, new: Record, changes: Changes, ecode: str | None
     draft = ProgramDraft(new, old, fills, handwritten)
     check_gaps(draft.gaps, "changes", old)
     program = compile_transform(draft.render(block, includes), new, old)
+    check_divisions(fills, "changes", new, old)
     if strict := draft.find_lost_nulls(program):
         draft = ProgramDraft(new, old, fills, handwritten, strict=strict)
         program = compile_transform(draft.render(block, includes), new, old)

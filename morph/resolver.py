@@ -14,6 +14,7 @@ load v2 reaches mine through v1: a perfect match
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from dataclasses import replace
 from heapq import nsmallest
@@ -350,7 +351,10 @@ class Resolver:
             if conflict := self._matcher.units[best.wanted].conflict(self.graph.known(best.reached)):
                 return str(conflict), f"{transform}, which converts the unit; or leave the field out"
             reason = f"the nearest reader schema is {wanted} with {describe(best.comparison)}: {best.verdict}"
-            return reason, f"{transform}; or raise the threshold"
+            if best.verdict is Verdict.DIFF:
+                return reason, f"{transform}; or raise diffThreshold"
+            ratio = math.ceil(best.comparison.mismatch_ratio * 100) / 100
+            return reason, f"{transform}; or accept the empty fields with mismatchThreshold={ratio:g}"
         names = sorted({record.name for record in self._matcher.wanted.values()})
         near = f"the format is called {name!r}; is a reader schema misspelled?" if did_you_mean(name, names) else ""
         return (

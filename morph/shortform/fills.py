@@ -32,8 +32,11 @@ def parse_fills(changes: Changes, argument: str, source: Record, target: Record)
         if not isinstance(name, str) or not isinstance(text, str | None):
             raise MorphError("MORPH_BAD_CHANGES", "a field and its expression must be strings", place, example)
         if (path := text_to_path(name, target)) is None:
-            is_turned = text_to_path(name, source) is not None
-            hint = "" if is_turned else did_you_mean(name, map(".".join, record_to_paths(target)))
+            hint = did_you_mean(name, map(".".join, record_to_paths(target)))
+            if text_to_path(name, source) is not None:
+                is_turned = text is not None and text_to_path(text, target) is not None
+                turned = json.dumps({text: name}, ensure_ascii=False)
+                hint = f"it is a field of the {read} type; did you mean {turned}?" if is_turned else ""
             raise MorphError("MORPH_BAD_CHANGES", f"the {filled} type has no field {name!r}", place, hint or example)
         try:
             fills[path] = None if text is None else _parse_fill(text, source, read)

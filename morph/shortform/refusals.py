@@ -15,6 +15,7 @@ from morph.shortform.places import is_identifier, quote
 from morph.units import Path
 
 TRAP = "1 / 0"
+NOT_NULLABLE = "cannot be null"
 
 _MARK = ";  // bad record: "
 

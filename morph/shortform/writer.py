@@ -27,7 +27,7 @@ from morph.shortform.expressions import Formula, Mention, NotExpressibleError
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.numbers import convert_value, notes_to_scale, refuse_wide_decimals, type_to_c
 from morph.shortform.places import Spot, is_identifier
-from morph.shortform.refusals import TRAP, remark
+from morph.shortform.refusals import NOT_NULLABLE, TRAP, remark
 from morph.units import Path
 
 _INDENT = "    "
@@ -188,7 +188,7 @@ class ProgramDraft:
         if not conditions or target.nulling is not None or target.type == STRING:
             return _guard(conditions, lines, target.nulling)
         self._without_null.add(target.path)
-        refusal = f"{target.text} = {TRAP};{remark(target.path, 'cannot be null')}"
+        refusal = f"{target.text} = {TRAP};{remark(target.path, NOT_NULLABLE)}"
         return _guard(conditions, lines, refusal if scope.loops or target.path in self._strict else None)
 
     def _is_assignable(self, source: Spot, target: Spot, *, is_raw: bool) -> bool:

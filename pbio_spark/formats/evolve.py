@@ -67,7 +67,8 @@ def evolve(
     if not isinstance(ecode, str) and (ecode is not None or changes is None):
         hint = 'say what changes, changes={"old field": "expression over the new fields"} or changes={}; or give '
         hint += 'E-code as a string: "{ old.load = new.user + new.system; }"'
-        raise PbioError("PBIO_BAD_PROGRAM", f"a transform cannot be of type {type(ecode).__name__}", hint=hint)
+        reason = f"a transform cannot be of type {type(ecode).__name__}"
+        raise PbioError("PBIO_BAD_PROGRAM", "`changes` is missing" if ecode is None else reason, hint=hint)
     if any(transform.prior == old.id for transform in new.transforms):
         reason = f"the format already carries a transform to this version of {old.name}"
         raise MorphError("MORPH_TRANSFORMS_DISAGREE", reason, new.name, "start from the format without transforms")

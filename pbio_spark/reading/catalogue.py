@@ -183,11 +183,15 @@ def _versions_called(name: str, known: Sequence[Format]) -> list[Relative]:
     matches = [version for version in types if name in (version.name, valid_text(version.name))]
     matches = matches or [version for version in types if name in (version.label, valid_text(version.label))]
     if not matches:
-        near = did_you_mean(name, [text for version in types for text in (version.name, version.label)])
+        near = did_you_mean(
+            name, [*(text for version in types for text in (version.name, version.label)), LATEST, OLDEST]
+        )
         raise PbioError(
             "PBIO_UNKNOWN_FORMAT",
             f"no file and no store describes a format {name!r}",
-            hint=near or 'describe the record type as JSON, {"name": {"field": "type"}}, or name a formatStore',
+            hint=near
+            or f"name a version, {LATEST} or {OLDEST}; describe the record type as JSON, "
+            '{"name": {"field": "type"}}; or name a formatStore',
         )
     return matches
 

@@ -39,6 +39,7 @@ def check_spark() -> str:
 
 def check_workers() -> str:
     """The Python that Spark starts, unless `spark_session` or `spark.pyspark.python` names another."""
+    require("pandas", "spark")  # or the remedy below would not help
     python = os.environ.get("PYSPARK_PYTHON", "python3")
     hint = f"export PYSPARK_PYTHON={sys.executable}, or start the program's session with pbio_spark.spark_session()"
     ran, own = _run([python, "-c", _IN_WORKER], hint), "{}.{}".format(*sys.version_info)

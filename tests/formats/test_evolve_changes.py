@@ -175,6 +175,21 @@ def test_pointers_behind_a_pointer(tmp_path) -> None:
     ]
 
 
+@pytest.mark.parametrize(
+    ("type_", "expression", "value"),
+    [
+        ("double", "n / 2.0", 1.5),
+        ("double", "trunc((double)n / 2)", 1.0),
+        ("double", "v[n / 2]", 0.5),
+        ("double", "n / 2 == 1 ? 0.5 : 0", 0.5),
+        ("int", "n / 2", 1),
+    ],
+)
+def test_integers_may_be_divided_where_no_fraction_is_expected(type_, expression, value) -> None:
+    form = pbio.evolve(typed(x=type_), typed(n="int", v="double[2]"), changes={"x": expression})
+    assert run(form, n=3, v=[0.0, 0.5]) == {"x": value}
+
+
 def test_ecode_stands_beside_changes() -> None:
     loop = "#include <math.h>\n{ int i; for (i = 0; i < new.n; i++) old.total += fabs(new.v[i]); } // the sum"
     old, new = typed(id="int", a="int", total="double", gone="int"), typed(id="int", b="int", n="int", v="double[n]")
@@ -188,6 +203,11 @@ def test_ecode_stands_beside_changes() -> None:
     [
         ({"changes": {}}, "nothing fills the old field 'rh'"),
         ({"changes": {"humidity": "rh"}}, "the old type has no field 'humidity'"),
+        ({"changes": {"humidity": "rh"}}, 'did you mean {"rh": "humidity"}'),
+        ({"changes": {"rh": "id / 100"}}, "divides integers"),
+        ({"changes": {"rh": "id / (id + 1) * 100.0"}}, "divides integers"),
+        ({"changes": {"rh": "id > 0 ? -(id / 2) : 0.5"}}, "divides integers"),
+        ({"changes": {"rh": None}, "upgrade": {"humidity": "id / 2"}}, "divides integers"),
         ({"changes": {"rh": "humidty"}}, "did you mean 'humidity'"),
         ({"changes": {"rh": "site"}}, "does not convert string to float64"),
         ({"changes": {"rh": "1; old.id = 2"}}, "';' has no place"),

@@ -24,7 +24,7 @@ from ecode.native.table import TableEntry
 from ecode.outcome import Statics
 from ecode.types import Record
 from morph.effects import programs_to_effects, unwritten_paths
-from morph.shortform.refusals import find_refusal
+from morph.shortform.refusals import NOT_NULLABLE, find_refusal
 from pbio_spark.columns.decode.converter import Converter, Decoded, SharedPlans
 from pbio_spark.columns.decode.runner import Int64s
 from pbio_spark.columns.programs.binding import WireBinding
@@ -261,11 +261,15 @@ class Programs:
         if trap.kind is TrapKind.DIVISION_BY_ZERO:
             reason = find_refusal(self.program.program_texts[trap.program], trap.line)
         if reason:
+            hint = "name a type that has the value with readerFormat, or a wider column"
+            if reason.endswith(NOT_NULLABLE):
+                hint = 'let the field be null in the type that the transform leads to, as in "*float64"; or let its '
+                hint += 'expression give a value, as in "present(x) ? x : 0"'
             return PbioError(
                 "PBIO_VALUE_BEYOND_TYPE",
                 f"the {name} cannot read the record: {reason}",
                 format=form,
-                hint="name a type that has the value with readerFormat, or a wider column",
+                hint=hint,
             )
         if trap.kind is TrapKind.BAD_RECORD:
             return None

@@ -125,7 +125,7 @@ class RecordWriter:
         self._fields = frozenset(field.name for field in format.record.fields)
 
     def write(self, rows: Any) -> None:
-        """Write a row, several rows, or the rows of a table. A field that a row leaves out is null.
+        """Write a row, several rows, or the rows of a table. A nullable field may be left out.
 
         Args:
             rows: a row is a mapping, or an instance of a dataclass, a ctypes structure or a structured dtype. A table

@@ -20,13 +20,6 @@ _WORDS, _SIGNS = 5, 16
 """The most versions of a matrix whose cells have words, and of one whose cells have signs."""
 _NAMES = 40
 """The most fields in one list."""
-_OPTIONS = (
-    "A reader gives a transform in the option ",
-    tag("code", "transforms"),
-    ", and the threshold in ",
-    tag("code", "mismatchThreshold"),
-    ".",
-)
 
 
 def readers(survey: FormatSurvey) -> Markup:
@@ -92,7 +85,7 @@ def _explanation(one: Reading) -> Iterator[Markup]:
         yield tag("div.topic", "Remedy")
         yield tag("div", f"{one.remedy[:1].upper()}{one.remedy[1:]}.")
         if "transform" in one.remedy:
-            yield tag("div.soft", _OPTIONS)
+            yield tag("div.soft", "A reader gives a transform in the option ", tag("code", "transforms"), ".")
     if one.route:
         route = (one.writer, *one.route)
         yield tag("div.topic", "Route")

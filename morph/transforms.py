@@ -21,6 +21,7 @@ import math
 import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import TypeAlias
@@ -150,20 +151,44 @@ def compile_transform(text: str, new: Record, old: Record, *, is_own: bool = Fal
     first: tuple[ecode.EcodeError, tuple[str, str]] | None = None
     for source, target in _likely(text) if is_own else (FFS_NAMES,):
         for record in dict.fromkeys((new, in_place(new)) if is_own else (new,)):
-            params = [ecode.Param(source, record), ecode.Param(target, old, ecode.Mode.OUT)]
-            for returns in (None, INT32):
-                try:
-                    return ecode.compile(text, params, returns)
-                except ecode.EcodeError as error:
-                    first = first or (error, (source, target))
+            try:
+                return _compile(text, {source: record, target: old})
+            except ecode.EcodeError as error:
+                first = first or (error, (source, target))
     assert first is not None
     cause, (source, target) = first
     raise MorphError(
         "MORPH_BAD_TRANSFORM",
         f"the transform does not compile: {cause.summary}",
         f"the transform from {new.name} to {old.name}",
-        cause.hint or f"`{source}` is the record that arrives, `{target}` the record to fill",
+        _explain_direction(text, source, new, target, old)
+        or cause.hint
+        or f"`{source}` is the record that arrives, `{target}` the record to fill",
     ) from cause
+
+
+def _compile(text: str, records: Mapping[str, Record]) -> ecode.Program:
+    """The program that fills the second record from the first. Raises the EcodeError of one that returns nothing."""
+    source, target = records.items()
+    params = [ecode.Param(*source), ecode.Param(*target, ecode.Mode.OUT)]
+    try:
+        return ecode.compile(text, params, None)
+    except ecode.EcodeError:
+        with suppress(ecode.EcodeError):
+            return ecode.compile(text, params, INT32)
+        raise
+
+
+def _explain_direction(text: str, source: str, new: Record, target: str, old: Record) -> str:
+    """The hint for a program that compiles only the other way round; else empty."""
+    rule = f"a transform fills `{target}` from `{source}`, the record that arrives"
+    with suppress(ecode.EcodeError):
+        _compile(text, {target: old, source: new})
+        return f"{rule}; this program does the opposite, so swap the sides of its assignments"
+    with suppress(ecode.EcodeError):
+        _compile(text, {source: old, target: new})
+        return f"{rule}; this program fits the two types in the other order, so swap them, or its fields"
+    return ""
 
 
 def _likely(text: str) -> list[tuple[str, str]]:

@@ -313,3 +313,18 @@ def test_wide_decimals_are_not_converted(old, new) -> None:
 def test_wide_decimals_are_copied(tmp_path) -> None:
     form = pbio.evolve(typed(x="decimal(20,4)"), typed(y="decimal(22,4)"), changes={"x": "y"})
     assert read_as_old(tmp_path, form, {"y": Decimal("-2.3456")}) == [{"x": Decimal("-2.3456")}]
+
+
+@pytest.mark.parametrize(
+    ("program", "hint"),
+    [
+        ("{ new.id = old.id; new.humidity = old.rh; }", "this program does the opposite"),
+        ("{ old.humidity = new.rh; }", "fits the two types in the other order"),
+        ("{ if (new.id = 1) old.id = 2; }", "to compare, write =="),
+        ("{ old.wet = new.humidity; }", "its fields are"),
+    ],
+)
+def test_a_program_in_the_wrong_direction_is_told_so(program, hint):
+    with pytest.raises(MorphError, match="MORPH_BAD_TRANSFORM") as caught:
+        pbio.evolve(V1, V2, program)
+    assert hint in caught.value.hint

@@ -122,7 +122,7 @@ class _Gate:
         formats = tuple(dict.fromkeys((*new[1], *old[1])))
         self._graph = formats_to_graph(formats)
         self._old, self._new, self._allowed, self._ids = old[0], new[0], allowed, ids
-        self.losses = 0
+        self.losses, self._has_allowed_loss = 0, False
         known = {".".join(path) for form in self._old for path in record_to_paths(form.record)} if allowed else set()
         for name in sorted(set(allowed) - known):
             raise PbioError("PBIO_BAD_OPTION", f"OLD has no field {name!r}", hint="--allow takes paths: gps.lat")
@@ -163,7 +163,8 @@ class _Gate:
                     renames = known_renames(self._graph, old.id.hex(), new.id.hex())
                     yield f'{{"changes": {changes_to_json(suggest_changes(old.record, new.record, renames))}}}'
         count = f"{self.losses} loss{'es' * (self.losses > 1)}"
-        yield start + (f"breaking: {count} for old readers" if self.losses else "compatible: old readers lose nothing")
+        lost = "only what is allowed" if self._has_allowed_loss else "nothing"
+        yield start + (f"breaking: {count} for old readers" if self.losses else f"compatible: old readers lose {lost}")
 
     def _names_of(self, form: Format) -> set[str]:
         return {self._graph.known(key).name for key in self._graph.routes(form.id.hex())}
@@ -179,6 +180,7 @@ class _Gate:
         for change in found.changes:
             is_allowed = any(".".join(change.path[:n]) in self._allowed for n in range(1, len(change.path) + 1))
             self.losses += bool(change.loss) and not is_allowed
+            self._has_allowed_loss |= bool(change.loss) and is_allowed
             yield f"  {'ok' if not change.loss else 'allowed' if is_allowed else 'LOSS':8}{printable(str(change))}"
         if found.rejection and (self.losses == before or old.name != new.name):
             self.losses += 1

@@ -170,7 +170,7 @@ class Unfilled:
         parts = []
         for (forms, is_lost), paths in groups.items():
             verb, them = ("is", "it") if len(paths) == 1 else ("are", "them")
-            why = f"which lose {them} on the way to the reader schema" if is_lost else f"whose formats lack {them}"
+            why = f"which lose {them} on the way to the reader schema" if is_lost else f"which lack {them}"
             renames = "".join(_perhaps(path, forms, readers[0][0]) for path in paths)
             share = _share(forms, all_, counts)
             parts.append(f"{_quoted(paths)} {verb} null for {share}, {why}: {_which(forms, labels)}{renames}")

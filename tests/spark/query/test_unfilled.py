@@ -180,7 +180,7 @@ def test_what_only_some_formats_lack_is_said_once(sensors: Path, caplog: pytest.
     rows = load(sensors, readerFormat=record_to_json(V2))
     assert [row["temperature_k"] for row in rows] == [None] * 3 + [300.0]
     (said,) = caplog.messages
-    assert "the columns 'temperature_k', 'quality' are null for 3 of 4 records, whose formats lack them" in said
+    assert "the columns 'temperature_k', 'quality' are null for 3 of 4 records, which lack them" in said
     assert f"sensor@1 ({record_to_format(V1, 'sparc').id.hex()})" in said
     assert "'temperature_k' may be called 'temp' there" in said
     assert said.count("may be called") == 1
@@ -223,7 +223,7 @@ def test_a_program_that_never_writes_a_column(tmp_path: Path, caplog: pytest.Log
     # A user who names an existing type has not written its fields.
     assert load(tmp_path, readerFormat="sensor@1")[0]["quality"] == 1
     (said,) = caplog.messages
-    assert "'temperature_k' is null for 1 of 1 records, whose formats lack it" in said
+    assert "'temperature_k' is null for 1 of 1 records, which lack it" in said
     assert "'place' is null for 1 of 1 records, which lose it on the way to the reader schema" in said
     made = columns(a=LongType(), b=LongType())
     assert refused(tmp_path, schema=made, transform="{ output.a = input.id; }").field == "$.b"

@@ -154,6 +154,11 @@ def effect_at(effects: Effects, path: Path) -> Effect:
     return Computed(frozenset(source for effect in effects.values() for source in effect.sources))
 
 
+def effect_to_assignment(effect: Effect) -> Copy | Linear | None:
+    """The copy or the linear function that gives a field its value whenever it gets one; None if there is none."""
+    return effect.assigned if isinstance(effect, Computed) else None if isinstance(effect, Unwritten) else effect
+
+
 def unwritten_paths(effects: Effects, record: Record) -> tuple[Path, ...]:
     """The outermost visible fields of a record type that get no value."""
     unwritten = {path for path, effect in effects.items() if isinstance(effect, Unwritten)}
@@ -199,11 +204,11 @@ def _after(first: Effects, effect: Effect) -> Effect:
     """An effect of a transform, in terms of the input of the transforms before it."""
     if isinstance(effect, Unwritten):
         return effect
-    last = effect.assigned if isinstance(effect, Computed) else effect
+    last = effect_to_assignment(effect)
     earlier = None if last is None else effect_at(first, last.source)
     if isinstance(earlier, Unwritten):
         return earlier
-    assigned = earlier.assigned if isinstance(earlier, Computed) else earlier
+    assigned = None if earlier is None else effect_to_assignment(earlier)
     if assigned is not None and last is not None:
         assigned = _assignment(assigned.source, assigned.operations + last.operations)
         if not isinstance(earlier, Computed) and not isinstance(effect, Computed):

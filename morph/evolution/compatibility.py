@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from ecode.types import Basic, Field, Record, references
-from morph.effects import Computed, Copy, Effect, Linear, effect_at, unwritten_paths
+from morph.effects import Computed, Copy, Linear, effect_at, effect_to_assignment, unwritten_paths
 from morph.errors import Problem
 from morph.evolution.changes import TOO_WIDE, ChangeKind, FieldChange, field_changes, value_changes
 from morph.evolution.renames import known_renames
@@ -83,7 +83,7 @@ def _of_route(route: Route, wanted: Record, graph: TransformGraph) -> Iterator[F
     for path, effect in effects.items():
         if (old := field_at(wanted, path)) is None or old.notes.hidden:
             continue
-        if (assigned := _assigned(effect)) is not None:
+        if (assigned := effect_to_assignment(effect)) is not None:
             if (new := field_at(first, assigned.source)) is not None:
                 yield from _of_assignment(path, assigned, old, new)
         elif isinstance(effect, Computed) and not any(references(old.type)):
@@ -100,14 +100,10 @@ def _operands(route: Route, path: Path, graph: TransformGraph) -> Iterator[Copy 
         step, before = graph.effects(route[last : last + 1]), graph.effects(route[:last])
         sources, needed = {source for own in needed for source in effect_at(step, own).sources}, set()
         for source in sorted(sources):
-            if (assigned := _assigned(effect_at(before, source))) is None:
+            if (assigned := effect_to_assignment(effect_at(before, source))) is None:
                 needed.add(source)
             else:
                 yield assigned
-
-
-def _assigned(effect: Effect) -> Copy | Linear | None:
-    return effect.assigned if isinstance(effect, Computed) else effect if isinstance(effect, Copy | Linear) else None
 
 
 def _of_assignment(path: Path, assigned: Copy | Linear, old: Field, new: Field) -> Iterator[FieldChange]:

@@ -38,7 +38,9 @@ its first use, which keeps the import light. The packages below import only thos
 Only `spark` and `functions` know Spark.
 """
 
-import concurrent.futures.thread  # noqa: F401 - a thread that outlives the main one could no longer import it
+# A thread that outlives the main one could no longer import this. Its hook before a fork must also run after that of
+# channels.lifetime, since a commit may need its lock.
+import concurrent.futures.thread  # noqa: F401
 from importlib.util import find_spec
 from typing import TYPE_CHECKING
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import atexit
-import concurrent.futures.thread  # noqa: F401 - its hook must run after ours: a commit may need its lock
 import logging
 import multiprocessing.util
 import os

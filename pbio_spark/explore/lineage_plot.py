@@ -75,10 +75,9 @@ def lineage_plot(lineage: Lineage | Formats, ax: Axes | None = None) -> Axes:
     if texts:
         ax.hlines(ends[:-1], left + box + 0.1, legend.width, color=RULE, linewidth=0.8)
     for version in versions:
-        looks = (
-            {"facecolor": mix(BLUE, 0.2), "linewidth": 0} if version.name else {"facecolor": PAPER, "edgecolor": GREY}
-        )
-        frame = {"boxstyle": "round,pad=0.6,rounding_size=0.4", "linestyle": "dashed", **looks}
+        filled = {"facecolor": mix(BLUE, 0.2), "linewidth": 0}
+        dashed = {"facecolor": PAPER, "edgecolor": GREY, "linestyle": "dashed"}
+        frame = {"boxstyle": "round,pad=0.6,rounding_size=0.4", **(filled if version.name else dashed)}
         place, label = (left + box / 2, middles[version.key]), labels[version.key]
         boxes[version.key] = ax.text(*place, label, ha="center", va="center", size=SIZE, color=INK, bbox=frame)
         _draw_remarks(ax, remarks[version.key], (left + box + 0.15, middles[version.key]))

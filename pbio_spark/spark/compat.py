@@ -2,7 +2,7 @@
 
 before 4.2  a stream is asked for its latest offset without a start or a limit; other variables mark a worker;
             the metadata of fields does not pass through Arrow
-before 4.1  no Arrow UDFs, and no class for streams that write Arrow batches
+before 4.1  no Arrow UDFs, and no class for streams that write Arrow batches; a batch without columns loses its rows
 """
 
 from __future__ import annotations
@@ -44,6 +44,7 @@ __all__ = [
     "DataSourceStreamArrowWriter",
     "for_this_spark",
     "refuse_trigger_limits",
+    "refuse_empty_schema",
     "arrow_function",
     "in_worker",
     "LACKING",
@@ -101,6 +102,16 @@ def refuse_trigger_limits(options: Iterable[str]) -> None:
                 f"option {name!r} needs Spark 4.2 or later; this is {pyspark.__version__}",
                 hint="leave it out: each micro-batch then reads all that is available",
             )
+
+
+def refuse_empty_schema(schema: StructType) -> None:
+    """Raise PBIO_SPARK_VERSION if Spark would get batches without columns, and count no rows in them."""
+    if not schema.fields and VERSION < (4, 1):
+        raise PbioError(
+            "PBIO_SPARK_VERSION",
+            f"a schema without columns needs Spark 4.1 or later; this is {pyspark.__version__}",
+            hint="name at least one column",
+        )
 
 
 def for_this_spark(cls: C) -> C:

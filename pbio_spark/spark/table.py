@@ -91,6 +91,7 @@ class TableSource(DataSource):
         from pbio_spark.pushdown.pruning import Pushdown
         from pbio_spark.spark.adapter.notices import suggest_adapter
         from pbio_spark.spark.arrow import spark_to_arrow
+        from pbio_spark.spark.compat import refuse_empty_schema
 
         relayed = self.relayed
         table = schema if relayed is None else relayed.table
@@ -102,6 +103,7 @@ class TableSource(DataSource):
             table = self._inferred
         columns = spark_to_arrow(table)
         if relayed is None:
+            refuse_empty_schema(schema)
             scan = self.scan(columns, Pushdown(columns if table is schema else spark_to_arrow(schema)))
             if not {"columns", "predicate"} & {name.lower() for name in self.options}:
                 suggest_adapter(scan.size)
@@ -112,10 +114,12 @@ class TableSource(DataSource):
 
     def streamReader(self, schema: StructType) -> DataSourceStreamReader:  # noqa: N802 - Spark's name
         from pbio_spark.spark.arrow import spark_to_arrow
+        from pbio_spark.spark.compat import refuse_empty_schema
         from pbio_spark.spark.stream import stream_reader
 
         def follow() -> Follower:
             self.check_options(Scope.STREAM)
+            refuse_empty_schema(schema)
             return self.table.stream(spark_to_arrow(schema), is_projection=self._inferred is None)
 
         return stream_reader(follow, self.options)

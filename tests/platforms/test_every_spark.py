@@ -4,8 +4,9 @@ import json
 import os
 
 import pytest
-from pyspark.errors import StreamingQueryException
+from pyspark.errors import AnalysisException, StreamingQueryException
 from pyspark.sql.functions import col, struct
+from pyspark.sql.types import StructType
 
 import pbio_spark as pb
 from pbio_spark.spark.compat import VERSION
@@ -42,6 +43,18 @@ def test_files_with_pushdown(on, rows, tmp_path):
     assert some.collect() == [(9007199254740993,)]
     assert found.limit(5).count() == 2  # no column is read
     assert all(part in plan_of(some) for part in ("ColumnarToRow", "n = 1"))
+
+
+@pytest.mark.parametrize("is_on", [True, False])
+def test_rows_without_columns_are_counted_or_refused(spark, tmp_path, is_on):
+    save(tmp_path / "a.ffs", {"n": "long"}, [(1,), (2,)])
+    with adapter(spark, is_on):
+        frame = spark.read.format("pbio").schema(StructType()).load(str(tmp_path))
+        if is_on or VERSION >= (4, 1):
+            assert frame.count() == len(frame.collect()) == 2
+        else:
+            with pytest.raises(AnalysisException, match=r"PBIO_SPARK_VERSION.*without columns"):
+                frame.count()
 
 
 def test_functions(rows, tmp_path):

@@ -41,8 +41,9 @@ ifeq ($(VENV),.venv)
 test-oldest:  ## Run the tests with the oldest dependencies that pyproject.toml allows; ONLY=tests/cli picks some
 	@PYTHON=python3.11 $(MAKE) test-oldest VENV=build/oldest LOCK=conf/requirements-oldest.txt
 else
+# Old libraries use what their own dependencies have deprecated since, and Spark 4.0 leaves sockets open.
 test-oldest: $(READY)
-	@$(SPARK) $(PYTEST) -W ignore::DeprecationWarning $(ONLY)
+	@$(SPARK) $(PYTEST) -W ignore::DeprecationWarning -W ignore::ResourceWarning $(ONLY)
 endif
 
 test-sparks: $(READY)  ## Run the main Spark tests on each minor version of Spark; ONLY=4.1.4 picks some

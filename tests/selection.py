@@ -36,6 +36,8 @@ def pytest_addoption(parser):
 
 @pytest.hookimpl(tryfirst=True)  # so that -m and xdist see the markers
 def pytest_collection_modifyitems(config, items):
+    from pbio_spark.spark.compat import VERSION
+
     for item in items:
         for fixture, marker in (("spark", "spark"), ("brokers", "broker")):
             if fixture in item.fixturenames:
@@ -45,6 +47,8 @@ def pytest_collection_modifyitems(config, items):
         item.add_marker(pytest.mark.xdist_group("jvm" if is_jvm else item.location[0]))
         if item.get_closest_marker("long") and not LONG:
             item.add_marker(pytest.mark.skip("they are long campaigns; `make test LONG=1` runs them"))
+        if item.get_closest_marker("triggers") and VERSION < (4, 2):
+            item.add_marker(pytest.mark.skip("they need the triggers of Spark 4.2"))
         for marker, why in NOT_QUICK.items() if config.option.quick else ():
             if item.get_closest_marker(marker):
                 item.add_marker(pytest.mark.skip(f"they {why}; `make test` runs them"))

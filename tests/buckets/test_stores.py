@@ -15,6 +15,7 @@ from pyspark.sql import functions as sql
 
 import pbio_spark as pb
 from pbio_spark.functions import from_pbio, to_pbio
+from pbio_spark.spark.compat import VERSION
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.settings import with_options
 from tests.bp5.made import make
@@ -22,6 +23,7 @@ from tests.buckets.conftest import connection, on_azure, on_s3
 from tests.pages.manual import code
 from tests.selection import sample
 from tests.spark import by_hand
+from tests.spark.local import RUNS_AFTER_A_CRASH
 
 N = pb.Format.of(pb.parse_record({"r": {"n": "long"}}))
 
@@ -137,8 +139,9 @@ def test_streams_from_files_into_a_channel_and_out_of_it(spark, store, tmp_path)
         for commit in (tmp_path / "checkpoints/in/commits").glob("*0*"):
             commit.unlink()
         writer = files.writeStream.format("pbio").options(path=space, channel="c", **options)
-        query = drain(writer, tmp_path / "checkpoints/in")
-        shown += [query._jsq.explainInternal(True), str(query.recentProgress)]
+        for _ in range(RUNS_AFTER_A_CRASH):
+            query = drain(writer, tmp_path / "checkpoints/in")
+            shown += [query._jsq.explainInternal(True), str(query.recentProgress)]
     events, found = spark.readStream.format("pbio").options(channel="c", startingOffsets="earliest", **options), []
     drain(
         events.load(space).writeStream.foreachBatch(lambda df, _: found.extend(numbers(df))),
@@ -167,6 +170,8 @@ def test_bp5_and_functions(spark, azure, tmp_path):
 
 @pytest.mark.parametrize("adapter", [True, False])
 def test_hadoop_settings_and_the_default_file_system(spark, endpoint, azure, adapter):
+    if not adapter and VERSION < (4, 1):
+        pytest.skip("Spark 4.0 passes Hadoop's settings only through the adapter")
     s3, blobs = on_s3(endpoint), on_azure(azure)
     save(blobs, "a.ffs", 1, 2)
     with configured(spark, {**s3.hadoop, **blobs.hadoop, "fs.defaultFS": "s3a://bucket"}, adapter=adapter):

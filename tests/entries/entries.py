@@ -11,6 +11,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 import pbio_spark as pbio
+from pbio_spark.spark.compat import VERSION
 from tests.adapter import adapter
 from tests.entries.inputs import Input
 
@@ -87,9 +88,10 @@ def spark_stream(read):
     given = read.input
     reader = read.fixture("spark").readStream.format(read.source).options(**given.options)
     if given.kind == "channel":
-        reader = reader.options(startingOffsets="earliest", maxRecordsPerTrigger=1)
-    else:
-        reader = reader.option("maxStepsPerTrigger" if given.kind == "bp5" else "maxFilesPerTrigger", 1)
+        reader = reader.option("startingOffsets", "earliest")
+    if VERSION >= (4, 2):
+        limit = {"channel": "maxRecordsPerTrigger", "bp5": "maxStepsPerTrigger"}.get(given.kind, "maxFilesPerTrigger")
+        reader = reader.option(limit, 1)
     if given.is_projection:
         reader = reader.schema(given.columns)
     elif given.kind != "channel" and "readerFormat" not in given.options:
@@ -101,7 +103,7 @@ def spark_stream(read):
         query.processAllAvailable()
     finally:
         query.stop()
-    assert max(map(len, batches)) == 1
+    assert max(map(len, batches)) == 1 or VERSION < (4, 2)
     return frame_to_answer(frame, [row for batch in batches for row in batch])
 
 

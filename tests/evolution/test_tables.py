@@ -204,6 +204,7 @@ def test_a_stream_fixes_latest_at_its_first_start(growing, v2):
     assert query.batch() == [{**NEW_ROW, "id": 3, "temp": pytest.approx(0)}]
 
 
+@pytest.mark.triggers
 def test_latest_is_of_all_files_whatever_the_first_batch_has(sensors):
     temps = StructType([StructField("temp", DoubleType())])
     rows = Query(sensors, schema=temps, readerFormat="latest", maxFilesPerTrigger=1).batches()
@@ -217,6 +218,7 @@ def test_events_reach_the_type_of_their_channel_before_a_projection(tmp_path):
     assert read(tmp_path, channel="sales", schema=columns) == [{"price": 2.5, "shop": "north"}]
 
 
+@pytest.mark.triggers
 def test_a_limit_does_not_hide_the_versions_of_later_batches(sensors):
     rows = Query(sensors, schemaInference=True, maxFilesPerTrigger=1).batches()
     assert rows == [[row] for row in read(sensors)]

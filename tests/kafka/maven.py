@@ -7,18 +7,24 @@ import os
 import shutil
 import subprocess
 
+import pyspark
+
+from pbio_spark.spark.compat import VERSION
 from tests.conftest import ROOT
 
 CACHE = ROOT / "build" / "jars"
 
+_SPARK, _CLIENT = ("4.2.0", "4.1.1") if VERSION >= (4, 2) else (pyspark.__version__, "3.9.1")
+"""The version of Spark's own modules, which do not run on an earlier Spark, and that of a client that fits them."""
+
 BROKER = ("org.apache.kafka:kafka_2.13:4.1.1",)
 CONNECTOR = (
-    "org.apache.spark:spark-sql-kafka-0-10_2.13:4.2.0",
-    "org.apache.spark:spark-token-provider-kafka-0-10_2.13:4.2.0",
-    "org.apache.kafka:kafka-clients:4.1.1",
+    f"org.apache.spark:spark-sql-kafka-0-10_2.13:{_SPARK}",
+    f"org.apache.spark:spark-token-provider-kafka-0-10_2.13:{_SPARK}",
+    f"org.apache.kafka:kafka-clients:{_CLIENT}",
     "org.apache.commons:commons-pool2:2.12.1",
 )
-AVRO = ("org.apache.spark:spark-avro_2.13:4.2.0",)
+AVRO = (f"org.apache.spark:spark-avro_2.13:{_SPARK}",)
 
 
 class NoMavenError(Exception):

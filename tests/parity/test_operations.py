@@ -6,6 +6,7 @@ import re
 import pytest
 from pyspark.errors import PySparkException
 
+from pbio_spark.spark.compat import VERSION
 from tests.adapter import adapter
 from tests.conftest import ROOT
 from tests.parity.operations import OPERATIONS, STARTS, Place
@@ -87,4 +88,7 @@ def test_the_page_of_differences_lists_exactly_the_refusals():
     section = page.partition("## What is refused")[2].partition("\n## ")[0]
     rows = re.findall(r"^\| (.+?) \| `(\w+)` \|", section, re.MULTILINE)
     refused = {name: operation.refused for name, operation in OPERATIONS.items() if operation.refused}
+    if VERSION < (4, 1):
+        assert refused.pop("INSERT INTO some columns")
+        assert "On Spark 4.0, an `INSERT` must also name all columns" in section
     assert {name.replace("`", ""): code for name, code in rows} == refused

@@ -99,10 +99,11 @@ def ends_and_latest(source):
     reader = source.streamReader(StructType().add("n", "long"))
     end = reader.initialOffset()
     for _ in range(3):
-        end = reader.latestOffset(end, reader.getDefaultReadLimit())
+        end = local.next_offset(reader, end)
         yield end, reader.reportLatestOffset()
 
 
+@pytest.mark.triggers
 def test_a_stream_of_files_counts_what_is_unread(tmp_path):
     by_hand.save(tmp_path, numbers(1, 2), maxRecordsPerFile=1)
     (first, ahead), *later = ends_and_latest(local.source(tmp_path, maxFilesPerTrigger=1))
@@ -110,6 +111,7 @@ def test_a_stream_of_files_counts_what_is_unread(tmp_path):
     assert all(end == latest for end, latest in later)
 
 
+@pytest.mark.triggers
 def test_a_stream_of_bp5_reports_the_last_step(tmp_path):
     make(tmp_path / "a.bp", [{"n": 1}, {"n": 2}])
     source = Bp5DataSource(type(local.source(tmp_path).options)(path=str(tmp_path), maxStepsPerTrigger="1"))

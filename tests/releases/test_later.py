@@ -16,7 +16,7 @@ from pbio_spark.spark.bp5 import Bp5DataSource
 from pbio_spark.versions import UPGRADE
 from tests.releases.reading import COLUMNS, numbers, offset
 from tests.releases.store import METER
-from tests.spark.local import source
+from tests.spark.local import next_offset, source
 
 
 @pytest.fixture
@@ -83,4 +83,4 @@ def test_the_offset_of_a_stream(root, stream):
         made = Bp5DataSource(CaseInsensitiveDict({"path": str(root / stream)}))
     reader = made.streamReader(COLUMNS[:1])
     with refused("PBIO_BAD_OFFSET"):
-        reader.latestOffset(offset(root, 1, stream) | {"version": 99}, reader.getDefaultReadLimit())
+        next_offset(reader, offset(root, 1, stream) | {"version": 99})

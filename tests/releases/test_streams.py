@@ -1,20 +1,18 @@
 """Streams continue from the checkpoints of each release: every row arrives once."""
 
-import json
-
 import pytest
 
 import pbio_spark as pbio
 from tests.releases.conftest import since_1_0
 from tests.releases.reading import COLUMNS, numbers, offset
 from tests.releases.store import append, copy_stream, copy_to_folder, feed, store_receipt
-from tests.spark.local import source
+from tests.spark.local import RUNS_AFTER_A_CRASH, next_offset, source
 
 
 def batch(root, start, end=None, **options):
     """The rows and the end of a batch of a query that has just started: one that is repeated, or else a new one."""
     reader = source(root / "folder", onNewFormat="fail", **options).streamReader(COLUMNS)
-    end = end or json.loads(json.dumps(reader.latestOffset(start, reader.getDefaultReadLimit())))
+    end = end or next_offset(reader, start)
     rows = [row for part in reader.partitions(start, end) for rows in reader.read(part) for row in rows.to_pylist()]
     assert {row["day"] for row in rows} <= {1}
     return sorted(row["n"] for row in rows), end
@@ -26,7 +24,8 @@ def test_queries_that_died_in_a_batch_continue(root, spark):
     for stream in streams:
         (root / "checkpoints" / stream / "commits/1").unlink()
         feed(root, stream, 4, 5)
-        copy_stream(spark, root, stream)
+        for _ in range(RUNS_AFTER_A_CRASH):
+            copy_stream(spark, root, stream)
         assert sorted(numbers(root / "sink", stream)) == [0, 1, 2, 3, 4, 5]
 
 
@@ -35,7 +34,8 @@ def test_the_receipt_keeps_a_repeated_batch_out_of_its_folder(spark, root):
     (root / "sinking/checkpoint/commits/1").unlink()
     (root / "sinking/checkpoint/commits/.1.crc").unlink(missing_ok=True)
     append(root / "unsunk/a.ffs", 4, 5)
-    copy_to_folder(spark, root)
+    for _ in range(RUNS_AFTER_A_CRASH):
+        copy_to_folder(spark, root)
     assert sorted(row["n"] for row in pbio.read(root / "sunk")) == [0, 1, 2, 3, 4, 5]
 
 

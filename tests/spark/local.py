@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import pickle
 from pathlib import Path
 from typing import Any
@@ -10,8 +11,12 @@ import pyarrow as pa
 from pyspark.sql.datasource import CaseInsensitiveDict
 from pyspark.sql.types import StructType
 
+from pbio_spark.spark.compat import VERSION
 from pbio_spark.spark.datasource import PbioDataSource
 from pbio_spark.spark.reader import BatchReader
+
+RUNS_AFTER_A_CRASH = 1 if VERSION >= (4, 2) else 2
+"""How many runs with `availableNow` reach the end; before 4.2, the first only repeats the unfinished batch."""
 
 
 def source(*paths: Path | str, **options: Any) -> PbioDataSource:
@@ -42,3 +47,13 @@ def batches(reader: BatchReader) -> list[pa.RecordBatch]:
     for batch in found:
         batch.validate(full=True)
     return found
+
+
+def next_offset(reader: Any, start: Any, limit: Any = None) -> Any:
+    """Where the batch of a stream that begins at an offset ends, as the checkpoint would have it."""
+    if VERSION >= (4, 2):
+        end = reader.latestOffset(start, limit or reader.getDefaultReadLimit())
+    else:
+        reader._start = start  # these versions do not say it; tests/platforms shows how the reader learns it
+        end = reader.latestOffset()
+    return json.loads(json.dumps(end))

@@ -174,8 +174,8 @@ def test_spark_tells_the_reason_first(spark: SparkSession, files: Path, tmp_path
     code, cause = CASES[case]
     with pytest.raises(PySparkException) as raised:
         cause(spark, files, tmp_path)
-    lines = str(raised.value).splitlines()
-    first = 1 if lines[0] == "An exception was thrown from the Python worker:" else 0
+    lines = str(raised.value).strip().splitlines()
+    first = 1 if lines[0].startswith("An exception was thrown from the Python worker") else 0
     assert f": [{code}] " in lines[first]
     assert sum("hint:" in line for line in lines) <= 1
     assert "Traceback" not in str(raised.value)

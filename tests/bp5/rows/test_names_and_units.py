@@ -9,12 +9,12 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 import pytest
-from pyspark.sql.pandas.types import from_arrow_schema
 
 from pbio_spark.errors import PbioError
 from tests.bp5.made import Maker, make
 from tests.bp5.test_golden import GOLDEN
 from tests.bp5.values import read
+from tests.spark.schemas import convert_with_metadata
 
 STEPS = pa.schema([("s", pa.int64())])
 
@@ -179,8 +179,8 @@ def test_attributes_belong_to_the_variable_with_the_longest_name(tmp_path: Path)
     maker.step({"x": np.arange(2), "x/y": 1}, {"x/units": "m", "x/y/units": "s", "x/y/unitSI": 3.0})
     maker.close()
     table = read(tmp_path / "run.bp", applyUnitSI="true")
-    assert from_arrow_schema(table.schema)["x"].metadata == {"units": "m"}
-    assert from_arrow_schema(table.schema)["x/y"].metadata == {"units": "s", "unitSI": 3.0}
+    assert convert_with_metadata(table.schema)["x"].metadata == {"units": "m"}
+    assert convert_with_metadata(table.schema)["x/y"].metadata == {"units": "s", "unitSI": 3.0}
     assert table.to_pylist() == [{"step": 0, "x": [0, 1], "x/y": 3.0}]
 
 

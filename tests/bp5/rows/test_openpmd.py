@@ -12,7 +12,6 @@ import numpy as np
 import openpmd_api as io
 import pyarrow as pa
 import pytest
-from pyspark.sql.pandas.types import from_arrow_schema
 from typer.testing import CliRunner
 
 from pbio_spark import PbioError, read_bp5
@@ -20,6 +19,7 @@ from pbio_spark.cli.bp5 import app
 from tests.bp5.made import Maker, make
 from tests.bp5.series import ENCODINGS, SCALAR, constant, open_series, store, write_iteration, write_series
 from tests.spark.bp5.test_stream import Stream
+from tests.spark.schemas import convert_with_metadata
 
 
 @pytest.fixture(scope="module")
@@ -121,7 +121,7 @@ def test_programs_and_predicates_select_rows(paths: dict[str, str], where: str, 
 
 
 def test_columns_have_attributes_and_take_other_types(paths: dict[str, str]) -> None:
-    schema = from_arrow_schema(read_bp5(paths["file"], species="electrons").schema)
+    schema = convert_with_metadata(read_bp5(paths["file"], species="electrons").schema)
     assert schema.names[:4] == ["iteration", "time", "index", "id"]
     assert (schema["mass"].metadata["unitSI"], len(schema["mass"].metadata["unitDimension"])) == (9e-31, 7)
     narrow = pa.schema([("Iteration", pa.int32()), ("id", pa.int64())])
@@ -241,6 +241,7 @@ def test_attributes_may_be_variables(tmp_path: Path) -> None:
     assert found == {"iteration": [4, 4, 8, 8], "z": [0.0, 0.5] * 2, "E_x": [1e3, 2e3] * 2}
 
 
+@pytest.mark.triggers
 def test_an_iteration_may_grow_over_several_steps(tmp_path: Path) -> None:
     maker = Maker(tmp_path / "run.bp")
     for n in range(2):

@@ -8,11 +8,11 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 import pytest
-from pyspark.sql.pandas.types import from_arrow_schema
 
 from pbio_spark.errors import PbioError
 from tests.bp5.made import Maker, make
 from tests.bp5.values import read
+from tests.spark.schemas import convert_with_metadata
 
 
 @pytest.fixture(scope="module")
@@ -103,7 +103,7 @@ def catalogue(run: Path, rows: str) -> list[dict[str, Any]]:
 
 
 def test_attributes_of_a_variable_are_its_column_s_metadata_and_unit_si_multiplies(run: Path) -> None:
-    assert from_arrow_schema(read(run).schema)["x"].metadata == {"unitSI": 2.0, "units": "m"}
+    assert convert_with_metadata(read(run).schema)["x"].metadata == {"unitSI": 2.0, "units": "m"}
     assert read(run, applyUnitSI="true")["x"].to_pylist()[0] == [2 * x for x in X[0]]
     assert read(run, rows="elements", variables="x", applyUnitSI="true")["x"].to_pylist()[1] == 2.0
 

@@ -71,6 +71,7 @@ def full(space: ChannelSpace) -> ChannelSpace:
     return space
 
 
+@pytest.mark.triggers
 def test_numbers_that_lie_beside_the_log_are_those_that_were_published(full: ChannelSpace) -> None:
     assert len(beside(full)) == 2
     assert said(again(full)) == said(full) == expected(0, 6)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import pyarrow as pa
 import pytest
 from pyspark.sql import SparkSession
-from pyspark.sql.pandas.types import to_arrow_schema
 from pyspark.sql.types import StructType
 
 from ecode.types import (
@@ -20,6 +19,7 @@ from pbio_spark.formats.arrow.schema import (
     record_to_arrow,
 )
 from tests.formats.arrow.test_schema import COMPOSITES, P
+from tests.spark.schemas import convert_to_arrow
 
 
 @pytest.mark.spark
@@ -33,7 +33,7 @@ def test_spark_reads_the_ddl(spark: SparkSession) -> None:
         [P],
     )
     schema = record_to_arrow(type_)
-    read = to_arrow_schema(StructType.fromDDL(arrow_to_ddl(schema)), timezone="UTC")
+    read = convert_to_arrow(StructType.fromDDL(arrow_to_ddl(schema)))
     assert arrow_to_ddl(read) == arrow_to_ddl(schema)
     assert read.types[: len(TABLE)] == schema.types[: len(TABLE)]
 

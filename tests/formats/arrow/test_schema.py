@@ -9,7 +9,6 @@ import pyarrow as pa
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from pyspark.sql.pandas.types import to_arrow_schema
 from pyspark.sql.types import StructType
 
 from ecode.types import (
@@ -47,6 +46,7 @@ from pbio_spark.formats.arrow.schema import (
 from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.testing.strategies import Limits, record_types
+from tests.spark.schemas import convert_to_arrow
 
 P = Struct("p", (Field("x", FLOAT64), Field("s", STRING), Field("n", INT32, Notes(hidden=True))))
 P_ARROW = pa.struct([pa.field("x", pa.float64()), pa.field("s", pa.string())])
@@ -325,7 +325,7 @@ def test_what_the_writer_makes_of_a_schema_reads_back_as_that_schema(fields: lis
 
 
 def spark_arrow(schema: pa.Schema) -> pa.Schema:
-    return to_arrow_schema(StructType.fromJson(json.loads(arrow_to_spark_json(schema))), timezone="UTC")
+    return convert_to_arrow(StructType.fromJson(json.loads(arrow_to_spark_json(schema))))
 
 
 @given(record_types(Limits(recursive=False, long_double=False)), st.sampled_from(["string", "binary", "array"]))

@@ -14,10 +14,10 @@ from pbio_spark.bp5.table.follower import FolderFollower
 from pbio_spark.bp5.table.options import parse_bp5_options
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Scope
-from pbio_spark.spark.compat import ReadAllAvailable, ReadMaxRows
 from pbio_spark.spark.stream import StreamReader
 from tests.bp5.made import Maker, make
 from tests.bp5.values import read
+from tests.spark.local import next_offset
 
 SCHEMA = pa.schema([("step", pa.int64()), ("t", pa.int64()), ("x", pa.list_(pa.float64()))])
 
@@ -31,10 +31,9 @@ class Stream:
         parsed = parse_bp5_options(options, Scope.STREAM)
         self.reader = StreamReader(FolderFollower([str(path) for path in paths], parsed, schema))
         self.offset = offset or self.reader.initialOffset()
-        self.limit = ReadMaxRows(1) if "maxStepsPerTrigger" in options else ReadAllAvailable()
 
     def batch(self, column: str = "t") -> list[Any]:
-        end = self.reader.latestOffset(self.offset, self.limit)
+        end = next_offset(self.reader, self.offset)
         batches = [b for part in self.reader.partitions(self.offset, end) for b in self.reader.read(part)]
         again = [b for part in self.reader.partitions(self.offset, end) for b in self.reader.read(part)]
         assert batches == again
@@ -97,6 +96,7 @@ def test_a_folder_that_was_cut_back_or_rewritten_is_noticed(tmp_path: Path) -> N
         make(run, [values(t) for t in range(3)])
 
 
+@pytest.mark.triggers
 def test_limits_and_where_a_stream_begins(tmp_path: Path) -> None:
     run = make(tmp_path / "run.bp", [values(t) for t in range(4)])
     stream = Stream(run, maxStepsPerTrigger="1")
@@ -117,6 +117,7 @@ def test_limits_and_where_a_stream_begins(tmp_path: Path) -> None:
     assert stream.batch() == []
 
 
+@pytest.mark.triggers
 def test_steps_without_the_variable_of_elements_have_no_rows(tmp_path: Path) -> None:
     run = make(tmp_path / "run.bp", [{"t": 0}, values(1), {"t": 2}, values(3)])
     schema = pa.schema([("step", pa.int64()), ("index", pa.int64()), ("x", pa.float64()), ("t", pa.int64())])
@@ -168,6 +169,7 @@ def test_a_name_in_a_program_that_is_nearly_one_there_is_is_an_error_if_that_is_
         Stream(run, schema=schema, where="{ return input.grid > 1; }", onUnfilled="ignore").batch("time")
 
 
+@pytest.mark.triggers
 def test_units_hold_for_later_batches_and_what_comes_later_does_not_matter(tmp_path: Path) -> None:
     maker = Maker(tmp_path / "run.bp")
     for step in range(3):

@@ -13,7 +13,7 @@ from pyspark.sql.types import StructType
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
 from pbio_spark.spark.stream import StreamReader
-from tests.spark.local import source
+from tests.spark.local import next_offset, source
 
 
 def columns(*fields: tuple[str, pa.DataType]) -> StructType:
@@ -39,8 +39,7 @@ class Query:
 
     def end(self) -> dict[str, Any]:
         """The offset after the next batch; the one before it if nothing has come."""
-        latest = self.planner.latestOffset(self.offset, self.planner.getDefaultReadLimit())
-        return json.loads(json.dumps(latest))  # type: ignore[no-any-return]
+        return next_offset(self.planner, self.offset)
 
     def batch(self) -> list[dict[str, Any]] | None:
         """The rows of the next batch; None if nothing has come."""

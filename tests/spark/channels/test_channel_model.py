@@ -14,13 +14,15 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from pbio_spark.channels import ChannelSpace, problems
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.errors import PbioError
+from pbio_spark.spark.compat import VERSION
 from tests.channels.clock import DAY, Clock
 from tests.channels.sensors import V1, VERSIONS, row
 from tests.selection import LONG
 from tests.spark.by_hand import run_task, stream_writer
 from tests.spark.channels.query import Query
 
-LIMITS = st.sampled_from([{}, {"maxRecordsPerTrigger": 1}, {"maxRecordsPerTrigger": 7}, {"maxBytesPerTrigger": 100}])
+SOME_LIMITS = [{"maxRecordsPerTrigger": 1}, {"maxRecordsPerTrigger": 7}, {"maxBytesPerTrigger": 100}]
+LIMITS = st.sampled_from([{}, *(SOME_LIMITS if VERSION >= (4, 2) else ())])
 COUNTS, AGES = st.integers(1, 4), st.integers(0, 2)
 STREAMS = st.sampled_from(["sensors", "even"])
 

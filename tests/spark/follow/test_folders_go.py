@@ -17,6 +17,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.spark.datasource import PbioDataSource
 from pbio_spark.spark.stream import StreamReader
 from tests.odd.permissions import bound_by_permissions
+from tests.spark.local import next_offset
 from tests.spark.samples import MIDDLE, write_readings
 
 SCHEMA = StructType([StructField("n", LongType())])
@@ -41,7 +42,7 @@ class Query:
 
     def plan(self) -> None:
         if self.end == self.offset:
-            self.end = json.loads(json.dumps(self.reader.latestOffset(self.offset, self.reader.getDefaultReadLimit())))
+            self.end = next_offset(self.reader, self.offset)
 
     def tasks(self) -> list[InputPartition]:
         return list(pickle.loads(pickle.dumps(self.reader.partitions(self.offset, self.end))))

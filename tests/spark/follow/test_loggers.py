@@ -92,6 +92,7 @@ def test_a_file_from_the_future_hides_none_of_today(tmp_path):
 
 
 @pytest.mark.parametrize("limit", [{"maxFilesPerTrigger": 1}, {"maxBytesPerTrigger": 1}])
+@pytest.mark.triggers
 def test_every_growing_file_gets_its_turn(tmp_path, limit):
     query, read, began = Query(tmp_path, schema=SCHEMA, **limit), [], time.time() - 100
     for tick in range(8):

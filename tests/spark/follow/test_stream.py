@@ -12,6 +12,7 @@ from pyspark.errors import PySparkException
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql.streaming import StreamingQuery
 
+from tests.spark.local import RUNS_AFTER_A_CRASH
 from tests.spark.samples import MIDDLE, NEW, OLD, write_readings
 
 pytestmark = pytest.mark.spark
@@ -69,6 +70,7 @@ def offsets(tmp_path: Path) -> list[dict[str, Any]]:
     return [json.loads(path.read_text().splitlines()[2]) for path in files]
 
 
+@pytest.mark.triggers
 def test_each_run_resumes_where_the_last_one_ended(run: Start, sink: Sink, folder: Path, tmp_path: Path) -> None:
     write_readings(folder / "a", OLD, range(3), "be32")
     write_readings(folder / "b", MIDDLE, range(10, 12))
@@ -100,10 +102,12 @@ def test_a_failed_batch_comes_again_the_same(run: Start, sink: Sink, folder: Pat
         run()
     sink.fail_at = None
     write_readings(folder / "a", MIDDLE, range(3, 5), append=True)
-    run()
+    for _ in range(RUNS_AFTER_A_CRASH):
+        run()
     assert sink.batches == {0: [0, 1, 2], 1: [3, 4]}
 
 
+@pytest.mark.triggers
 def test_bytes_of_a_trigger(run: Start, sink: Sink, folder: Path) -> None:
     write_readings(folder / "a", MIDDLE, range(5))
     run(maxBytesPerTrigger=100)

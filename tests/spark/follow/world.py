@@ -6,7 +6,6 @@ the stream could read them.
 
 from __future__ import annotations
 
-import json
 import os
 import random
 import shutil
@@ -14,13 +13,14 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
-from pyspark.sql.streaming.datasource import ReadAllAvailable, ReadLimit, ReadMaxFiles
 from pyspark.sql.types import LongType, StructField, StructType
 
 from pbio_spark.errors import PbioError
+from pbio_spark.spark.compat import VERSION, ReadAllAvailable, ReadMaxFiles
 from pbio_spark.spark.datasource import PbioDataSource
 from pbio_spark.spark.stream import StreamReader
 from pbio_spark.wire import FileWriter
+from tests.spark.local import next_offset
 from tests.spark.samples import MIDDLE, formatted, reading
 
 SCHEMA = StructType([StructField("n", LongType())])
@@ -60,19 +60,19 @@ class World:
         spelled = [str(self.folder), f"file:{self.folder}", f"file://{self.folder}/", str(self.root / "link")]
         spelled.append(os.path.relpath(self.folder))
         options = {"path": self.random.choice(spelled), **self.options}
-        if self.random.random() < 0.4:
+        if self.random.random() < 0.4 and VERSION >= (4, 2):
             options["maxBytesPerTrigger"] = str(self.random.choice([1, 100, 500]))
         reader = PbioDataSource(options).streamReader(SCHEMA)
         assert isinstance(reader, StreamReader)
         self.reader = reader
-        self.limit: ReadLimit = reader.getDefaultReadLimit()
-        if self.random.random() < 0.2:
+        self.limit = reader.getDefaultReadLimit()
+        if self.random.random() < 0.2 and VERSION >= (4, 2):
             self.limit = ReadMaxFiles(1)
 
     def plan(self) -> bool:
         """Plan a batch, which may be read later."""
         if self.pending is None:
-            end = json.loads(json.dumps(self.reader.latestOffset(self.offset, self.limit)))
+            end = next_offset(self.reader, self.offset, self.limit)
             self.pending = None if end == self.offset else (self.offset, end)
         return self.pending is not None
 

@@ -267,6 +267,7 @@ def test_a_block_that_is_skipped_is_not_read(tmp_path, pbio):
 
 
 @sees("schemaInference maxFilesPerTrigger maxBytesPerTrigger maxFileAge onNewFormat")
+@pytest.mark.triggers
 def test_streams_of_files(spark, tmp_path):
     def run(**options):
         reader = spark.readStream.format("pbio").load(str(tmp_path), schemaInference=True, **options)
@@ -326,6 +327,7 @@ def test_reading_channels(spark, space):
 
 
 @sees("modulator parameters subscriber maxRecordsPerTrigger")
+@pytest.mark.triggers
 def test_streams_of_channels(spark, space, tmp_path):
     options = {"channel": "a", "modulator": "{ return input.n > param.least; }", "parameters": '{"least": 1}'}
     reader = spark.readStream.format("pbio").load(space.root, **options, subscriber="s", maxRecordsPerTrigger=2)
@@ -390,6 +392,7 @@ def test_steps(spark, dataset):
 
 
 @sees("startingStep maxStepsPerTrigger maxBytesPerTrigger schemaInference", Bp5Options)
+@pytest.mark.triggers
 def test_streams_of_steps(spark, dataset, tmp_path):
     reader = spark.readStream.format("bp5").load(
         str(dataset), schemaInference=True, startingStep=1, maxStepsPerTrigger=2

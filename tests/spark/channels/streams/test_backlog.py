@@ -1,8 +1,11 @@
 """A stream of channels reports how many events its limits have left unread."""
 
+import pytest
+
 from tests.spark.channels.query import Query
 
 
+@pytest.mark.triggers
 def test_the_count_follows_the_batches_and_the_publishers(space):
     first, second, other = (space.create_channel(name, {"r": {"n": "long"}}) for name in ("c1", "c2", "other"))
     query, unread = Query(space, channelPattern="c.", maxRecordsPerTrigger=3), 0

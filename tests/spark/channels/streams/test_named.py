@@ -14,6 +14,7 @@ from tests.spark.channels.streams.published import EARLIEST, NOW, publish
 
 
 @pytest.mark.parametrize("limit", [{}, {"maxRecordsPerTrigger": 1}])
+@pytest.mark.triggers
 def test_a_subscriber_resumes_where_a_query_left_off(space: ChannelSpace, limit: dict[str, int]) -> None:
     space.create_channel("others", COUNT)
     space.create_channel("older", COUNT)

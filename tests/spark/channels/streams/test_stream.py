@@ -56,6 +56,7 @@ def test_a_stream_starts_with_new_events_and_resumes_from_its_checkpoint(space: 
         ({"maxBytesPerTrigger": 60, "maxRecordsPerTrigger": 1, **EARLIEST}, [[0], [1], [2], [3]]),
     ],
 )
+@pytest.mark.triggers
 def test_where_a_stream_starts_and_how_much_one_batch_reads(
     space: ChannelSpace, options: dict[str, Any], expected: list[list[int]]
 ) -> None:
@@ -64,6 +65,7 @@ def test_where_a_stream_starts_and_how_much_one_batch_reads(
     assert Query(space, channel="counts", **options).numbers() == expected
 
 
+@pytest.mark.triggers
 def test_a_batch_that_failed_comes_again_the_same(space: ChannelSpace) -> None:
     publish(space, 0, 1, 2)
     query = Query(space, channel="counts", maxRecordsPerTrigger=2, **EARLIEST)
@@ -77,6 +79,7 @@ def test_a_batch_that_failed_comes_again_the_same(space: ChannelSpace) -> None:
     assert [[row["n"] for row in task] for task in Query(space, query.offset, channel="counts").tasks(end)] == [[0, 1]]
 
 
+@pytest.mark.triggers
 def test_available_now_ends_with_what_there_was(space: ChannelSpace) -> None:
     publish(space, 0, 1, 2)
     query = Query(space, channel="counts", maxRecordsPerTrigger=2, **EARLIEST)
@@ -212,6 +215,7 @@ def test_events_removed_before_they_were_read_are_reported(
         assert "of the channel kept before 4.0.1 are no longer kept" in caplog.text
 
 
+@pytest.mark.triggers
 def test_what_was_gone_when_a_stream_began_is_not_missed(space: ChannelSpace) -> None:
     kept = space.create_channel("kept", COUNT, keep=NOW)
     publish(space, 0)
@@ -247,6 +251,7 @@ def test_a_task_that_finds_its_file_gone(space: ChannelSpace, caplog: pytest.Log
     every=st.integers(1, 3),
 )
 @settings(max_examples=20)
+@pytest.mark.triggers
 def test_batches_of_any_size_are_the_events_of_the_log_in_order(
     tmp_path_factory: pytest.TempPathFactory, commits: list[list[tuple[int, int]]], most: int, every: int
 ) -> None:
@@ -279,6 +284,7 @@ def test_batches_of_any_size_are_the_events_of_the_log_in_order(
     assert all(size == most for size in sizes[:-1])
 
 
+@pytest.mark.triggers
 def test_spaces_elsewhere_are_read_ahead_and_left_alone_when_idle(monkeypatch: pytest.MonkeyPatch) -> None:
     space = ChannelSpace.create(f"memory://{uuid.uuid4().hex}")
     space.create_channel("counts", COUNT)
@@ -307,6 +313,7 @@ def test_spaces_elsewhere_are_read_ahead_and_left_alone_when_idle(monkeypatch: p
 
 
 @pytest.mark.slow
+@pytest.mark.triggers
 def test_a_space_in_a_bucket(bucket: str) -> None:
     space = ChannelSpace.create(bucket)
     space.create_channel("counts", COUNT)

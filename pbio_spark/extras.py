@@ -12,9 +12,9 @@ EXTRAS = {
     "spark": ("pyspark>=4.0.5", "pandas>=2.2,<3"),
     "connect": ("pyspark[connect]>=4.0.5",),
     "s3": ("s3fs>=2024.12",),
-    "azure": ("adlfs>=2025.8",),
+    "azure": ("adlfs>=2026.2",),
     "gcs": ("gcsfs>=2024.12",),
-    "viz": ("matplotlib>=3.8", "pandas>=2.2"),
+    "viz": ("matplotlib>=3.9", "pandas>=2.2"),
     "bp5": ("blosc2>=2.5", "zfpy>=1.0.1"),
     "c": ("libclang>=18.1.1",),
     "kafka": ("confluent-kafka>=2.11",),
@@ -38,7 +38,7 @@ def require(module: str, extra: str) -> ModuleType:
     >>> require("no_such_library", "viz")
     Traceback (most recent call last):
     pbio_spark.errors.PbioError: [PBIO_MISSING_EXTRA] no_such_library is not installed
-      hint: pip install 'matplotlib>=3.8' 'pandas>=2.2'
+      hint: pip install 'matplotlib>=3.9' 'pandas>=2.2'
     """
     try:
         return importlib.import_module(module)

@@ -35,7 +35,7 @@ import pyarrow as pa
 
 from ecode.types import Record
 from morph import Rejection, Route
-from morph.units import NO_UNITS, Units, has_units
+from morph.units import NO_UNITS, Path, Units, has_units
 from pbio_spark.columns import AnyConverter, RecordRoute, SharedPlans, schema_to_symbols
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -50,6 +50,7 @@ from pbio_spark.reading.compile import (
     with_pushdown,
     with_units,
 )
+from pbio_spark.reading.implied_units import find_implied_conversions
 from pbio_spark.reading.names import warn_of_new_columns
 from pbio_spark.reading.plan import Misfit, ReadPlan, rejection_to_error
 from pbio_spark.reading.request import BoundRequest, ReadRequest, Selection
@@ -114,6 +115,7 @@ class ReadPlanner:
         """By the type of a channel; None stands for all other input."""
         self._unfilled = Unfilled(request, self.catalogue, _find_hops)
         self._misfits: set[str] = set()
+        self._converted: set[Path] = set()
 
     def resolve(self, form: Format, channel: Format | None = None) -> RecordRoute | Rejection:
         """MaxMatch's answer for one format; nothing is compiled to machine code. Raises what `find_route` raises."""
@@ -134,6 +136,7 @@ class ReadPlanner:
         compiled = [self._compile(summary) for summary in summaries]
         self._report_misfits(summaries)
         self._report_unfilled(summaries)
+        self._report_implied_units(summaries)
         return [self._prune(*pair) for pair in zip(compiled, summaries, strict=True)]
 
     def find_table_type(self, formats: Sequence[Format]) -> Record:
@@ -237,6 +240,23 @@ class ReadPlanner:
         read += [(plan, form) for plan, form in awaited if form not in formats]
         self._unfilled.is_open = self.request.is_open or not summaries
         self._unfilled.check(read, plans, summaries[0].counts if summaries else None, has_all=not awaited)
+
+    def _report_implied_units(self, summaries: Sequence[InputSummary]) -> None:
+        """Warn once of each column whose unit depends on the other columns. On a channel, its type decides."""
+        if not self.request.is_projection or self.request.reader_types:
+            return
+        for summary in (summary for summary in summaries if summary.channel is None):
+            for conversion in find_implied_conversions(self._compiled[None].whole, summary.formats):
+                if conversion.path not in self._converted:
+                    self._converted.add(conversion.path)
+                    log.warning(
+                        "the column %r is converted from %r to %r, the unit of the version that fits the schema best, "
+                        "so other columns could give it another unit. Name the version with readerFormat, or state "
+                        "the unit under 'units' in the column's metadata",
+                        ".".join(conversion.path),
+                        conversion.found,
+                        conversion.wanted,
+                    )
 
     def _plan_channel_type(self, channel: Format) -> ReadPlan:
         compiled = self._compiled[channel]

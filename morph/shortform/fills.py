@@ -36,7 +36,8 @@ def parse_fills(changes: Changes, argument: str, source: Record, target: Record)
             if text_to_path(name, source) is not None:
                 is_turned = text is not None and text_to_path(text, target) is not None
                 turned = json.dumps({text: name}, ensure_ascii=False)
-                hint = f"it is a field of the {read} type; did you mean {turned}?" if is_turned else ""
+                order = f"it is a field of the {read} type; if the two types are not swapped,"
+                hint = f"{order} did you mean {turned}?" if is_turned else f"{order} {example}"
             raise MorphError("MORPH_BAD_CHANGES", f"the {filled} type has no field {name!r}", place, hint or example)
         try:
             fills[path] = None if text is None else _parse_fill(text, source, read)

@@ -7,6 +7,7 @@ from typing import Annotated
 
 import typer
 
+from ecode.suggest import did_you_mean
 from morph import MorphError, Transform
 from morph.evolution.compatibility import compatibility
 from morph.evolution.renames import known_renames
@@ -125,7 +126,8 @@ class _Gate:
         self.losses, self._has_allowed_loss = 0, False
         known = {".".join(path) for form in self._old for path in record_to_paths(form.record)} if allowed else set()
         for name in sorted(set(allowed) - known):
-            raise PbioError("PBIO_BAD_OPTION", f"OLD has no field {name!r}", hint="--allow takes paths: gps.lat")
+            hint = did_you_mean(name, sorted(known)) or "--allow takes paths: gps.lat"
+            raise PbioError("PBIO_BAD_OPTION", f"OLD has no field {name!r}", hint=hint)
 
     def add_transform(self, text: TransformText) -> None:
         """Raises PBIO_SEVERAL_FORMATS, MORPH_BAD_CHANGES, MORPH_BAD_TRANSFORM."""

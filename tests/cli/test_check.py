@@ -202,6 +202,7 @@ def test_the_flags_of_headers(pbio, tmp_path) -> None:
 def test_a_loss_can_be_allowed(pbio) -> None:
     old, new = typed(a="p", b="int"), typed(a="q")
     assert [pbio("check", old, new, "--allow", names).code for names in ("a", "a, b", "a.x,b", "c")] == [1, 0, 0, 2]
+    assert "did you mean 'flag'" in pbio("check", typed(flag="int"), typed(n="int"), "--allow", "flg").err
     verdicts = [pbio("check", old, other, "--allow", "a,b").out.splitlines()[-1] for other in (new, old)]
     assert verdicts == ["compatible: old readers lose only what is allowed", "compatible: old readers lose nothing"]
 

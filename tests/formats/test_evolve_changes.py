@@ -203,7 +203,8 @@ def test_ecode_stands_beside_changes() -> None:
     [
         ({"changes": {}}, "nothing fills the old field 'rh'"),
         ({"changes": {"humidity": "rh"}}, "the old type has no field 'humidity'"),
-        ({"changes": {"humidity": "rh"}}, 'did you mean {"rh": "humidity"}'),
+        ({"changes": {"humidity": "rh"}}, 'not swapped, did you mean {"rh": "humidity"}'),
+        ({"changes": {"humidity": "rh * 2"}}, "if the two types are not swapped"),
         ({"changes": {"rh": "id / 100"}}, "divides integers"),
         ({"changes": {"rh": "id / (id + 1) * 100.0"}}, "divides integers"),
         ({"changes": {"rh": "id > 0 ? -(id / 2) : 0.5"}}, "divides integers"),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from morph.effects import Computed, Copy, Unwritten, effect_at
+from morph.effects import Copy, Unwritten, effect_at, effect_to_assignment
 from morph.transforms import Route, Transform, TransformGraph
 from morph.units import Path, field_at
 
@@ -18,7 +18,7 @@ def is_redefined(graph: TransformGraph, route: Route, path: Path) -> bool:
     effects = graph.effects(route)
     effect = effect_at(effects, path)
     if not isinstance(effect, Unwritten):
-        return (effect.assigned if isinstance(effect, Computed) else effect) != Copy(path)
+        return effect_to_assignment(effect) != Copy(path)
     names = {".".join(path[: depth + 1]) for depth in range(len(path))}
     is_left_out = any(hop.is_derived or any((name, None) in hop.upgrade for name in names) for hop in route)
     return is_left_out or any(path in other.sources for other in effects.values())

@@ -20,7 +20,7 @@ from typing import TypeAlias
 
 from ecode.types import Field, Record, Struct
 from morph.comparison.convertible import shape
-from morph.effects import Computed, Copy, Effects, Linear, Unwritten
+from morph.effects import Effects, Unwritten, effect_to_assignment
 from morph.errors import MorphError
 from morph.field_map import can_fill
 from morph.transforms import Key, TransformGraph
@@ -147,8 +147,7 @@ def _effects_between(graph: TransformGraph, source: Key, target: Key) -> Effects
 
 def _assigned(effects: Effects) -> Iterator[tuple[Path, Path]]:
     for path, effect in effects.items():
-        assigned = effect.assigned if isinstance(effect, Computed) else effect
-        if isinstance(assigned, Copy | Linear):
+        if (assigned := effect_to_assignment(effect)) is not None:
             yield path, assigned.source
 
 

@@ -239,6 +239,8 @@ class TransformGraph:
         """All formats of a record type, by its first format."""
         self._twins: dict[Record, list[Key]] = {}
         """The first formats of record types, by what twins share."""
+        self._twins_by_type: dict[Key, list[Key]] = {}
+        """The same lists, by each of their formats."""
         self._reported: list[Problem] = []
         self._programs: dict[Transform, ecode.Program | MorphError] = {}
         for key, record in (records or {}).items():
@@ -264,7 +266,8 @@ class TransformGraph:
             first = self._firsts[key] = self._types.setdefault(record_to_meaning(record), key)
             self._formats.setdefault(first, []).append(key)
             if first == key:
-                self._twins.setdefault(record_to_version(record), []).append(key)
+                twins = self._twins_by_type[key] = self._twins.setdefault(record_to_version(record), [])
+                twins.append(key)
 
     def add_transform(self, transform: Transform) -> None:
         """Add a transform; its formats may be described later or never.
@@ -312,8 +315,7 @@ class TransformGraph:
 
         If transforms lead from one twin to another, their authors have made them versions of their own.
         """
-        record = self.record(key)
-        twins = [] if record is None else self._twins[record_to_version(record)]
+        twins = self._twins_by_type.get(self.type_of(key), [])
         if len(twins) < 2 or any(other != twin and other in twins for twin in twins for other in self._older(twin)):
             return (self.type_of(key),)
         return tuple(twins)

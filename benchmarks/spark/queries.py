@@ -21,7 +21,7 @@ import pbio_spark as pbio
 from benchmarks import Row, in_turns
 from benchmarks.spark.large_file import peak_memory
 from benchmarks.spark.spark_scan import session
-from benchmarks.spark.spark_write import avro
+from benchmarks.spark.spark_write import fetch_avro
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
@@ -71,7 +71,7 @@ Load = Callable[[], "DataFrame"]
 
 def rows() -> Iterator[Row]:
     folder = Path(tempfile.mkdtemp())
-    jar = avro(folder) if {"folder", "zstd"} & set(TABLES) else None
+    jar = fetch_avro() if {"folder", "zstd"} & set(TABLES) else None
     if jar is not None:
         os.environ["PYSPARK_SUBMIT_ARGS"] = f"--jars {jar} pyspark-shell"
     spark = session()

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import os
 import shutil
-import subprocess
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
@@ -23,6 +22,7 @@ from pyspark.sql.datasource import DataSource, DataSourceArrowWriter, WriterComm
 from benchmarks import Row, in_turns
 from benchmarks.spark.spark_scan import KINDS, PARTITIONS, Ready, save_batches, scan, session
 from pbio_spark.channels import ChannelSpace
+from tests.kafka.maven import AVRO, NoMavenError, jars
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
@@ -30,7 +30,6 @@ if TYPE_CHECKING:
 
 COUNT = int(os.environ.get("PBIO_BENCH_ROWS", 1_500_000))
 REPEATS = 2
-AVRO = "org.apache.spark:spark-avro_2.13:4.2.0"
 LIMIT = "spark.sql.execution.arrow.maxBytesPerBatch"
 
 
@@ -66,7 +65,7 @@ class NullWriter(DataSourceArrowWriter):
 
 def rows() -> Iterator[Row]:
     folder = Path(tempfile.mkdtemp())
-    jar = avro(folder)
+    jar = fetch_avro()
     if jar is not None:
         os.environ["PYSPARK_SUBMIT_ARGS"] = f"--jars {jar} pyspark-shell"
     others = ["parquet", "orc", *(["avro"] if jar is not None else [])]
@@ -87,12 +86,12 @@ def rows() -> Iterator[Row]:
         shutil.rmtree(folder)
 
 
-def avro(folder: Path) -> Path | None:
+def fetch_avro() -> str | None:
     """The jar of Spark's Avro source; None where Maven cannot be had, or has none."""
-    command = ["mvn", "-q", "-B", "dependency:copy", f"-Dartifact={AVRO}", f"-DoutputDirectory={folder}"]
-    if shutil.which("mvn") is None or subprocess.run(command, capture_output=True, check=False).returncode:
+    try:
+        return jars(AVRO, transitive=False)[0]
+    except NoMavenError:
         return None
-    return next(folder.glob("*.jar"), None)
 
 
 def written(frame: DataFrame, what: str, others: Sequence[str], folder: Path) -> Iterator[Row]:

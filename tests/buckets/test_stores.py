@@ -169,12 +169,13 @@ def test_bp5_and_functions(spark, azure, tmp_path):
 
 
 @pytest.mark.parametrize("adapter", [True, False])
-def test_hadoop_settings_and_the_default_file_system(spark, endpoint, azure, adapter):
-    if not adapter and VERSION < (4, 1):
-        pytest.skip("Spark 4.0 passes Hadoop's settings only through the adapter")
+def test_hadoop_settings_and_the_default_file_system(spark, endpoint, azure, adapter, caplog):
     s3, blobs = on_s3(endpoint), on_azure(azure)
     save(blobs, "a.ffs", 1, 2)
     with configured(spark, {**s3.hadoop, **blobs.hadoop, "fs.defaultFS": "s3a://bucket"}, adapter=adapter):
+        if not adapter and VERSION < (4, 1):
+            assert "the sources do not see Hadoop's settings" in caplog.text
+            return
         frame = spark.read.format("pbio").load(blobs.root)
         frame.write.format("pbio").mode("append").save(s3.root.removeprefix("s3a://bucket"))
         assert blobs.secret not in frame._jdf.queryExecution().toString()

@@ -155,8 +155,7 @@ def test_no_hint_turns_a_trailer_into_rows(read):
     assert "truncatedTail" not in str(caught.value)
 
 
-@pytest.mark.parametrize("limit", [{}, {"maxBytesPerTrigger": 40}])
-@pytest.mark.triggers
+@pytest.mark.parametrize("limit", [{}, pytest.param({"maxBytesPerTrigger": 40}, marks=pytest.mark.triggers)])
 def test_a_stream_follows_a_growing_log_across_restarts(tmp_path, limit):
     chance, options = random.Random(1), {**POSITIONS, "mode": "PERMISSIVE", **limit}
     log = b"".join(ubx_log(1, n) + b"$GPTXT,text*00\r\n" * (n % 3 == 0) for n in range(30))

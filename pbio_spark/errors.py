@@ -25,7 +25,7 @@ CODES: dict[str, str] = {
     "PBIO_BAD_OPT_INFO": "An opt-info block of a format (notes on fields, a transform, a template) is malformed.",
     "PBIO_BAD_TYPE": "The JSON of a record type names something unknown or has the wrong form.",
     "PBIO_BAD_TYPE_STRING": "The type string of a field does not follow the grammar or names something unknown.",
-    "PBIO_CANNOT_MERGE": "Versions of one format give a field types that no single column can hold.",
+    "PBIO_CANNOT_MERGE": "Versions of one format give a field types or units that no single column can hold.",
     "PBIO_FORMAT_CONFLICT": "Two different format bodies claim the same format ID.",
     "PBIO_RECURSIVE_FORMAT": "A structure contains itself, and no option limits how deep its columns may go.",
     "PBIO_SCHEMA_TOO_LARGE": "A format expands to more columns, or deeper ones, than a table may have.",

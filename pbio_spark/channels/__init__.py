@@ -87,6 +87,7 @@ if TYPE_CHECKING:
     from pbio_spark.channels.publish.submission import Columns as Columns
     from pbio_spark.channels.publish.submission import Submission as Submission
     from pbio_spark.channels.publish.task import TaskWriter as TaskWriter
+    from pbio_spark.channels.publish.type_versions import find_redefined as find_redefined
     from pbio_spark.channels.space import ChannelSpace as ChannelSpace
     from pbio_spark.channels.subscribe.data_files import DataFiles as DataFiles
     from pbio_spark.channels.subscribe.delivered import Delivery as Delivery

@@ -127,6 +127,14 @@ class TypeVersions:
         return Catalogue([form, version], self._store)
 
 
+def find_redefined(info: ChannelInfo, earlier: str, store: FormatStore) -> list[str]:
+    """The fields that have another meaning in a channel's type than in its version with the ID `earlier`."""
+    if earlier == info.format:
+        return []
+    versions = TypeVersions(info, store)
+    return versions.redefined.get(frozenset((stored_format(earlier, store), versions.formats[-1])), [])
+
+
 def some(paths: list[str]) -> str:
     """A few names, and how many more there are.
 

@@ -16,6 +16,7 @@ from pbio_spark.channels import (
     channel_format,
     json_to_offset,
     offset_to_json,
+    stored_format,
 )
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
@@ -23,6 +24,7 @@ from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.request import ReadRequest
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.tables.base import UNREAD, Follower, Offset, Task, TriggerLimits
+from pbio_spark.tables.channels.kept_types import TYPES, keep_types, types_to_json
 from pbio_spark.tables.channels.log import ChannelLog
 from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
 from pbio_spark.tables.query.reader_types import ReaderTypes
@@ -73,6 +75,7 @@ class ChannelFollower(Follower):
                 )
             log, name = ChannelLog(self._root, self._options, self._versions, reader), self._options.subscriber
             try:
+                self._keep_types(log, stored)
                 planner = self._start_planning(log, stored or {})
             except BaseException:
                 if log.eager is not None and log.eager.is_new:
@@ -85,6 +88,15 @@ class ChannelFollower(Follower):
                 self.on_attach()
         return self._opened
 
+    def _keep_types(self, log: ChannelLog, offset: Mapping[str, Any] | None) -> bool:
+        """Whether a channel has returned to the type of an offset. Later types still say how to fill their columns."""
+        if self._types.types:
+            return False
+        later = keep_types(log, offset, is_projection=self._request.is_projection)
+        bodies = (*self._options.format_bodies, *(stored_format(key, log.space.formats) for key in later))
+        self._options = replace(self._options, format_bodies=bodies)
+        return bool(later)
+
     def _start_planning(self, log: ChannelLog, offset: Mapping[str, Any]) -> ChannelTasks:
         """The planner, for the reader types that an offset has fixed, or else for those of today."""
         formats = [channel_format(info, log.space.formats) for info in log.infos.values()] if self._types.names else []
@@ -96,7 +108,7 @@ class ChannelFollower(Follower):
     def _to_json(self, offset: LogOffset) -> Offset:
         """An offset, with the name under which sources know the query, so that it is recognised by its checkpoint."""
         log, *_ = self._open()
-        stored = offset_to_json(offset, log.space.id)
+        stored = offset_to_json(offset, log.space.id) | types_to_json(log, offset)
         if log.eager is not None and log.eager.is_anonymous:
             stored[READER] = log.eager.name
         if self._fixed:
@@ -117,9 +129,7 @@ class ChannelFollower(Follower):
 
     def stop_growing(self) -> None:
         self._is_bounded = True
-        if self._options.modulator is None and not self._types.names:  # which both depend on the offset
-            self._open()
-        if self._opened is not None:
+        if self._opened is not None:  # otherwise the log is opened with the offset, on which planning depends
             self._end = self._opened[0].now()
 
     def latest_offset(self, start: Offset, limits: TriggerLimits) -> Offset:
@@ -141,6 +151,8 @@ class ChannelFollower(Follower):
             self._backoff.reset()
         self._pause = self._backoff.pause() if is_idle else 0.0
         self._made = self._to_json(stored if latest == place else latest)
+        if {**self._made, TYPES: None} == {**start, TYPES: None}:  # other types alone make no batch
+            self._made = start
         return self._made
 
     def available(self, end: Offset) -> Offset:
@@ -153,7 +165,8 @@ class ChannelFollower(Follower):
 
     def tasks(self, start: Offset, end: Offset) -> list[Task]:
         log, planner, subscriber = self._open(start)
-        if any(self._fixed.get(name, key) != key for name, key in _stored_types(end).items()):
+        has_other_names = any(self._fixed.get(name, key) != key for name, key in _stored_types(end).items())
+        if self._keep_types(log, end) or has_other_names:
             planner = self._start_planning(log, end)  # the first batch is run again, after a version has come
             self._opened = log, planner, subscriber
         first, last = (json_to_offset(stored, log.space.id) for stored in (start, end))

@@ -11,6 +11,7 @@ from tests.channels.sensors import PLAIN_V2, V1, V2, C, row
 from tests.channels.spaces import values
 from tests.spark.by_hand import run_task, write, writer
 from tests.spark.channels.query import Query
+from tests.spark.channels.streams.published import EARLIEST
 from tests.spark.local import load, source
 
 
@@ -33,7 +34,7 @@ def test_a_stream_keeps_its_columns_until_it_is_loaded_again(space, sensors):
     assert running.batch() == [row(1, 2)]
     running.planner, running.offset = loaded.streamReader(schema), start
     assert running.batch() == [row(1, 1), row(1, 2)]
-    assert Query(space, start, channel="sensors").batch() == [row(2, 1, None), row(2, 2)]
+    assert Query(space, channel="sensors", **EARLIEST).batch() == [row(2, 1, None), row(2, 2)]
     assert Query(space, start, readerFormat=V1.id.hex(), **options).batch() == [row(1, 1), row(1, 2)]
     assert load(space.root, channel="sensors") == [row(2, 1, None), row(2, 2)]
 

@@ -35,6 +35,7 @@ def test_a_stream_starts_with_new_events_and_resumes_from_its_checkpoint(space: 
     publish(space, 4)
     assert Query(space, query.offset, channel="counts").numbers() == [[4]]
     kept = {"version": 1, "space": space.id, "position": "5.0.0", "channels": [1]}
+    kept["channelTypes"] = {"1": space.channel("counts").info.format}
     assert query.offset.pop("began") == {**kept, "position": "3.0.0"}
     assert query.offset == {**kept, "formats": [space.channel("counts").info.format]}
     assert query.numbers() == [[4]]
@@ -48,21 +49,30 @@ def test_a_stream_starts_with_new_events_and_resumes_from_its_checkpoint(space: 
         ({"startingOffsets": "2.0.1"}, [[1, 2, 3]]),
         ({"startingOffsets": "3"}, [[3]]),
         ({"startingTimestamp": "1999-12-31T23:00:00-01:00"}, [[0, 1, 2, 3]]),
-        ({"maxRecordsPerTrigger": 2, **EARLIEST}, [[0, 1], [2, 3]]),
-        ({"maxRecordsPerTrigger": 3, **EARLIEST}, [[0, 1, 2], [3]]),
-        ({"maxRecordsPerTrigger": 9, **EARLIEST}, [[0, 1, 2, 3]]),
-        ({"maxBytesPerTrigger": 1, **EARLIEST}, [[0], [1], [2], [3]]),
-        ({"maxBytesPerTrigger": 60, **EARLIEST}, [[0, 1], [2, 3]]),
-        ({"maxBytesPerTrigger": 60, "maxRecordsPerTrigger": 1, **EARLIEST}, [[0], [1], [2], [3]]),
     ],
 )
-@pytest.mark.triggers
-def test_where_a_stream_starts_and_how_much_one_batch_reads(
-    space: ChannelSpace, options: dict[str, Any], expected: list[list[int]]
-) -> None:
+def test_where_a_stream_starts(space: ChannelSpace, options: dict[str, Any], expected: list[list[int]]) -> None:
     publish(space, 0, 1, 2)
     publish(space, 3)
     assert Query(space, channel="counts", **options).numbers() == expected
+
+
+@pytest.mark.parametrize(
+    ("limits", "expected"),
+    [
+        ({"maxRecordsPerTrigger": 2}, [[0, 1], [2, 3]]),
+        ({"maxRecordsPerTrigger": 3}, [[0, 1, 2], [3]]),
+        ({"maxRecordsPerTrigger": 9}, [[0, 1, 2, 3]]),
+        ({"maxBytesPerTrigger": 1}, [[0], [1], [2], [3]]),
+        ({"maxBytesPerTrigger": 60}, [[0, 1], [2, 3]]),
+        ({"maxBytesPerTrigger": 60, "maxRecordsPerTrigger": 1}, [[0], [1], [2], [3]]),
+    ],
+)
+@pytest.mark.triggers
+def test_how_much_one_batch_reads(space: ChannelSpace, limits: dict[str, int], expected: list[list[int]]) -> None:
+    publish(space, 0, 1, 2)
+    publish(space, 3)
+    assert Query(space, channel="counts", **limits, **EARLIEST).numbers() == expected
 
 
 @pytest.mark.triggers

@@ -261,7 +261,8 @@ def _find_end(word: str, known: Sequence[Format], read: Iterable[Format]) -> lis
     if len(ends) != 1:
         raise PbioError(
             "PBIO_SEVERAL_FORMATS",
-            f"transforms do not say which version is the {word}; it may be {shown_versions(candidates)}",
+            f"the formats' own transforms do not say which version is the {word}; it may be "
+            + shown_versions(candidates),
             hint="name one of them with readerFormat, or link them with pbio.evolve(old, new, changes={...})",
         )
     return candidates

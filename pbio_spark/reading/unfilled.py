@@ -173,12 +173,12 @@ class Unfilled:
             why = f"which lose {them} on the way to the reader schema" if is_lost else f"which lack {them}"
             renames = "".join(_perhaps(path, forms, readers[0][0]) for path in paths)
             share = _share(forms, all_, counts)
-            parts.append(f"{_quoted(paths)} {verb} null for {share}, {why}: {_which(forms, labels)}{renames}")
+            subject = "the column" if len(paths) == 1 else "the columns"
+            parts.append(f"{subject} {_quoted(paths)} {verb} null for {share}, {why}: {_which(forms, labels)}{renames}")
         them = "it" if sum(map(len, groups.values())) == 1 else "them"
-        subject = "the column" if them == "it" else "the columns"
         self._warn(
             "; ".join(parts),
-            f"{subject} {'; '.join(parts)}. A transform or the option defaults fills {them}; onUnfilled=ignore says "
+            f"{'; '.join(parts)}. A transform or the option defaults fills {them}; onUnfilled=ignore says "
             f"that {'it' if them == 'it' else 'they'} may be null",
         )
 

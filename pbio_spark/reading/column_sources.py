@@ -116,7 +116,7 @@ class SourceFinder:
         is_union = {path for version in self._read for path in has[version]} == known
         if is_union or self._columns.channel is not None:
             return versions
-        return sorted(versions, key=lambda version: not known <= has[version])
+        return sorted(versions, key=lambda version: (not known <= has[version], known != has[version]))
 
     def _find_source(self, path: Path, chosen: Route) -> ColumnSource | None:
         version = self._find_reference(path)

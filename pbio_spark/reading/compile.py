@@ -174,7 +174,7 @@ def compile_converter(
 def _compile_best_route(plan: ReadPlan, form: Format, shared: SharedPlans, *, fused: bool) -> AnyConverter | Rejection:
     unusable: dict[Transform, Problem] = {}
     while True:
-        route = route_in_plan(plan, form, unusable)
+        route = choose_route(plan, form, unusable)
         if isinstance(route, Rejection):
             return route
         if conflict := plan.selection.units.conflict(route.reached or form.record):
@@ -230,6 +230,16 @@ def _sharing(converter: AnyConverter, shared: SharedPlans) -> AnyConverter:
     if inner is not None:
         own["inner"] = _sharing(inner, shared)
     return replace(converter, **own)
+
+
+def choose_route(
+    plan: ReadPlan, form: Format, unusable: Mapping[Transform, Problem] = NO_PROBLEMS
+) -> RecordRoute | Rejection:
+    """`route_in_plan` for a route that records will take: its warnings are logged."""
+    route = route_in_plan(plan, form, unusable)
+    for warning in () if isinstance(route, Rejection) else route.warnings:
+        log.warning("%s", warning)
+    return route
 
 
 def route_in_plan(

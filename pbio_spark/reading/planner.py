@@ -35,7 +35,7 @@ import pyarrow as pa
 
 from ecode.types import Record
 from morph import Rejection, Route
-from morph.units import NO_UNITS, Path, Units, has_units
+from morph.units import NO_UNITS, UnitConflict, Units, has_units
 from pbio_spark.columns import AnyConverter, RecordRoute, SharedPlans, schema_to_symbols
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -43,6 +43,7 @@ from pbio_spark.formats.merge import merge
 from pbio_spark.reading.bind import bind_request
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.compile import (
+    choose_route,
     compile_converter,
     plan_to_shared,
     route_in_plan,
@@ -115,11 +116,11 @@ class ReadPlanner:
         """By the type of a channel; None stands for all other input."""
         self._unfilled = Unfilled(request, self.catalogue, _find_hops)
         self._misfits: set[str] = set()
-        self._converted: set[Path] = set()
+        self._conversions: set[UnitConflict] = set()
 
     def resolve(self, form: Format, channel: Format | None = None) -> RecordRoute | Rejection:
         """MaxMatch's answer for one format; nothing is compiled to machine code. Raises what `find_route` raises."""
-        return route_in_plan(self._prepare(InputSummary([form], channel=channel)).whole, form)
+        return choose_route(self._prepare(InputSummary([form], channel=channel)).whole, form)
 
     def plan(self, summary: InputSummary) -> ReadPlan:
         """The plan of reading some records, compiled and checked.
@@ -242,19 +243,20 @@ class ReadPlanner:
         self._unfilled.check(read, plans, summaries[0].counts if summaries else None, has_all=not awaited)
 
     def _report_implied_units(self, summaries: Sequence[InputSummary]) -> None:
-        """Warn once of each column whose unit depends on the other columns. On a channel, its type decides."""
+        """Warn once of each conversion to a unit that depends on the other columns or on the versions at hand."""
         if not self.request.is_projection or self.request.reader_types:
             return
-        for summary in (summary for summary in summaries if summary.channel is None):
-            for conversion in find_implied_conversions(self._compiled[None].whole, summary.formats):
-                if conversion.path not in self._converted:
-                    self._converted.add(conversion.path)
+        for summary in summaries:
+            for conversion in find_implied_conversions(self._compiled[summary.channel].whole, summary.formats):
+                if conversion not in self._conversions:
+                    self._conversions.add(conversion)
                     log.warning(
-                        "the column %r is converted from %r to %r, the unit of the version that fits the schema best, "
-                        "so other columns could give it another unit. Name the version with readerFormat, or state "
-                        "the unit under 'units' in the column's metadata",
+                        "the column %r is converted from %r to %r, a unit that the schema does not state: with other "
+                        "columns or versions, a query may give another one. To keep it, put {'units': %r} in the "
+                        "column's metadata, or name a version that has this unit with readerFormat",
                         ".".join(conversion.path),
                         conversion.found,
+                        conversion.wanted,
                         conversion.wanted,
                     )
 

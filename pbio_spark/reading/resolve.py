@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -41,8 +40,6 @@ from pbio_spark.reading.conform import conform
 from pbio_spark.reading.reader_programs import compile_reader_programs
 from pbio_spark.reading.request import BoundRequest
 
-log = logging.getLogger("pbio_spark.columns")
-
 PROJECTION = Policy(mismatch_threshold=1.0, same_name=False, prefer=(Criterion.MISMATCH_RATIO, Criterion.HOPS))
 """A schema alone never rejects: each format gives as much as it can, by as few transforms as it can (decision 4)."""
 
@@ -70,7 +67,7 @@ def find_route(
     Raises:
         PbioError: PBIO_BAD_PROGRAM if `filter` or `transform` is wrong, or a program keeps state between records.
     """
-    route, wanted = RecordRoute(), request.columns
+    route, wanted, warnings = RecordRoute(), request.columns, list[str]()
     known = tuple(dict.fromkeys((*known, form, *request.described, *request.versions)))
     if request.targets or request.transforms or any(map(carries_transforms, known)):
         resolver = _find_resolver(request, known, store)
@@ -79,14 +76,15 @@ def find_route(
             answer, unusable = _resolved(resolver, resolver.graph, form, unusable)
             if isinstance(answer, Rejection) and request.targets:
                 return answer
-            for problem in answer.problems:
-                log.warning("%s: %s", answer.with_versions(answer.incoming), answer.with_versions(problem))
+            incoming = answer.with_versions(answer.incoming)
+            warnings += [f"{incoming}: {answer.with_versions(problem)}" for problem in answer.problems]
         if isinstance(answer, Resolution):
             route = _follow(answer, resolver.graph)
         if isinstance(answer, Resolution) and request.targets:
             route, wanted = replace(route, target=answer.wanted), dict(request.targets)[answer.wanted]
         else:
-            route = _fill_columns(form, request, route, resolver.graph, unusable)
+            route, problems = _fill_columns(form, request, route, resolver.graph, unusable)
+            warnings += [f"{form.name} {form.id.hex()}: {problem}" for problem in problems]
     own = compile_reader_programs(request, wanted, aliases, defaults)
     own.check_state(form, request)
     has_counts = route.target is not None and own.transform is None
@@ -97,6 +95,7 @@ def find_route(
         seen=own.seen,
         defaults=own.defaults,
         counts=record_to_counts(wanted) if has_counts and wanted is not None else {},
+        warnings=tuple(warnings),
     )
 
 
@@ -131,8 +130,9 @@ def _describe(hops: Route) -> str:
 
 def _fill_columns(
     form: Format, request: BoundRequest, chosen: RecordRoute, graph: TransformGraph, unusable: Collection[Transform]
-) -> RecordRoute:
-    """The route to the columns of a table: the one that MaxMatch has chosen for them, if it fills each as it should."""
+) -> tuple[RecordRoute, list[Problem]]:
+    """The route to the columns of a table, which is MaxMatch's choice if that fills each as it should; and the
+    problems that MaxMatch has not reported."""
     channel = None if request.channel is None else request.channel.id.hex()
     has_program = request.input_type is not None
     columns = TableColumns(
@@ -140,25 +140,19 @@ def _fill_columns(
     )
     finder = SourceFinder(graph, form.id.hex(), columns, unusable)
     sources = finder.find(chosen.hops)
-    if columns.named is None:
-        _log_problems(form, finder.problems)
+    problems = finder.problems if columns.named is None else []
     if not (has_program and chosen.hops) and finder.is_delivered(sources, chosen.hops):
-        return chosen
+        return chosen, problems
     if not sources:
-        return RecordRoute()
+        return RecordRoute(), problems
     try:
         programs = conform(form.record, sources, graph)
     except MorphError as error:
-        _log_problems(form, [Problem(error.code, f"its transforms cannot fill the columns: {error.reason}", form.name)])
-        return chosen
+        reason = f"its transforms cannot fill the columns: {error.reason}"
+        return chosen, [*problems, Problem(error.code, reason, form.name)]
     hops = tuple(dict.fromkeys(hop for source in sources.values() for hop in source.route))
     reached = parameter_type(programs[-1][1], ecode.Mode.OUT)
-    return RecordRoute(_describe(hops), None, tuple(programs), hops=hops, reached=reached)
-
-
-def _log_problems(form: Format, problems: Iterable[Problem]) -> None:
-    for problem in problems:
-        log.warning("%s %s: %s", form.name, form.id.hex(), problem)
+    return RecordRoute(_describe(hops), None, tuple(programs), hops=hops, reached=reached), problems
 
 
 def _find_resolver(request: BoundRequest, known: tuple[Format, ...], store: FormatStore | None) -> Resolver:

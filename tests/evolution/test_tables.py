@@ -7,7 +7,7 @@ import pytest
 from pyspark.sql.types import DoubleType, LongType, StructField, StructType
 
 import pbio_spark as pbio
-from tests.spark.channels.query import Query
+from tests.spark.channels.query import Query, columns
 from tests.spark.local import batches, source
 
 V1 = {"sensor": {"id": "int64", "rh": "float64", "temp": {"type": "float64", "units": "degF"}}}
@@ -222,6 +222,17 @@ def test_events_reach_the_type_of_their_channel_before_a_projection(tmp_path):
 def test_a_limit_does_not_hide_the_versions_of_later_batches(sensors):
     rows = Query(sensors, schemaInference=True, maxFilesPerTrigger=1).batches()
     assert rows == [[row] for row in read(sensors)]
+
+
+@pytest.mark.parametrize("folder", [".", "day=1"])
+def test_a_stream_warns_once_of_a_transform_that_it_cannot_use(tmp_path, caplog, folder):
+    counting = pbio.evolve(V1, V2, "{ static int n; old.id = new.id; old.rh = n++; old.temp = new.temp; }")
+    (tmp_path / folder).mkdir(exist_ok=True)
+    query = Query(tmp_path, schema=columns(("id", pa.int64()), ("rh", pa.float64())))
+    for n in range(3):
+        write(tmp_path / folder / f"{n}.ffs", counting, NEW_ROW)
+        assert query.batch() == [{"id": 2, "rh": None}]
+    assert caplog.text.count("it keeps state") == 1
 
 
 def test_versions_of_different_names_are_one_table_if_a_transform_links_them(tmp_path):

@@ -24,6 +24,7 @@ class RecordRoute:
         defaults: of the fields that may be missing at the end, by path.
         counts: fields of the wanted type that say how long an array is (see `record_to_counts`).
         reached: the record type after the transforms; None without any.
+        warnings: about transforms that could have been on the route, and cannot be used.
     """
 
     text: str = "direct"
@@ -36,6 +37,7 @@ class RecordRoute:
     hops: Route = ()
     counts: Mapping[str, tuple[tuple[str, int], ...]] = field(default_factory=dict)
     reached: Record | None = None
+    warnings: tuple[str, ...] = ()
 
     @property
     def is_direct(self) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
@@ -40,6 +41,8 @@ from pbio_spark.tables.files.splits import read_splits
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_pushdown, options_to_request
 from pbio_spark.tables.query.schema import formats_with_records, is_wanted
+
+log = logging.getLogger("pbio_spark.source")
 
 ATTEMPTS = 5
 """How often to search for a file that is repeatedly renamed."""
@@ -122,7 +125,16 @@ class FileStream(Follower):
         splits = [self._split(*place) for place in self._follower.places(progress, is_latest=is_latest)]
         opener = _Finder(self._paths, self._options).open
         read = partial(read_splits, options=self._options, opener=opener, is_stream=True)
-        return [partial(read, self._plan_for(group, progress), group) for group in pack(splits, self._options)]
+        groups = pack(splits, self._options)
+        try:
+            plans = [self._plan_for(group, progress) for group in groups]
+        except PbioError:
+            if is_latest:
+                raise
+            # The batch has failed before. A format that has come since may say how its records fill the columns.
+            self._catalogue.add(self._look_ahead())
+            plans = [self._plan_for(group, progress) for group in groups]
+        return [partial(read, plan, group) for plan, group in zip(plans, groups, strict=True)]
 
     def _check_units(self, progress: Progress) -> None:
         """Raise PBIO_CANNOT_MERGE if the files of today have given a column another unit than it had in this stream."""
@@ -165,8 +177,7 @@ class FileStream(Follower):
         summary = self._follower.summary
         if not before.files and self._follower.unread[0]:
             # A limit holds files back from the first batch. Their formats may say how its records fill newer columns.
-            ahead = indexes_to_formats(index_heads(sample_files(self._list_files()), self._options))
-            summary = replace(summary, described=(*summary.described, *filter(_is_hashed, ahead)))
+            summary = replace(summary, described=(*summary.described, *self._look_ahead()))
         self._catalogue.add((*before.bodies, *summary.described))
         fixed = self._fix_types(before) if summary.formats or before.reader_types else {}
         kept = dict.fromkeys(before.bodies)
@@ -183,7 +194,17 @@ class FileStream(Follower):
             return latest
         self._catalogue.add(fixed.values())
         units = self._planner_for((), latest).find_units(replace(summary, earlier=self._formats_read(latest)))
+        had = dict(before.units.wanted)
+        for path, unit in units.wanted:
+            if had.get(path, unit) != unit:
+                message = "the column %r has been in %r in this stream; its schema or readerFormat now changes it to %r"
+                log.warning(message, ".".join(path), had[path], unit)
         return replace(latest, units=units)
+
+    def _look_ahead(self) -> list[Format]:
+        """The formats that a sample of today's files begins with."""
+        formats = indexes_to_formats(index_heads(sample_files(self._list_files()), self._options))
+        return [form for form in formats if _is_hashed(form)]
 
     def _fix_types(self, progress: Progress) -> dict[str, Format]:
         return self._types.fix(dict(progress.reader_types), self._catalogue, self._look_up_types)

@@ -97,6 +97,7 @@ def test_a_stream_resumes_where_it_ended(run: Run, space: ChannelSpace, sink: Si
     last = max((path for path in (tmp_path / "checkpoint" / "offsets").iterdir() if path.name.isdigit()), key=str)
     info = space.channel("counts").info
     kept = {"version": 1, "space": space.id, "position": "6.0.0", "channels": [info.id], "formats": [info.format]}
+    kept["channelTypes"] = {str(info.id): info.format}
     assert json.loads(last.read_text().splitlines()[2]) == kept
 
 

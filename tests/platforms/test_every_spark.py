@@ -57,19 +57,21 @@ def test_rows_without_columns_are_counted_or_refused(spark, tmp_path, is_on):
                 frame.count()
 
 
-def test_a_stream_without_columns_is_counted_or_refused(on, tmp_path):
+@pytest.mark.parametrize("is_on", [True, False])
+def test_a_stream_without_columns_is_counted_or_refused(spark, tmp_path, is_on):
     (folder := tmp_path / "in").mkdir()
     save(folder / "a.ffs", {"n": "long"}, [(1,), (2,)])
     counts = []
-    stream = on.readStream.format("pbio").schema(StructType()).load(str(folder))
-    writer = stream.writeStream.foreachBatch(lambda batch, _: counts.append(batch.count()))
-    query = writer.trigger(availableNow=True).start(checkpointLocation=str(tmp_path / "state"))
-    if VERSION >= (4, 1):
-        query.awaitTermination()
-        assert counts == [2]
-    else:
-        with pytest.raises(StreamingQueryException, match=r"PBIO_SPARK_VERSION.*without columns"):
+    with adapter(spark, is_on):
+        stream = spark.readStream.format("pbio").schema(StructType()).load(str(folder))
+        writer = stream.writeStream.foreachBatch(lambda batch, _: counts.append(batch.count()))
+        query = writer.trigger(availableNow=True).start(checkpointLocation=str(tmp_path / "state"))
+        if is_on or VERSION >= (4, 1):
             query.awaitTermination()
+            assert counts == [2]
+        else:
+            with pytest.raises(StreamingQueryException, match=r"PBIO_SPARK_VERSION.*without columns"):
+                query.awaitTermination()
 
 
 def test_functions(rows, tmp_path):

@@ -1,34 +1,128 @@
-"""`is_redefined`: whether transforms say that a field means something else than its namesake in another version."""
+"""The one test of meaning: what the steps of a route say of a field that has the same name at both ends."""
 
 from __future__ import annotations
 
-from morph.effects import Copy, Unwritten, effect_at, effect_to_assignment
-from morph.transforms import Route, Transform, TransformGraph
-from morph.units import Path, field_at
+import math
+from collections import Counter
+from collections.abc import Mapping
+from contextlib import suppress
+from enum import Enum, auto
+from functools import lru_cache
+from typing import NamedTuple
+
+import ecode
+from ecode.types import Field, Notes, Record
+from morph.effects import Effect, Linear, Unwritten, effect_to_assignment, parameter_type, programs_to_effects
+from morph.shortform.expressions import NotExpressibleError
+from morph.shortform.numbers import notes_to_scale
+from morph.transforms import Route, Transform, TransformGraph, Upgrade
+from morph.units import Path, record_to_leaves
 
 
-def is_redefined(graph: TransformGraph, route: Route, path: Path) -> bool:
-    """Whether a route fills a field otherwise than a match by name would, or leaves it out on purpose.
-
-    A written program may just forget a field. Inverses copy such fields, so what they leave out has another meaning.
-    Raises what `TransformGraph.effects` raises.
-    """
-    if len({hop.is_derived for hop in route}) > 1:
-        return any(_hides_change(graph, hop.invert() if hop.is_derived else hop, path) for hop in route)
-    effects = graph.effects(route)
-    effect = effect_at(effects, path)
-    if not isinstance(effect, Unwritten):
-        return effect_to_assignment(effect) != Copy(path)
-    names = {".".join(path[: depth + 1]) for depth in range(len(path))}
-    is_left_out = any(hop.is_derived or any((name, None) in hop.upgrade for name in names) for hop in route)
-    return is_left_out or any(path in other.sources for other in effects.values())
+class Kinship(Enum):
+    SAME = auto()
+    """It arrives under its name and in its scale; or would, had a program not forgotten it."""
+    INTERRUPTED = auto()
+    """A version on the way lacks it, and no step does anything else to it."""
+    REBUILT = auto()
+    """Steps make other fields of it, and make it anew; they do not show whether it is the same."""
+    REDEFINED = auto()
 
 
-def _hides_change(graph: TransformGraph, written: Transform, path: Path) -> bool:
-    """Whether a transform redefines a field in a way that the types do not show. Between branches of a history only
-    this counts, since the way through their ancestor loses fields."""
-    new, old = (field_at(graph.known(key), path) for key in (written.source, written.target))
-    if new is None or old is None or (".".join(path),) * 2 in written.upgrade:
-        return False
-    has_other_unit = new.notes.units and old.notes.units and new.notes.units != old.notes.units
-    return not has_other_unit and new.notes.logical == old.notes.logical and is_redefined(graph, (written,), path)
+class _Link(NamedTuple):
+    """The field that has the values of another after a step. `factor` and `offset` are what the types do not show."""
+
+    path: Path
+    factor: float = 1.0
+    offset: float = 0.0
+    units: tuple[str, str] = ("", "")
+
+
+class _Step(NamedTuple):
+    """The fields before and after a transform, its links, and the fields that it reads or writes."""
+
+    before: Mapping[Path, Field]
+    after: Mapping[Path, Field]
+    links: Mapping[Path, _Link]
+    used: frozenset[Path]
+
+
+def find_kinship(graph: TransformGraph, route: Route, path: Path) -> Kinship:
+    """Of a field that holds values, not parts. Raises what `TransformGraph.effects` raises."""
+    steps = [_find_step(graph, hop) for hop in route]
+    place, factor, offset, units = path, 1.0, 0.0, Counter[str]()
+    for step in steps:
+        if (link := step.links.get(place)) is None:
+            break
+        place, factor, offset = link.path, factor * link.factor, offset * link.factor + link.offset
+        units[link.units[0]] -= 1
+        units[link.units[1]] += 1
+    else:
+        is_same = place == path and math.isclose(factor, 1) and abs(offset) < 1e-9 and not any(units.values())
+        return Kinship.SAME if is_same else Kinship.REDEFINED
+    keeping = [step for step in steps if path in step.before and path in step.after]
+    if changes := sum(step.links.get(path, _Link(()))[:3] != (path, 1, 0) for step in keeping):
+        return Kinship.REBUILT if changes == len(steps) == 2 else Kinship.REDEFINED
+    is_used = any(path in step.used for step in steps if (path in step.before) != (path in step.after))
+    return Kinship.REBUILT if is_used else Kinship.INTERRUPTED
+
+
+def find_kinships(graph: TransformGraph, route: Route) -> dict[Path, Kinship]:
+    """Of all fields that both ends of a route have."""
+    if not route:
+        return {}
+    first, last = (record_to_leaves(graph.known(key)) for key in (route[0].source, route[-1].target))
+    return {path: find_kinship(graph, route, path) for path in last if path in first}
+
+
+def means_same(graph: TransformGraph, route: Route) -> bool:
+    """Whether no step of a route is known to give a name another meaning."""
+    return Kinship.REDEFINED not in find_kinships(graph, route).values()
+
+
+def _find_step(graph: TransformGraph, hop: Transform) -> _Step:
+    return _program_to_steps(graph.program(hop.invert() if hop.is_derived else hop), hop.upgrade)[hop.is_derived]
+
+
+@lru_cache(maxsize=1 << 10)
+def _program_to_steps(program: ecode.Program, upgrade: Upgrade) -> tuple[_Step, _Step]:
+    """The step down and the step up."""
+    source, effects = parameter_type(program, ecode.Mode.IN), programs_to_effects([program])
+    new, old = record_to_leaves(source), record_to_leaves(parameter_type(program, ecode.Mode.OUT))
+    used = {read for path in old for read in effects[path].sources}
+    used |= {path for path in old if not isinstance(effects[path], Unwritten)}
+    down, up = dict[Path, _Link](), dict[Path, _Link]()
+    for path, field in old.items():
+        is_given_up = any((".".join(path[: depth + 1]), None) in upgrade for depth in range(len(path)))
+        if path in new and path not in used and not is_given_up:
+            down[path] = up[path] = _Link(path)
+        elif (origin := _find_origin(effects[path], source)) is not None:
+            is_listed = (".".join(origin), ".".join(path)) in upgrade
+            if (link := _link(path, effects[path], new[origin], field, is_listed=is_listed)) is not None:
+                up[path] = _Link(origin, 1 / link.factor, -link.offset / link.factor, link.units[::-1])
+                if origin == path or origin not in down:
+                    down[origin] = link
+    return _Step(new, old, down, frozenset(used)), _Step(old, new, up, frozenset(used))
+
+
+def _find_origin(effect: Effect, source: Record) -> Path | None:
+    """The only field whose values an effect reads; the counts of arrays are not read for their values."""
+    read = effect.sources & record_to_leaves(source).keys()
+    if len(read) > 1:
+        counts = {name for struct in source.structs for name in struct.controls}
+        read = frozenset(path for path in read if path[-1] not in counts)
+    return min(read) if len(read) == 1 else None
+
+
+def _link(path: Path, effect: Effect, new: Field, old: Field, *, is_listed: bool) -> _Link | None:
+    """None if the old field is no copy or linear function of the new one. `is_listed`: the upgrade copies it back."""
+    if new.notes.units and old.notes.units and new.notes.units != old.notes.units:
+        return _Link(path, units=(new.notes.units, old.notes.units))
+    with suppress(NotExpressibleError):
+        # Columns have the names of enumerated values and whole decimals, whatever numbers stand for them.
+        digits = notes_to_scale(Notes(new.notes.logical), Notes(old.notes.logical)).factor
+        if (assigned := effect_to_assignment(effect)) is None:
+            return _Link(path) if is_listed or digits != 1 or (new.notes.symbols and old.notes.symbols) else None
+        factor, offset = (assigned.factor, assigned.offset) if isinstance(assigned, Linear) else (1.0, 0.0)
+        return _Link(path, factor / digits, offset) if factor else None
+    return None

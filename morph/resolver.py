@@ -32,7 +32,7 @@ from morph.evolution.renames import known_renames
 from morph.explain import FIELDS_SHOWN, describe
 from morph.field_map import StructMap, fills_by_name, map_fields
 from morph.matcher import Matcher
-from morph.namesakes import is_redefined
+from morph.namesakes import Kinship, find_kinship
 from morph.policy import PAPER, Criterion, Policy, Rule
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
 from morph.shortform.suggest import changes_to_json, suggest_changes
@@ -204,7 +204,9 @@ class Resolver:
         if wanted is None or wanted == self.graph.type_of(answer.reached):
             return ()
         rest = self._find_route(answer.reached, wanted, unusable)
-        if not rest or not any(is_redefined(self.graph, rest, path) for path in self._filled(answer)):
+        if not rest or not any(
+            find_kinship(self.graph, rest, path) is Kinship.REDEFINED for path in self._filled(answer)
+        ):
             return ()
         return self._find_route(answer.incoming, wanted, unusable)
 

@@ -8,8 +8,9 @@ the unit of p is Pa, and kPa is wanted
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from typing import TypeAlias
 
 from ecode.types import Field, Record, Struct, references
@@ -100,6 +101,28 @@ def record_to_paths(record: Record) -> Iterator[Path]:
             _, inner = _inside(record, field)
             if inner is not None and inner.name not in around:
                 waiting.append((inner, (*path, field.name), (*around, inner.name)))
+
+
+@lru_cache(maxsize=1 << 12)
+def record_to_fields(record: Record) -> Mapping[Path, Field]:
+    """The visible fields by their exact paths, structures before their parts. Raises MORPH_TOO_COMPLEX."""
+    fields: dict[Path, Field] = {}
+    waiting: list[tuple[Path, tuple[str, ...]]] = [((), (record.name,))]
+    for above, around in waiting:  # grows while it is walked
+        for field in record.struct(around[-1]).fields:
+            if not field.notes.hidden:
+                fields[path := (*above, field.name)] = field
+                waiting += [(path, (*around, name)) for name in references(field.type) if name not in around]
+        check_paths(len(fields))
+    return fields
+
+
+@lru_cache(maxsize=1 << 12)
+def record_to_leaves(record: Record) -> Mapping[Path, Field]:
+    """The visible fields that hold values, not parts; a structure that contains itself counts as a value."""
+    fields = record_to_fields(record)
+    parents = {path[:-1] for path in fields}
+    return {path: field for path, field in fields.items() if path not in parents}
 
 
 def count_paths(record: Record) -> int:

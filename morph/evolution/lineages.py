@@ -20,20 +20,20 @@ from dataclasses import dataclass, field
 from ecode.errors import printable
 from ecode.types import Record
 from morph.deprecated import lineage_formats, warn
+from morph.history import History, sort_by_descent
 from morph.transforms import Key, TransformGraph
 
 
 @dataclass(frozen=True, slots=True)
 class Relative:
-    """A record type and its place among related types.
+    """A version and its place among its relatives.
 
     Attributes:
         key: of its first format, which represents all of them.
         name: its name; empty for a format without a description.
-        version: its place among the types of that name, oldest first from 1: transforms lead to older types. In a
-            cycle, and between types without a transform, the order of adding counts.
+        version: its number among the versions of that name, from 1; see `History.numbers`.
         older: the types that it has transforms to, in the order of adding.
-        others: its other formats: the same type, laid out for other machines, or with other transforms.
+        others: its other formats: for other machines, with other notes, or with room for nulls.
         record: the type itself, if it is described.
     """
 
@@ -125,27 +125,19 @@ def labels_of(types: Iterable[Relative]) -> dict[Key, str]:
 
 
 def lineage(graph: TransformGraph) -> Lineage:
-    """The record types of a graph with their versions, including formats without a description."""
-    import networkx as nx
+    """The versions in a graph, and the formats without a description."""
+    return history_to_lineage(History(graph))
 
-    order = {key: number for number, key in enumerate(dict.fromkeys(map(graph.type_of, graph.keys)))}
-    older = {
-        key: tuple(dict.fromkeys(graph.type_of(transform.target) for transform in graph.transforms_from(key)))
-        for key in order
-    }
-    # From old to new; types that transform into each other are one step.
-    whole: nx.DiGraph[Key] = nx.DiGraph()
-    whole.add_nodes_from(order)
-    whole.add_edges_from((target, key) for key, targets in older.items() for target in targets)
-    steps = nx.condensation(whole)
-    first = {step: min(order[key] for key in members) for step, members in steps.nodes(data="members")}
-    versions: dict[str, int] = {}
-    relatives = []
-    for step in nx.lexicographical_topological_sort(steps, key=first.__getitem__):
-        for key in sorted(steps.nodes[step]["members"], key=order.__getitem__):
-            record = graph.record(key)
-            name = record.name if record is not None else ""
-            versions[name] = versions.get(name, 0) + 1
-            others = tuple(other for other in graph.formats_of(key) if other != key)
-            relatives.append(Relative(key, name, versions[name], older[key], others, record))
-    return Lineage(tuple(relatives), graph=graph)
+
+def history_to_lineage(history: History) -> Lineage:
+    graph = history.graph
+    missing = [key for key in graph.keys if graph.record(key) is None]
+    places = [(version.keys, version.name, history.numbers[version]) for version in history.versions]
+    places += [([key], "", number) for number, key in enumerate(missing, 1)]
+    firsts = {key: keys[0] for keys, _, _ in places for key in keys}
+    relatives = {}
+    for keys, name, number in places:
+        older = dict.fromkeys(firsts[transform.target] for key in keys for transform in graph.transforms_of(key))
+        relatives[keys[0]] = Relative(keys[0], name, number, tuple(older), tuple(keys[1:]), graph.record(keys[0]))
+    ordered = sort_by_descent({key: relatives[key].older for key in graph.keys if key in relatives})
+    return Lineage(tuple(relatives[key] for key in ordered), graph=graph)

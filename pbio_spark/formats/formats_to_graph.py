@@ -15,8 +15,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from functools import lru_cache
 
-from morph import Problem, Transform, TransformGraph, lineage
-from morph.evolution.lineages import Relative
+from morph import Problem, Transform, TransformGraph
+from morph.evolution.lineages import Relative, history_to_lineage
+from morph.history import History
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.store import FormatStore
@@ -63,7 +64,13 @@ def formats_to_graph(
     return graph
 
 
+@lru_cache(maxsize=16)
+def formats_to_history(formats: tuple[Format, ...]) -> History:
+    """The history that some formats store."""
+    return History(formats_to_graph(formats))
+
+
 @lru_cache(maxsize=8)
 def versions(formats: tuple[Format, ...]) -> tuple[Relative, ...]:
     """The record types of formats with their versions, as `pbio lineage` shows them."""
-    return tuple(one for one in lineage(formats_to_graph(formats)).types if one.name)
+    return tuple(one for one in history_to_lineage(formats_to_history(formats)).types if one.name)

@@ -7,32 +7,27 @@ as `latest` or `oldest`, or as JSON. Formats of one record type are equivalent h
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import TypeVar
 
-from ecode.errors import valid_text
-from ecode.suggest import did_you_mean
 from ecode.types import NO_NOTES, Record, Struct
-from morph import Key, Transform, TransformGraph
-from morph.evolution.lineages import Relative
+from morph import Transform
+from morph.history import History
 from morph.transforms import record_to_meaning
 from morph.twins import count_nullable, has_null_elements, with_null_elements, without_nulls
 from morph.units import Units
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_graph, versions
+from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_graph, formats_to_history
 from pbio_spark.formats.history import prior_ids, with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.formats.spellings import ANY_NAME, DEFAULT_NAME, is_label, with_name
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.reading.version_names import LATEST, OLDEST, find_called, find_end, find_numbered, show_versions
 
-LATEST, OLDEST = "latest", "oldest"
 T = TypeVar("T")
-
-SHOWN = 8
-"""The most versions that an error lists."""
 
 
 class Catalogue:
@@ -40,6 +35,7 @@ class Catalogue:
 
     Attributes:
         store: for formats that files do not describe.
+        warnings: about the numbers that were looked up, by name; whoever plans a query logs them.
     """
 
     def __init__(
@@ -47,6 +43,7 @@ class Catalogue:
     ) -> None:
         """`declared` are the formats of C headers, which count as read whether or not a file has their records."""
         self.store = store
+        self.warnings: dict[str, str] = {}
         self._declared = tuple(declared)
         self._formats = dict.fromkeys(_and_histories((*self._declared, *formats)))
 
@@ -145,24 +142,31 @@ class Catalogue:
         if name.lstrip().startswith("{"):
             record = self._settle_name(json_to_record(name), read, wanted)
             seen = _seen(record)
-            same = [form for form in known if _seen(form.record) == seen] if alike else []
-            first_of_type = {record_to_meaning(form.record): form for form in reversed(same)}
-            return list(first_of_type.values())[::-1] or [record_to_known(record, known)]
+            same = {record_to_meaning(form.record): form for form in known if alike and _seen(form.record) == seen}
+            return [record_to_known(form.record, known) for form in same.values()] or [record_to_known(record, known)]
         if by_id := [form for form in known if name.lower() == form.id.hex()]:
             return by_id[:1]
-        read = list(read)
-        is_word = name.lower() in (LATEST, OLDEST) and not any(form.name == name for form in known)
-        matches = _find_end(name.lower(), known, read) if is_word else _versions_called(name, known)
+        by_key = {form.id.hex(): form for form in known}
+        history, read = formats_to_history(tuple(by_key.values())), list(read)
+        if name.lower() in (LATEST, OLDEST) and not any(form.name == name for form in known):
+            matches = [find_end(name.lower(), history, [form.id.hex() for form in read])]
+        elif not (matches := find_called(name, history)):
+            version, warning = find_numbered(name, history)
+            matches = [version]
+            self.warnings.update({name: warning} if warning else {})
         if len(matches) > 1:
             deciding = {form.id.hex() for form in (*self._declared, *read, *(self.store or ()), *wanted)}
-            matches = [match for match in matches if not deciding.isdisjoint((match.key, *match.others))] or matches
-        formats = [next(form for form in known if form.id.hex() == match.key) for match in matches]
-        if len(formats) == 1 or (alike and len({_seen(form.record) for form in formats}) == 1):
-            return formats
+            matches = [match for match in matches if not deciding.isdisjoint(match.keys)] or matches
+        formats = [by_key[key] for match in matches for key in match.keys]
+        if alike and len({_seen(by_key[match.key].record) for match in matches}) == 1:
+            return list({record_to_meaning(form.record): form for form in reversed(formats)}.values())[::-1]
+        if len({record_to_meaning(by_key[match.key].record) for match in matches}) == 1:
+            twins = (by_key[key] for key in matches[0].keys)
+            return [max(twins, key=lambda form: (count_nullable(form.record), carries_transforms(form)))]
         raise PbioError(
             "PBIO_SEVERAL_FORMATS",
             f"{len(matches)} record types are called {name!r}",
-            hint=f"name one by its version or ID, or give it as JSON: {shown_versions(matches)}",
+            hint=f"name one by its version or ID, or give it as JSON: {show_versions(matches, history)}",
         )
 
 
@@ -175,25 +179,6 @@ def _and_histories(formats: Iterable[Format]) -> list[Format]:
     """Formats, and after them the older ones that they bring along."""
     formats = list(formats)
     return [*formats, *(older for form in formats for older in form.history)]
-
-
-def _versions_called(name: str, known: Sequence[Format]) -> list[Relative]:
-    """The versions with a name, or else with a label such as `sensor@2`. Raises PBIO_UNKNOWN_FORMAT for none."""
-    types = versions(tuple(known))
-    matches = [version for version in types if name in (version.name, valid_text(version.name))]
-    matches = matches or [version for version in types if name in (version.label, valid_text(version.label))]
-    if not matches:
-        near = did_you_mean(
-            name, [*(text for version in types for text in (version.name, version.label)), LATEST, OLDEST]
-        )
-        raise PbioError(
-            "PBIO_UNKNOWN_FORMAT",
-            f"no file and no store describes a format {name!r}",
-            hint=near
-            or f"name a version, {LATEST} or {OLDEST}; describe the record type as JSON, "
-            '{"name": {"field": "type"}}; or name a formatStore',
-        )
-    return matches
 
 
 def order_versions(
@@ -210,86 +195,21 @@ def order_versions(
     graph = formats_to_graph({form.id: form for form in (*known, *formats)}.values())
     for transform in own:
         graph.add_transform(transform)
-    of_versions, of_formats = _find_priors(graph, graph.version_of), _find_priors(graph, str)
-
-    def age(form: Format) -> tuple[int, int]:
-        """If a history returns to an earlier type, its versions have the same ancestors, but its formats do not."""
-        key = form.id.hex()
-        return _count_ancestors(graph.version_of(key), of_versions), _count_ancestors(key, of_formats)
-
-    return tuple(dict.fromkeys((*earlier, *sorted(formats, key=age))))
-
-
-def _find_priors(graph: TransformGraph, to_node: Callable[[Key], Key]) -> dict[Key, set[Key]]:
-    """For the formats or versions that have transforms to others, these others."""
-    priors: dict[Key, set[Key]] = {}
-    for transform in graph.transforms:
-        if (source := to_node(transform.source)) != (target := to_node(transform.target)):
-            priors.setdefault(source, set()).add(target)
-    return priors
-
-
-def _count_ancestors(key: Key, priors: Mapping[Key, Collection[Key]]) -> int:
-    keys = [key]
-    for newer in keys:  # grows while it is walked
-        keys += [prior for prior in priors.get(newer, ()) if prior not in keys]
-    return len(keys)
-
-
-def _find_end(word: str, known: Sequence[Format], read: Iterable[Format]) -> list[Relative]:
-    """The latest or the oldest version in the history of some formats; of its twins, the one with room for most nulls.
-
-    Raises PBIO_SEVERAL_FORMATS if the history branches.
-    """
-    graph = formats_to_graph(known)
-    ids, priors = {form.id.hex() for form in read}, _find_priors(graph, graph.version_of)
-    family = {graph.version_of(key) for key in graph.records if not ids or key in ids}
-    links = [{newer, older} for newer in priors for older in priors[newer]]
-    while joining := [link for link in links if link & family and link - family]:
-        family = family.union(*joining)
-    members = {key for key in family if graph.record(key) is not None}
-    if not members:
-        reason = f"no file and no store describes a format, so there is no {word} version"
-        raise PbioError("PBIO_NO_SCHEMA", reason, hint="check the path, or give the record type as JSON")
-    ends = _ends_among(word, members, priors)
-    if not ends:  # the history returns to an earlier type; its formats have no cycle
-        priors = _find_priors(graph, str)
-        linked = {key for key in set(priors).union(*priors.values()) if graph.version_of(key) in members}
-        ends = set(map(graph.version_of, _ends_among(word, linked, priors)))
-    twins = {max(graph.twins_of(key), key=lambda twin: count_nullable(graph.known(twin))) for key in ends or members}
-    candidates = [version for version in versions(tuple(known)) if version.key in twins]
-    if len(ends) != 1:
-        raise PbioError(
-            "PBIO_SEVERAL_FORMATS",
-            f"the formats' own transforms do not say which version is the {word}; it may be "
-            + shown_versions(candidates),
-            hint="name one of them with readerFormat, or link them with pbio.evolve(old, new, changes={...})",
-        )
-    return candidates
-
-
-def _ends_among(word: str, keys: set[Key], priors: Mapping[Key, set[Key]]) -> set[Key]:
-    if word == LATEST:
-        return keys.difference(*(priors.get(key, ()) for key in keys))
-    return {key for key in keys if keys.isdisjoint(priors.get(key, ()))}
+    history = History(graph)
+    ordered = sorted(formats, key=lambda form: history.age_of(history.version_of(form.id.hex())))
+    return tuple(dict.fromkeys((*earlier, *ordered)))
 
 
 def record_to_known(record: Record, known: Sequence[Format]) -> Format:
-    """The first format of a record type, else the first that differs only in notes, else a new one."""
+    """A format of the earliest version with a record type, else the one that differs only in notes, else a new one."""
     meaning, bare = record_to_meaning(record), _bare(record)
-    for form in known:
-        if record_to_meaning(form.record) == meaning:
-            return form
+    if same := [form for form in known if record_to_meaning(form.record) == meaning]:
+        history = formats_to_history(tuple({form.id: form for form in known}.values()))
+        return min(same, key=lambda form: len(history.version_of(form.id.hex()).ancestors))
     units = Units().stated_by(record)
     fitting = (form for form in reversed(known) if _bare(form.record) == bare and not units.conflict(form.record))
     alike = {record_to_meaning(form.record): form for form in fitting}
     return next(iter(alike.values())) if len(alike) == 1 else record_to_format(record, "x86-64")
-
-
-def shown_versions(types: Sequence[Relative]) -> str:
-    """Versions for people, each with the ID of one format."""
-    more = f" and {len(types) - SHOWN} more" if len(types) > SHOWN else ""
-    return ", ".join(f"{version.label} ({version.key})" for version in types[:SHOWN]) + more
 
 
 def _seen(record: Record) -> Record:

@@ -69,9 +69,9 @@ def test_a_plain_read_fills_the_columns_of_twins(history):
     assert read(history) == wanted("id", "rh", "temp", "hum", "tk")
 
 
-def test_a_twin_keeps_its_number(history):
-    columns = [list(read(history, readerFormat=f"m@{number}")[0])[1] for number in (1, 2, 3)]
-    assert columns == ["rh", "rh", "hum"]
+def test_a_twin_takes_no_number(history):
+    columns = [list(read(history, readerFormat=f"m@{number}")[0])[1:] for number in (1, 2, 3)]
+    assert columns == [["rh", "temp"], ["hum", "temp"], ["hum", "tk"]]
 
 
 def test_a_chain_passes_from_one_twin_to_another(tmp_path, nulls):

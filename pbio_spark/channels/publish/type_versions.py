@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from functools import cached_property
 from itertools import combinations
 
-from morph import MorphError, Rejection, TransformGraph
+from morph import Rejection, TransformGraph
 from morph.explain import FIELDS_SHOWN
-from morph.namesakes import is_redefined
+from morph.namesakes import Kinship, find_kinships
 from morph.transforms import Route
-from morph.units import field_at, record_to_paths
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.types import WHOLE, stored_format
 from pbio_spark.errors import PbioError
@@ -110,18 +108,9 @@ class TypeVersions:
         return {pair: paths for pair, paths in pairs.items() if paths}
 
     def _redefined(self, old: Format, new: Format) -> list[str]:
-        route, paths = self.route(new, old), []
-        for path in record_to_paths(old.record):
-            was, now = field_at(old.record, path), field_at(new.record, path)
-            if was is None or now is None or was.notes.hidden or isinstance(route, Rejection) or not route:
-                continue
-            # Rows give the names of enumerated values and whole decimals, whatever numbers stand for them.
-            is_stated = (was.notes.symbols and now.notes.symbols) or was.notes.logical != now.notes.logical
-            with suppress(MorphError):
-                if was.notes.units != now.notes.units or not is_stated:
-                    paths += [path] * is_redefined(self.graph, route, path)
-        outer = {path[:-1] for path in record_to_paths(old.record)} if paths else set()
-        return [".".join(path) for path in paths if path not in outer]
+        route = self.route(new, old)
+        kinships = {} if isinstance(route, Rejection) else find_kinships(self.graph, route)
+        return [".".join(path) for path, kinship in kinships.items() if kinship is not Kinship.SAME]
 
     def _catalogue(self, form: Format, version: Format) -> Catalogue:
         return Catalogue([form, version], self._store)

@@ -1,0 +1,211 @@
+"""`History`: the versions of some formats, their numbers, and the steps between them.
+
+>>> from ecode.types import INT32, Field, record
+>>> m, n = (record("load", [Field(name, INT32)]) for name in "mn")
+>>> steps = [Transform("b", "a", "old.m = new.n;"), Transform("c", "b", "old.n = new.m;")]
+>>> history = History(TransformGraph({"c": m, "b": n, "a": m, "a32": m}, steps))
+>>> [(history.label(version), version.keys) for version in history.versions]
+[('load@1', ['a', 'a32']), ('load@2', ['b']), ('load@3', ['c'])]
+>>> print(*history.find_routes("a32")[history.version_of("c")], sep=", ")
+a -> b (derived), b -> c (derived)
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping
+from functools import cached_property
+
+from ecode.types import Record
+from morph.transforms import Key, Route, Transform, TransformGraph
+from morph.versions import Version, VersionFinder
+
+
+class History:
+    """The versions in a graph, as it is now. Types that no transform links are versions without relatives.
+
+    Attributes:
+        versions: each after its ancestors.
+    """
+
+    def __init__(self, graph: TransformGraph) -> None:
+        self.graph, self._finder = graph, VersionFinder(graph)
+        by_key = self._finder.by_key
+        self.versions = tuple(dict.fromkeys(by_key.values()))
+        self._steps: dict[Version, dict[tuple[bool, Version], list[Transform]]] = {v: {} for v in self.versions}
+        """From each version: the transforms, by whether they are derived and where they lead."""
+        for written in graph.transforms:
+            new, old = by_key.get(written.source), by_key.get(written.target)
+            if new is not None and old is not None and new is not old:
+                self._steps[new].setdefault((False, old), []).append(written)
+                self._steps[old].setdefault((True, new), []).append(written.invert())
+        self._by_shape: dict[Record, list[Version]] = {}
+        self._equals = {version: self._by_shape.setdefault(version.shape, []) for version in self.versions}
+        for version, equals in self._equals.items():
+            equals.append(version)
+
+    def version_of(self, key: Key) -> Version:
+        return self._finder.by_key[key]
+
+    def find_version(self, record: Record) -> Version | None:
+        """The earliest version that has a bare type."""
+        return self._finder.find(record)
+
+    def equals_of(self, version: Version) -> list[Version]:
+        """The versions that have the type of one, itself included: several after a rollback."""
+        return self._equals[version]
+
+    @property
+    def has_returns(self) -> bool:
+        """Whether any two versions have one type."""
+        return len(self._by_shape) < len(self.versions)
+
+    @cached_property
+    def linked(self) -> dict[Version, None]:
+        """The versions that have relatives, in order."""
+        return {version: None for version in self.versions if self._steps[version]}
+
+    def find_family(self, versions: Iterable[Version], directions: Collection[bool] = (False, True)) -> list[Version]:
+        """Some versions, and those that written steps (False) or derived ones (True) lead to in turn."""
+        family = list(met := dict.fromkeys(versions))
+        for version in family:  # grows while it is walked
+            for is_derived, other in self._steps[version]:
+                if is_derived in directions and other not in met:
+                    met[other] = None
+                    family.append(other)
+        return family
+
+    def age_of(self, version: Version) -> tuple[int, int]:
+        """Sorts versions from old to new. A reader's own steps order only what stored steps leave unordered."""
+        return len(self.find_family([version], [False])), len(version.ancestors)
+
+    def find_ends(self, versions: Iterable[Version], *, is_latest: bool) -> list[Version]:
+        """The latest or the oldest among the relatives of some versions; several if no stored steps order them.
+
+        A bare parent is the earliest version of its type, so a type that has a child makes no branch by returning.
+        """
+        family = self.find_family(versions)
+        if is_latest:
+            parents = {parent for version in family for parent in version.parents}
+            ends = sorted((version for version in family if version not in parents), key=self.age_of)
+            ends = [end for end in ends if parents.isdisjoint(self._equals[end])] or ends
+        else:
+            ends = [version for version in family if not version.parents]
+        unordered = [version for version in family if not self._finder.unordered.isdisjoint(version.keys)]
+        ends += unordered if any(end in unordered for end in ends) else []
+        return list({end.shape: end for end in ends}.values())
+
+    # Steps
+
+    def find_routes(
+        self, source: Key, without: Collection[Transform] = (), named: Collection[Key] = ()
+    ) -> dict[Version, Route]:
+        """The route from a format to each relative: down, or else up, or else with turns; in the fewest steps.
+
+        Args:
+            named: formats whose programs come first where those of one version carry several.
+        """
+        start = self.version_of(source)
+        routes: dict[Version, Route] = {start: ()}
+        for directions in ((False,), (True,), (False, True)):
+            reached = [start] if len(directions) == 1 else sorted(routes, key=lambda version: len(routes[version]))
+            for version in reached:  # grows while it is walked
+                route = routes[version]
+                for (is_derived, other), hops in self._steps[version].items():
+                    if is_derived not in directions or other in routes:
+                        continue
+                    if usable := [hop for hop in hops if hop not in without] if without else hops:
+                        routes[other] = (*route, self._choose(usable, route[-1].target if route else source, named))
+                        reached.append(other)
+        return routes
+
+    def _choose(self, hops: list[Transform], key: Key, named: Collection[Key]) -> Transform:
+        """A record goes down by the program of its own format, and comes up by that of the reader's."""
+
+        def rank(hop: Transform) -> tuple[object, ...]:
+            carrier = hop.target if hop.is_derived else hop.source
+            is_of_twin = self.graph.type_of(hop.source) != self.graph.type_of(key)
+            return not hop.is_own, carrier != key, carrier not in named, is_of_twin, hop.source != key, carrier
+
+        return hops[0] if len(hops) == 1 else min(hops, key=rank)
+
+    def find_rivals(self, hop: Transform) -> list[Transform]:
+        """The transforms of other formats for the same step."""
+        hops = self._steps[self.version_of(hop.source)][hop.is_derived, self.version_of(hop.target)]
+        return [other for other in hops if other is not hop and other.is_own == hop.is_own]
+
+    # Numbers
+
+    def label(self, version: Version) -> str:
+        return f"{version.name}@{self.numbers[version]}"
+
+    @cached_property
+    def labels(self) -> Mapping[Key, str]:
+        return {key: self.label(version) for key, version in self._finder.by_key.items()}
+
+    @cached_property
+    def fixed_numbers(self) -> Mapping[Version, int]:
+        """The numbers that count along the longest chain from a known root, and that no other chain has too."""
+        counts: dict[Version, Counter[str]] = {}
+        claims: dict[tuple[str, int], list[Version]] = {}
+        cut = {root for root in self.versions if not root.parents and any(map(self._is_cut, root.keys))}
+        for version in self.versions:
+            counts[version] = Counter()
+            for parent in version.parents:
+                counts[version] |= counts[parent]
+            counts[version][version.name] += 1
+            if version not in cut and cut.isdisjoint(version.ancestors):
+                claims.setdefault((version.name, counts[version][version.name]), []).append(version)
+        parents = {parent for version in self.versions for parent in version.parents}
+        names = Counter(version.name for version in self.versions)
+        numbers = {}
+        for (name, number), rivals in claims.items():
+            chained = [version for version in rivals if version.parents or version in parents or names[name] == 1]
+            if len(chained) == 1:
+                numbers[chained[0]] = number
+        return numbers
+
+    def _is_cut(self, key: Key) -> bool:
+        return key in self._finder.unordered or any(not hop.is_own for hop in self.graph.transforms_of(key))
+
+    @cached_property
+    def numbers(self) -> Mapping[Version, int]:
+        """A number for each version: the fixed one, or else the position of its type, or else a free one."""
+        numbers = dict(self.fixed_numbers)
+        if len(numbers) < len(self.versions):
+            taken = {(version.name, number) for version, number in numbers.items()}
+            for (name, number), key in self.positions.items():
+                if (name, number) not in taken:
+                    numbers.setdefault(self.version_of(key), number)
+            last = dict(sorted({*taken, *self.positions}))
+            for version in self.versions:
+                if version not in numbers:
+                    numbers[version] = last[version.name] = last[version.name] + 1
+        return numbers
+
+    @cached_property
+    def positions(self) -> Mapping[tuple[str, int], Key]:
+        """A format of each record type, by its name and its position among the types at hand: older ones first, and
+        else in the order of adding. Releases up to 1.1.0 had no other numbers."""
+        graph, counts, positions = self.graph, Counter[str](), {}
+        types = dict.fromkeys(map(graph.type_of, graph.keys))
+        older = {key: [graph.type_of(hop.target) for hop in graph.transforms_from(key)] for key in types}
+        for key in sort_by_descent(older):
+            if (record := graph.record(key)) is not None:
+                counts[record.name] += 1
+                positions[record.name, counts[record.name]] = key
+        return positions
+
+
+def sort_by_descent(older: Mapping[Key, Iterable[Key]]) -> list[Key]:
+    """Each key after its older ones; in a circle, and where nothing orders them, as they are given."""
+    import networkx as nx
+
+    order = {key: number for number, key in enumerate(older)}
+    descent: nx.DiGraph[Key] = nx.DiGraph()
+    descent.add_nodes_from(older)
+    descent.add_edges_from((parent, key) for key in older for parent in older[key])
+    circles = nx.condensation(descent)
+    members = {circle: sorted(keys, key=order.__getitem__) for circle, keys in circles.nodes(data="members")}
+    ordered = nx.lexicographical_topological_sort(circles, key=lambda circle: order[members[circle][0]])
+    return [key for circle in ordered for key in members[circle]]

@@ -1,0 +1,141 @@
+"""Which formats are one version: a record type together with the versions that it evolved from."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
+from functools import lru_cache
+
+from ecode.types import Record, Struct
+from morph.transforms import Key, TransformGraph, record_to_meaning, record_to_version
+
+
+@dataclass(eq=False, slots=True)
+class Version:
+    """A place in a history.
+
+    Attributes:
+        shape: what the record types of its formats share; a later version may return to it.
+        ancestors: the versions that stored transforms lead to, directly (`parents`) or in turn.
+        keys: its formats, in the order of adding.
+    """
+
+    shape: Record = field(repr=False)
+    ancestors: frozenset[Version] = field(repr=False)
+    parents: list[Version] = field(default_factory=list, repr=False)
+    keys: list[Key] = field(default_factory=list)
+
+    @property
+    def key(self) -> Key:
+        return self.keys[0]
+
+    @property
+    def name(self) -> str:
+        return self.shape.name
+
+
+@lru_cache(maxsize=1 << 12)
+def record_to_shape(record: Record) -> Record:
+    """A record type without what makes no new version: order, defaults, comments, and the storage of nulls."""
+
+    def strip(struct: Struct) -> Struct:
+        fields = (replace(f, notes=replace(f.notes, comment=None)) if f.notes.comment else f for f in struct.fields)
+        return Struct(struct.name, tuple(fields))
+
+    return Record(tuple(map(strip, record_to_version(record).structs)))
+
+
+def _record_to_spelling(record: Record) -> Record:
+    """A record type as its author gave it. Masks do not count, since writers add them by themselves."""
+
+    def strip(struct: Struct) -> Struct:
+        if not (marks := struct.null_marks):
+            return struct
+        kept = (f for f in struct.fields if f.name not in marks)
+        return Struct(
+            struct.name, tuple(replace(f, notes=replace(f.notes, null_bit=None, null_items=None)) for f in kept)
+        )
+
+    return Record(tuple(map(strip, record_to_meaning(record).structs)))
+
+
+class VersionFinder:
+    """Places the described formats of a graph, from the roots on. A bare format has no described parent.
+
+    Attributes:
+        by_key: the version of each format; ancestors come first.
+        unordered: the formats in circles that do not show where they begin; the first one added was taken.
+    """
+
+    def __init__(self, graph: TransformGraph) -> None:
+        self._graph, records = graph, graph.records
+        self._spellings = {key: _record_to_spelling(record) for key, record in records.items()}
+        self._shapes = {key: record_to_shape(record) for key, record in records.items()}
+        self._parents = {
+            key: [hop.target for hop in graph.transforms_of(key) if not hop.is_own and hop.target in records]
+            for key in records
+        }
+        self._linked_twins = {
+            self._spellings[hop.source]
+            for hop in graph.transforms
+            if hop.is_own and hop.source in records and self._shapes[hop.source] == self._shapes.get(hop.target)
+        }
+        self._evolved: dict[Record, list[Key]] = {}
+        for key in filter(self._parents.__getitem__, records):
+            self._evolved.setdefault(self._shapes[key], []).append(key)
+        self._by_identity: dict[tuple[Record, frozenset[Version]], Version] = {}
+        self._by_spelling: dict[Record, Version] = {}
+        self._by_shape: dict[Record, Version] = {}
+        self.by_key: dict[Key, Version] = {}
+        self.unordered: set[Key] = set()
+        waiting = {key: self._parents[key] or self._find_evolved(key) for key in records}
+        while waiting:
+            for key in list(self._find_ready(waiting)) or [self._find_root(waiting)]:
+                self._place(key)
+                del waiting[key]
+        for key in records:
+            self.by_key[key].keys.append(key)
+
+    def find(self, record: Record) -> Version | None:
+        """The earliest version that has a bare type. Its spelling decides between twins that transforms link."""
+        return self._by_spelling.get(_record_to_spelling(record)) or self._by_shape.get(record_to_shape(record))
+
+    def _find_evolved(self, bare: Key) -> list[Key]:
+        """The formats with parents whose version a bare one may be."""
+        alike = self._evolved.get(self._shapes[bare], [])
+        return [key for key in alike if self._spellings[key] == self._spellings[bare]] or alike
+
+    def _find_ready(self, waiting: dict[Key, list[Key]]) -> Iterator[Key]:
+        for key, awaited in waiting.items():
+            are_placed = map(self.by_key.__contains__, awaited)
+            if not awaited or (all(are_placed) if self._parents[key] else any(are_placed)):
+                yield key
+
+    def _find_root(self, waiting: dict[Key, list[Key]]) -> Key:
+        """Where a history begins that returns to its first type: at a bare format that the return descends from."""
+        import networkx as nx
+
+        waits: nx.DiGraph[Key] = nx.DiGraph()
+        waits.add_edges_from((key, other) for key in waiting for other in waiting[key] if other in waiting)
+        circle = set[Key]().union(*nx.attracting_components(waits))
+        bare = [key for key in waiting if key in circle and not self._parents[key]]
+        waits.remove_edges_from(list(waits.out_edges(bare)))
+        roots = (key for key in bare if not nx.ancestors(waits, key).isdisjoint(waiting[key]))
+        if (root := next(roots, None)) is None:
+            self.unordered |= circle
+            root = next(key for key in (*bare, *waiting) if key in circle)
+        return root
+
+    def _place(self, key: Key) -> None:
+        shape, spelling = self._shapes[key], self._spellings[key]
+        parents = dict.fromkeys(self.by_key[parent] for parent in self._parents[key] if parent in self.by_key)
+        ancestors = frozenset(parents).union(*(parent.ancestors for parent in parents))
+        if spelling in self._linked_twins and not parents:
+            version = self._by_spelling.get(spelling) or Version(shape, ancestors)
+        else:
+            earliest = None if parents else self.find(self._graph.known(key))
+            version = earliest or self._by_identity.setdefault((shape, ancestors), Version(shape, ancestors))
+            self._by_shape.setdefault(shape, version)
+        version.parents += [parent for parent in parents if parent not in version.parents]
+        self._by_spelling.setdefault(spelling, version)
+        self.by_key[key] = version

@@ -1,0 +1,74 @@
+"""The versions that `latest`, `oldest`, `sensor` and `sensor@2` mean in a history."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from ecode.errors import valid_text
+from ecode.suggest import did_you_mean
+from morph import Key
+from morph.history import History
+from morph.versions import Version
+from pbio_spark.errors import PbioError
+
+LATEST, OLDEST = "latest", "oldest"
+
+SHOWN = 8
+"""The most versions that an error lists."""
+
+
+def find_end(word: str, history: History, read: Collection[Key]) -> Version:
+    """The latest or the oldest relative of some formats. Raises PBIO_SEVERAL_FORMATS, PBIO_NO_SCHEMA."""
+    keys = set(read)
+    versions = [version for version in history.versions if not keys or not keys.isdisjoint(version.keys)]
+    ends = history.find_ends(versions, is_latest=word == LATEST)
+    if not ends:
+        reason = f"no file and no store describes a format, so there is no {word} version"
+        raise PbioError("PBIO_NO_SCHEMA", reason, hint="check the path, or give the record type as JSON")
+    if len(ends) > 1:
+        raise PbioError(
+            "PBIO_SEVERAL_FORMATS",
+            f"the formats' own transforms do not say which version is the {word}; it may be "
+            + show_versions(ends, history),
+            hint="name one of them with readerFormat, or link them with pbio.evolve(old, new, changes={...})",
+        )
+    return ends[0]
+
+
+def find_called(name: str, history: History) -> list[Version]:
+    return [version for version in history.versions if name in (version.name, valid_text(version.name))]
+
+
+def find_numbered(label: str, history: History) -> tuple[Version, str]:
+    """The version with a label, and a warning if the label may have meant another. Raises PBIO_UNKNOWN_FORMAT."""
+    labelled = {valid_text(history.label(version)): version for version in history.versions}
+    positions = {valid_text(f"{name}@{number}"): key for (name, number), key in history.positions.items()}
+    label = valid_text(label)
+    version, before = labelled.get(label), positions.get(label)
+    if version is not None and version in history.fixed_numbers:
+        if before is None or history.graph.type_of(before) in map(history.graph.type_of, version.keys):
+            return version, ""
+        return version, (
+            f"{label} means the format {version.key}. For these files, releases up to 1.1.0 meant the format {before} "
+            "by it; to read as they did, name that ID"
+        )
+    if version := version or (None if before is None else history.version_of(before)):
+        return version, (
+            f"no history fixes the number of {label}, so other files may change what it means; to keep its meaning, "
+            f"name the ID {before or version.key}"
+        )
+    near = did_you_mean(label, [*(version.name for version in history.versions), *labelled, LATEST, OLDEST])
+    raise PbioError(
+        "PBIO_UNKNOWN_FORMAT",
+        f"no file and no store describes a format {label!r}",
+        hint=near
+        or f"name a version, {LATEST} or {OLDEST}; describe the record type as JSON, "
+        '{"name": {"field": "type"}}; or name a formatStore',
+    )
+
+
+def show_versions(versions: Sequence[Version], history: History) -> str:
+    """Versions for people, each with the ID of one format."""
+    shown = sorted(versions, key=history.numbers.__getitem__)[:SHOWN]
+    more = f" and {len(versions) - SHOWN} more" if len(versions) > SHOWN else ""
+    return ", ".join(f"{history.label(version)} ({version.key})" for version in shown) + more

@@ -58,6 +58,7 @@ from ecode.typed import (
 from ecode.types import STRING, Array, Basic, Kind, Pointer
 from morph.linear import Operation, Operations
 from morph.pointees import Pointing, without_pointees
+from morph.shortform.refusals import MISFIT, find_refusal
 from morph.units import Path
 
 _Key: TypeAlias = tuple[str | Variable, ...]
@@ -73,6 +74,8 @@ class Write:
     Attributes:
         source: the field of the input whose values it assigns, if it does nothing else but `operations`.
         is_whole: whether it does so for all values of both fields.
+        is_checked: whether it would be whole but for a generated check that the field can hold each value.
+        refuses_null: whether it only ends the record, and only where a field of the input is null.
         is_resize: whether it only sets the length of the field.
         marks: it only writes this hidden field, which marks the nulls of the field.
         null_with: it only makes the field null, and only where this field of the input is null.
@@ -82,6 +85,8 @@ class Write:
     source: Path | None = None
     operations: Operations = ()
     is_whole: bool = False
+    is_checked: bool = False
+    refuses_null: bool = False
     is_resize: bool = False
     marks: Path | None = None
     null_with: Path | None = None
@@ -118,7 +123,7 @@ class _Scope:
 
 class _Writes:
     def __init__(self, program: TypedProgram) -> None:
-        self._structs = program.structs
+        self._structs, self._text = program.structs, program.source
         self._pointed = pointed_variables(program.body)
         self._values: dict[Path, set[object]] = {}
         """What is assigned to each field; assignments of the same field of the input to the same place count once."""
@@ -174,8 +179,14 @@ class _Writes:
             yield Write(_names(key), null_with=_names(scope.absent))
             return
         write, *others = self._doubtful(node)
-        source, _ = _assigned(node) or (None, ())
-        yield replace(write, is_whole=source is not None and self._is_whole(node.place, source, scope))
+        unchecked = _without_check(node)
+        source, _ = _assigned(unchecked) or (None, ())
+        is_whole = source is not None and self._is_whole(node.place, source, scope)
+        if unchecked is not node:
+            reason = find_refusal(self._text, self._text.count("\n", 0, node.at) + 1)
+            yield replace(write, is_checked=is_whole and reason.endswith(MISFIT))
+        else:
+            yield replace(write, is_whole=is_whole, refuses_null=scope.absent is not None and is_refusal(node))
         yield from others
         if key is not None and isinstance(node, Assign) and node.resizes:
             extent = _extent(node.value, scope)
@@ -346,11 +357,19 @@ def _without_check(node: Typed) -> Typed:
     if not isinstance(node, Assign):
         return node
     choice = node.value.value if isinstance(node.value, Convert) else node.value
-    if isinstance(choice, Choice):
-        match choice.otherwise.value if isinstance(choice.otherwise, Convert) else choice.otherwise:
-            case Arithmetic(op="/", right=Constant(value=int(0))):
-                return replace(node, value=choice.then)
-    return node
+    return replace(node, value=choice.then) if isinstance(choice, Choice) and _is_trap(choice.otherwise) else node
+
+
+def is_refusal(node: Typed) -> bool:
+    """Whether an assignment only ends the record: `x = 1 / 0`."""
+    return isinstance(node, Assign) and _is_trap(node.value)
+
+
+def _is_trap(value: Expression) -> bool:
+    match value.value if isinstance(value, Convert) else value:
+        case Arithmetic(op="/", right=Constant(value=int(0))):
+            return True
+    return False
 
 
 def _assigned(node: Typed) -> tuple[Place, Operations] | None:

@@ -20,11 +20,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import lru_cache, reduce
-from typing import TypeAlias
+from functools import cached_property, lru_cache, reduce
+from typing import TypeAlias, cast
+from weakref import WeakKeyDictionary
 
 import ecode
-from ecode.types import Field, Record, references
+from ecode.types import Default, Field, Pointer, Record, references
 from morph import linear
 from morph.assignments import Write, program_to_writes
 from morph.comparison.convertible import shape
@@ -88,10 +89,15 @@ class Computed:
     Attributes:
         assigned: what the only statement that writes the field does, if that is a copy or a linear function. It may not
             run, or not for every element.
+        strict: the inputs whose nulls the programs do not expect. The field is null if one of them is, although the
+            structure around that one is not.
+        exact: see `find_exact_source`.
     """
 
     sources: frozenset[Path]
     assigned: Copy | Linear | None = field(default=None, compare=False)
+    strict: frozenset[Path] = field(default=frozenset(), compare=False)
+    exact: Path | None = field(default=None, compare=False)
     may_lose = True
 
     def __str__(self) -> str:
@@ -101,8 +107,13 @@ class Computed:
 
 @dataclass(frozen=True, slots=True)
 class Unwritten:
-    """The field gets no value: no statement writes it, or it only takes the value of such a field."""
+    """The field gets no value: no statement writes it, or it needs the value of such a field.
 
+    Attributes:
+        default: what it holds instead: the first default that a version on the way gave it.
+    """
+
+    default: Default = field(default=None, compare=False)
     sources: frozenset[Path] = field(default=frozenset(), init=False, repr=False)
     may_lose = False
 
@@ -122,6 +133,22 @@ def programs_to_effects(programs: Sequence[ecode.Program]) -> Effects:
     Raises MORPH_TOO_COMPLEX.
     """
     return _effects_in_a_row(tuple(programs))
+
+
+def compose_effects(first: Effects, program: ecode.Program) -> Effects:
+    """The effects of transforms in a row that one more follows, which may be written for a twin of their output.
+
+    Raises MORPH_TOO_COMPLEX.
+    """
+    return _program_to_step(program).follow(first)
+
+
+def find_exact_source(effect: Effect) -> Path | None:
+    """The field of the input that is always copied with its values unchanged, apart from generated checks of their
+    range and from the narrowing of floats."""
+    if isinstance(effect, Copy):
+        return effect.source if linear.is_exact(effect.operations) else None
+    return effect.exact if isinstance(effect, Computed) else None
 
 
 def can_trap(programs: Sequence[ecode.Program], paths: Iterable[Path]) -> bool:
@@ -186,34 +213,111 @@ def origins(programs: tuple[ecode.Program, ...]) -> Mapping[Path, Path]:
 
 @lru_cache(maxsize=256)
 def _effects_in_a_row(programs: tuple[ecode.Program, ...]) -> Effects:
-    if len(programs) == 1:
-        return _Analysis(programs[0]).effects
-    return reduce(_composed, (_effects_in_a_row((program,)) for program in programs))
+    return reduce(compose_effects, programs[1:], _program_to_step(programs[0]).effects)
 
 
-def _composed(first: Effects, second: Effects) -> Effects:
-    effects = {path: _after(first, effect) for path, effect in second.items()}
-    written = {path[:-1] for path, effect in effects.items() if not isinstance(effect, Unwritten)}
-    for path in {path[:-1] for path in effects} - written - {()}:
-        if not effects[path].sources:
-            effects[path] = Unwritten()
-    return effects
+_STEPS: WeakKeyDictionary[ecode.Program, _Step] = WeakKeyDictionary()
 
 
-def _after(first: Effects, effect: Effect) -> Effect:
-    """An effect of a transform, in terms of the input of the transforms before it."""
-    if isinstance(effect, Unwritten):
+def _program_to_step(program: ecode.Program) -> _Step:
+    if (step := _STEPS.get(program)) is None:
+        analysis = _Analysis(program)
+        step = _STEPS[program] = _Step(analysis.effects, analysis.inputs, analysis.outputs, analysis.parts)
+    return step
+
+
+@dataclass(frozen=True)
+class _Step:
+    """The effects of one program, ready to follow others. `parts` has the visible ones of the output's structures."""
+
+    effects: Effects
+    inputs: Mapping[Path, Field]
+    outputs: Mapping[Path, Field]
+    parts: Mapping[Path, Sequence[Path]]
+
+    @cached_property
+    def changed(self) -> list[Path]:
+        """The fields that are not their namesakes as they come."""
+        return [
+            path
+            for path, effect in self.effects.items()
+            if not (isinstance(effect, Copy) and effect.source == path and linear.is_identity(effect.operations))
+        ]
+
+    @cached_property
+    def _defaults(self) -> dict[Path, Unwritten]:
+        """What the fields that have a default are without a value."""
+        changed = set(self.changed)
+        kept = (pair for pair in self.inputs.items() if pair[0] in self.outputs and pair[0] not in changed)
+        fields = (*self.outputs.items(), *kept)
+        return {path: Unwritten(own.notes.default) for path, own in fields if own.notes.default is not None}
+
+    def follow(self, first: Effects) -> Effects:
+        namesakes = dict(zip(self.effects, map(first.get, self.effects), strict=True))
+        for path in self.changed:
+            namesakes[path] = self._after(first, self.effects[path])
+        if not all(namesakes.values()):
+            namesakes = {path: effect or self._before(first, path) for path, effect in namesakes.items()}
+        effects = cast(dict[Path, Effect], namesakes)
+        for path in reversed(self.changed):
+            is_assembled = path in self.parts and not isinstance(self.effects[path], Copy)
+            if is_assembled and all(_is_null(effects[part]) for part in self.parts[path]):
+                effects[path] = Unwritten()
+        for path, unwritten in self._defaults.items():
+            if _is_null(effects[path]) and not _is_null(effects.get(path[:-1])):
+                effects[path] = unwritten
+        return effects
+
+    def _before(self, first: Effects, path: Path) -> Effect:
+        """The effect of earlier transforms on a field of the input."""
+        own, effect = self.inputs.get(path), first.get(path)
+        if own is None:
+            return effect_at(first, path)
+        if effect is None and own.notes.hidden:
+            return Computed(frozenset())
+        if effect is None or _is_null(effect):
+            return Unwritten(None if _is_null(first.get(path[:-1])) else own.notes.default)
         return effect
-    last = effect_to_assignment(effect)
-    earlier = None if last is None else effect_at(first, last.source)
-    if isinstance(earlier, Unwritten):
-        return earlier
-    assigned = None if earlier is None else effect_to_assignment(earlier)
-    if assigned is not None and last is not None:
-        assigned = _assignment(assigned.source, assigned.operations + last.operations)
-        if not isinstance(earlier, Computed) and not isinstance(effect, Computed):
-            return assigned
-    return Computed(frozenset(path for own in effect.sources for path in effect_at(first, own).sources), assigned)
+
+    def _after(self, first: Effects, effect: Effect) -> Effect:
+        """An effect of the program, in terms of the input of the transforms before it."""
+        if isinstance(effect, Unwritten):
+            return Unwritten()
+        last, copied = effect_to_assignment(effect), find_exact_source(effect)
+        original = None if copied is None else self._before(first, copied)
+        earlier = None if last is None else self._before(first, last.source)
+        if isinstance(original, Unwritten) and not (last and _changes_kind(last.operations)):
+            return original
+        if _is_null(earlier):
+            return Unwritten()
+        assigned = earlier and effect_to_assignment(earlier)
+        if assigned is not None and last is not None:
+            assigned = _assignment(assigned.source, linear.join(assigned.operations, last.operations))
+            if not isinstance(earlier, Computed) and not isinstance(effect, Computed):
+                return assigned
+        strict: set[Path] = set()
+        for path in _effect_to_strict(effect):
+            operand, around = self._before(first, path), first.get(path[:-1])
+            if _is_null(operand) and not _is_null(around):
+                return Unwritten()
+            strict |= _effect_to_strict(operand) - _effect_to_strict(around)
+        sources = frozenset(path for own in effect.sources for path in self._before(first, own).sources)
+        return Computed(sources, assigned, frozenset(strict), original and find_exact_source(original))
+
+
+def _is_null(effect: Effect | None) -> bool:
+    return isinstance(effect, Unwritten) and effect.default is None
+
+
+def _changes_kind(operations: Operations) -> bool:
+    """Whether a default would have to be converted, as from `True` to 1."""
+    return len({operation.type.kind for operation in operations}) > 1
+
+
+def _effect_to_strict(effect: Effect | None) -> frozenset[Path]:
+    if isinstance(effect, Copy | Linear):
+        return frozenset(effect.source[: depth + 1] for depth in range(len(effect.source)))
+    return effect.strict if isinstance(effect, Computed) else frozenset()
 
 
 def _assignment(source: Path, operations: Operations) -> Copy | Linear:
@@ -244,30 +348,48 @@ class _Analysis:
 
     def __init__(self, program: ecode.Program) -> None:
         self._program = program
-        self._inputs = dict(_fields(parameter_type(program, ecode.Mode.IN)))
-        self._fields = dict(_fields(parameter_type(program, ecode.Mode.OUT)))
+        self.inputs = dict(_fields(parameter_type(program, ecode.Mode.IN)))
+        self.outputs = dict(_fields(parameter_type(program, ecode.Mode.OUT)))
         self._writes: dict[Path, list[Write]] = {}
         for write in program_to_writes(program.checked):
             self._writes.setdefault(write.path, []).append(write)
         self._entered = {path[:depth] for path in self._writes for depth in range(len(path))}
-        parts: dict[Path, list[Path]] = {}
-        for path in self._fields:
-            parts.setdefault(path[:-1], []).append(path)
-        self.effects: dict[Path, Effect] = dict.fromkeys(self._fields, Unwritten())
-        for path in reversed(self._fields):
-            visible = [part for part in parts.get(path, ()) if not self._fields[part].notes.hidden]
-            self.effects[path] = self._of_structure(path, visible) if visible else self._of_value(path)
+        self.parts: dict[Path, list[Path]] = {}
+        for path, own in self.outputs.items():
+            if not own.notes.hidden:
+                self.parts.setdefault(path[:-1], []).append(path)
+        self.effects: dict[Path, Effect] = dict.fromkeys(self.outputs, Unwritten())
+        for path in reversed(self.outputs):
+            parts = self.parts.get(path)
+            self.effects[path] = self._of_structure(path, parts) if parts else self._of_value(path)
+        for path, own in self.outputs.items():
+            if _is_null(self.effects[path]) and not _is_null(self.effects.get(path[:-1])):
+                self.effects[path] = Unwritten(own.notes.default)
 
     def _around(self, path: Path) -> list[Write]:
         """The writes to a field and to the fields around it."""
         return [write for depth in range(len(path) + 1) for write in self._writes.get(path[:depth], ())]
 
     def _computed(self, path: Path, assigned: Copy | Linear | None = None) -> Computed:
-        return Computed(self._program.slices.reads([path]), assigned)
+        sources = self._program.slices.reads([path])
+        fields = ((source, self.inputs[source]) for source in sources if source in self.inputs)
+        plain = (source for source, own in fields if own.notes.null_bit is None and not isinstance(own.type, Pointer))
+        is_sure = len(path) == 1 and path not in self.parts and "present" not in self._program.source
+        return Computed(sources, assigned, frozenset(plain if is_sure else ()), self._find_exact(path))
+
+    def _find_exact(self, path: Path) -> Path | None:
+        writes = self._around(path)
+        values = [write for write in writes if _gives_value(write) and not write.refuses_null]
+        if path in self.parts or len(values) != 1 or (copied := values[0].source) is None:
+            return None
+        (write,) = values
+        source = copied + path[len(write.path) :]
+        is_exact = not _is_linear(write) if write.is_checked else write.is_whole and linear.is_exact(write.operations)
+        return source if is_exact and self._keeps_shape(write, writes, source) else None
 
     def _of_value(self, path: Path) -> Effect:
         writes = self._around(path)
-        values = [write for write in writes if not write.is_resize and write.null_with is None and not write.marks]
+        values = [write for write in writes if _gives_value(write)]
         if not values:
             # The parts of an array that only gets a length are zero; a part that is left out beside others is null.
             is_set = any(write.path == path or write.path not in self._entered for write in writes)
@@ -291,7 +413,7 @@ class _Analysis:
 
     def _copies_marks(self, marks: Path, source: Path) -> bool:
         """Whether a hidden array only gets the marks of the null elements of an array of the input."""
-        name = self._inputs[source].notes.null_items if source in self._inputs else None
+        name = self.inputs[source].notes.null_items if source in self.inputs else None
         writes = [write for write in self._writes[marks] if not write.is_resize]
         return all(
             write.is_whole and write.source == (*source[:-1], name) and not _is_linear(write) for write in writes
@@ -306,13 +428,15 @@ class _Analysis:
             effect == Copy((*source, part[-1])) and not effect.may_lose
             for part, effect in zip(parts, effects, strict=True)
         )
-        is_alike = (
-            source in self._inputs and shape(self._inputs[source].type).dims == shape(self._fields[path].type).dims
-        )
+        is_alike = source in self.inputs and shape(self.inputs[source].type).dims == shape(self.outputs[path].type).dims
         keeps_nulls = all(
             write.null_with is None or source[: len(write.null_with)] == write.null_with for write in self._around(path)
         )
         return Copy(source) if are_copies and is_alike and keeps_nulls else self._computed(path)
+
+
+def _gives_value(write: Write) -> bool:
+    return not write.is_resize and write.null_with is None and not write.marks
 
 
 def _is_linear(write: Write) -> bool:

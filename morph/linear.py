@@ -65,6 +65,27 @@ def may_lose(operations: Operations) -> bool:
     return divides or bool(_too_narrow(operations))
 
 
+def is_exact(operations: Operations) -> bool:
+    """Whether a value is only converted, and stays the same but for the digits that a narrower float lacks."""
+    steps = list(operations[:1])
+    for step in operations[1:]:
+        if not (is_floating(step.type) and is_floating(steps[-1].type)):
+            steps.append(step)
+    return all(step.op == "as" for step in operations) and not may_lose(tuple(steps))
+
+
+def is_identity(operations: Operations) -> bool:
+    """Whether a value keeps its type, and nothing happens to it."""
+    return all(step == operations[0] for step in operations[1:])
+
+
+def join(first: Operations, second: Operations) -> Operations:
+    """One function after another, without conversions to the type that a value has already."""
+    if first[-1:] != second[:1]:
+        return first + second
+    return first if is_identity(second) else first + second[1:]
+
+
 def narrowest(operations: Operations) -> Basic | None:
     """The first type that a value is converted to although it may not fit."""
     return next((step.type for step in _too_narrow(operations) if step.op == "as"), None)

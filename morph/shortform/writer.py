@@ -27,7 +27,7 @@ from morph.shortform.expressions import Formula, Mention, NotExpressibleError
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.numbers import convert_value, notes_to_scale, refuse_wide_decimals, type_to_c
 from morph.shortform.places import Spot, is_identifier
-from morph.shortform.refusals import NOT_NULLABLE, TRAP, remark
+from morph.shortform.refusals import MISFIT, NOT_NULLABLE, TRAP, remark
 from morph.units import Path
 
 _INDENT = "    "
@@ -402,7 +402,7 @@ def _size(target: Spot, source: Spot, axis: int, counts: dict[str, str]) -> tupl
 
 
 def _remark_misfit(target: Spot, value: str) -> str:
-    return remark(target.path, f"({target.core}) cannot hold the value") if TRAP in value else ""
+    return remark(target.path, f"({target.core}) {MISFIT}") if TRAP in value else ""
 
 
 def _test_presence(conditions: list[str]) -> str:

@@ -5,9 +5,10 @@ from __future__ import annotations
 import pytest
 
 import pbio_spark as pbio
-from morph import Transform, TransformGraph
-from morph.effects import Computed, Copy, Linear, Unwritten
+from morph import Transform, TransformGraph, compile_transform
+from morph.effects import Computed, Copy, Linear, Unwritten, find_exact_source, programs_to_effects
 from morph.evolution.changes import ChangeKind, field_changes
+from morph.shortform.complete import complete_transform
 
 FIELDS = {
     "a": "int",
@@ -146,6 +147,46 @@ def test_only_what_a_field_needs_can_trap() -> None:
     second = f"old.b = new.a; old.x = new.x; old.small = new.v[0]; {EACH_P} old.ps[i] = new.ps[i];"
     graph, route = route_of(first, second)
     assert {name for name in FIELDS if graph.can_trap(route, [(name,)])} == {"b", "small"}
+
+
+def effects_along(newest, *steps):
+    """Each step is the fields of an older version, and its changes or its program."""
+    new, programs = pbio.parse_record({"r": newest}), []
+    for fields, changes in steps:
+        old = pbio.parse_record({"r": fields})
+        text = changes if isinstance(changes, str) else complete_transform(old, new, changes).ecode
+        programs.append(compile_transform(text, new, old))
+        new = old
+    return programs_to_effects(programs)
+
+
+@pytest.mark.parametrize(
+    ("wide", "narrow", "changes", "is_exact"),
+    [
+        ("int64", "int8", {}, True),
+        ("*int64", "int8", {}, True),
+        ("*int64", "*int8", {}, True),
+        ("int64[]", "int8[]", {}, True),
+        ("float64", "int8", {}, True),
+        ("float64", "float32", {}, True),
+        ("int64", "float32", {}, False),
+        ("int64", "int8", "old.x = new.x;", False),
+        ("int64", "int8", "old.x = new.x > 0 ? new.x : 1 / 0;", False),
+        ("int8", "int64", "if (new.x > 0) old.x = new.x;", False),
+    ],
+)
+def test_a_checked_copy_is_exact(wide, narrow, changes, is_exact):
+    steps = ({"x": wide}, {"x": "w"}), ({"x": narrow}, changes), ({"y": narrow}, {"y": "x"})
+    assert find_exact_source(effects_along({"w": wide}, *steps)["y",]) == (("w",) if is_exact else None)
+
+
+def test_the_earliest_default_is_copied_and_computed_with():
+    five, six = ({"type": "int", "default": number} for number in (5, 6))
+    dropped = {"a": "int", "b": five, "c": "int"}, {"b": None, "c": None}
+    oldest = {"b": six, "c": six, "twice": "int", "sum": "int"}, {"twice": "2 * b", "sum": "a + c"}
+    effects = effects_along({"a": "int"}, dropped, oldest)
+    assert [effects[name,].default for name in ("b", "c", "sum")] == [5, 6, None]
+    assert str(effects["twice",]) == "computed from constants"
 
 
 def form(**fields: str) -> pbio.Format:

@@ -1,8 +1,8 @@
-"""`graft`: a record type with a field of another record type.
+"""`graft`: a record type with fields of others.
 
 >>> from ecode.types import FLOAT64, INT32, record
 >>> old, new = record("r", [Field("rh", FLOAT64)]), record("r", [Field("id", INT32)])
->>> print(graft(new, old, {("rh",): ("rh",)}))
+>>> print(graft(new, {("rh",): Donor(old, ("rh",))}))
 r {
   id: int32
   rh: float64
@@ -12,65 +12,75 @@ r {
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
+from typing import NamedTuple
 
-from ecode.types import INT64, Array, Field, Notes, Pointer, Record, Struct, Type, references, referring_to
-from morph.units import Path
+from ecode.types import INT64, Array, Basic, Field, Notes, Pointer, Record, Ref, Struct, Type, references, referring_to
+from morph.units import Path, struct_at
 
 
-def graft(record: Record, donor: Record, paths: Mapping[Path, Path]) -> Record:
-    """A record type with some fields of a donor, in place of its own of the same path or after the others.
+class Donor(NamedTuple):
+    """A field of a record type; `number` replaces the type of its numbers."""
+
+    record: Record
+    path: Path
+    number: Basic | None = None
+
+
+def graft(record: Record, donors: Mapping[Path, Donor]) -> Record:
+    """A record type with fields of others, in place of its own of the same path or after the others.
 
     A field brings its structures, and gets hidden counts of its own. It loses its bit in a mask of nulls, which belongs
-    to the donor. Structures on the way that `record` lacks are the donor's, with no other fields.
+    to the donor. Structures on the way that `record` lacks are the first donor's, with no other fields.
 
     Args:
-        paths: for each place in the result, the donor's field; a nested one has the same depth in both.
+        donors: by the place in the result; a nested field has the same depth in both.
     """
-    grafter = _Grafter(record, donor)
-    top = grafter.graft_struct(record.structs[0], donor.structs[0], paths)
+    grafter = _Grafter(record, (donor.record for donor in donors.values()))
+    top = grafter.graft_struct(record.structs[0], donors, 0)
     return Record((top, *grafter.structs.values())).subrecord(top.name)
 
 
 class _Grafter:
-    def __init__(self, record: Record, donor: Record) -> None:
+    def __init__(self, record: Record, donors: Iterable[Record]) -> None:
         self.structs = {struct.name: struct for struct in record.structs[1:]}
-        self._record, self._donor = record, donor
-        self._taken = {struct.name for struct in (*record.structs, *donor.structs)}
-        self._adopted: dict[str, str] = {}
+        self._record = record
+        self._taken = {struct.name for type_ in (record, *donors) for struct in type_.structs}
+        self._adopted: dict[tuple[Record, str], str] = {}
 
-    def graft_struct(self, struct: Struct, donor: Struct, paths: Mapping[Path, Path]) -> Struct:
+    def graft_struct(self, struct: Struct, donors: Mapping[Path, Donor], depth: int) -> Struct:
         fields = {field.name: [field] for field in struct.fields}
-        for name, origin in dict.fromkeys((path[0], source[0]) for path, source in paths.items()):
-            given = donor.find(origin)
+        by_name: dict[str, dict[Path, Donor]] = {}
+        for path, donor in donors.items():
+            by_name.setdefault(path[depth], {})[path] = donor
+        for name, below in by_name.items():
+            donor = next(iter(below.values()))
+            holder = struct_at(donor.record, donor.path[:depth])
+            given, own, has_parts = holder.find(donor.path[depth]), struct.find(name), len(donor.path) > depth + 1
             assert given is not None
-            below = {path[1:]: source[1:] for path, source in paths.items() if path[0] == name and len(path) > 1}
-            own = struct.find(name)
-            if below:
+            *hidden, field = [own] if has_parts and own is not None else _with_own_counts(given, holder, name)
+            core: Type | None = donor.number
+            if has_parts:
                 inner = Struct("", ()) if own is None else self._record.struct(next(references(own.type)))
-                grafted = self.graft_struct(inner, self._donor.struct(next(references(given.type))), below)
-                type_name = self._new_name(name)
-                self.structs[type_name] = Struct(type_name, grafted.fields)
+                core = Ref(self._new_name(name))
+                self.structs[core.name] = Struct(core.name, self.graft_struct(inner, below, depth + 1).fields)
             elif (of_donor := next(references(given.type), None)) is not None:
-                type_name = self._adopt(of_donor)
-            *hidden, field = [own] if below and own is not None else _with_own_counts(given, donor, name)
-            if any(references(field.type)):
-                field = replace(field, type=referring_to(field.type, type_name))
-            fields[name] = [*hidden, field]
+                core = Ref(self._adopt(donor.record, of_donor))
+            fields[name] = [*hidden, field if core is None else replace(field, type=_with_core(field.type, core))]
         return Struct(struct.name, tuple(field for group in fields.values() for field in group))
 
-    def _adopt(self, name: str) -> str:
-        """Copy a structure of the donor, and those that it uses; returns its new name."""
-        if name not in self._adopted:
-            new_name = self._adopted[name] = self._new_name(name)
+    def _adopt(self, donor: Record, name: str) -> str:
+        """Copy a structure of a donor, and those that it uses; returns its new name."""
+        if (donor, name) not in self._adopted:
+            new_name = self._adopted[donor, name] = self._new_name(name)
             fields = [
-                field if inner is None else replace(field, type=referring_to(field.type, self._adopt(inner)))
-                for field in self._donor.struct(name).fields
+                field if inner is None else replace(field, type=referring_to(field.type, self._adopt(donor, inner)))
+                for field in donor.struct(name).fields
                 for inner in [next(references(field.type), None)]
             ]
             self.structs[new_name] = Struct(new_name, tuple(fields))
-        return self._adopted[name]
+        return self._adopted[donor, name]
 
     def _new_name(self, like: str) -> str:
         """An identifier, since a program may have to declare the structure."""
@@ -81,8 +91,16 @@ class _Grafter:
         return name
 
 
+def _with_core(type_: Type, core: Type) -> Type:
+    if isinstance(type_, Array):
+        return Array(_with_core(type_.element, core), type_.dims)
+    return Pointer(_with_core(type_.target, core)) if isinstance(type_, Pointer) else core
+
+
 def _with_own_counts(field: Field, holder: Struct, name: str) -> list[Field]:
     """A field under a name, after the hidden fields that it needs."""
+    if isinstance(field.type, Basic) and field.name == name and field.notes.null_bit is None:
+        return [field]
     counts: dict[str, str] = {}
 
     def recount(type_: Type) -> Type:

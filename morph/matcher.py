@@ -47,12 +47,12 @@ class Matcher:
             name = record.name if policy.same_name else ""
             self._by_name.setdefault(name, []).append((key, profile, profile_weight(profile)))
 
-    def best(self, key: Key, record: Record, limit: int) -> tuple[list[Candidate], int]:
+    def best(self, key: Key, record: Record, limit: int, only: Key | None = None) -> tuple[list[Candidate], int]:
         """The best pairs of a record type with wanted types of a matching name, and the number of all pairs."""
         rivals = self._by_name.get(record.name if self.policy.same_name else "", ())
         profile = record_to_profile(record, self.policy.field_weights)
         pairs = []
-        for wanted, other, weight in rivals:
+        for wanted, other, weight in (rival for rival in rivals if only in (None, rival[0])):
             comparison = compare_profiles(profile, other, weight, self.policy.convertible)
             verdict = Verdict.UNITS if self.units[wanted].conflict(record) else self._verdict(comparison)
             pairs.append((self._order(comparison, 0, verdict), wanted, comparison, verdict))

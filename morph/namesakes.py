@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from enum import Enum, auto
 from functools import lru_cache
@@ -49,7 +49,10 @@ class _Step(NamedTuple):
 
 def find_kinship(graph: TransformGraph, route: Route, path: Path) -> Kinship:
     """Of a field that holds values, not parts. Raises what `TransformGraph.effects` raises."""
-    steps = [_find_step(graph, hop) for hop in route]
+    return _follow([_find_step(graph, hop) for hop in route], path)
+
+
+def _follow(steps: Sequence[_Step], path: Path) -> Kinship:
     place, factor, offset, units = path, 1.0, 0.0, Counter[str]()
     for step in steps:
         if (link := step.links.get(place)) is None:
@@ -67,12 +70,13 @@ def find_kinship(graph: TransformGraph, route: Route, path: Path) -> Kinship:
     return Kinship.REBUILT if is_used else Kinship.INTERRUPTED
 
 
-def find_kinships(graph: TransformGraph, route: Route) -> dict[Path, Kinship]:
-    """Of all fields that both ends of a route have."""
+def find_kinships(graph: TransformGraph, route: Route, paths: Iterable[Path] | None = None) -> dict[Path, Kinship]:
+    """Of the fields that both ends of a route have: all, or those among some."""
     if not route:
         return {}
     first, last = (record_to_leaves(graph.known(key)) for key in (route[0].source, route[-1].target))
-    return {path: find_kinship(graph, route, path) for path in last if path in first}
+    steps = [_find_step(graph, hop) for hop in route]
+    return {path: _follow(steps, path) for path in paths or last if path in first and path in last}
 
 
 def means_same(graph: TransformGraph, route: Route) -> bool:

@@ -134,6 +134,7 @@ def record_to_version(record: Record) -> Record:
     return Record(tuple(Struct(names[struct.name], tuple(map(rename, struct.fields))) for struct in structs))
 
 
+@lru_cache(maxsize=1 << 9)
 def compile_transform(text: str, new: Record, old: Record, *, is_own: bool = False) -> ecode.Program:
     """The checked program of a transform from `new` to `old`.
 

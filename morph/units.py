@@ -149,6 +149,12 @@ def field_at(record: Record, path: Path) -> Field | None:
     return field
 
 
+def struct_at(record: Record, path: Path) -> Struct:
+    """The structure of a field that has one; the outermost for the empty path."""
+    holder = field_at(record, path)
+    return record.structs[0] if holder is None else record.struct(next(references(holder.type)))
+
+
 def _inside(record: Record, field: Field) -> tuple[str | None, Struct | None]:
     """The unit and the structure of a field's values; a structure that only wraps a ragged array is passed through."""
     unit = None

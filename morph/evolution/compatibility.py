@@ -1,4 +1,4 @@
-"""`compatibility`: what readers of one format lose of records of another, after the transforms that MaxMatch chooses.
+"""`compatibility`: what readers of one format lose of records of another, by the plan that a read runs.
 
 >>> from ecode.types import INT32, Field, record
 >>> from morph.transforms import Transform
@@ -14,19 +14,20 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from ecode.types import Basic, Field, Record, references
-from morph.effects import Computed, Copy, Linear, effect_at, effect_to_assignment, unwritten_paths
+from morph.binding import Wishes
+from morph.comparison.convertible import shape
+from morph.effects import Computed, Copy, Linear, effect_at, effect_to_assignment, find_exact_source, unwritten_paths
 from morph.errors import Problem
-from morph.evolution.changes import TOO_WIDE, ChangeKind, FieldChange, field_changes, value_changes
+from morph.evolution.changes import NO_RENAMES, TOO_WIDE, ChangeKind, FieldChange, field_changes, value_changes
 from morph.evolution.renames import known_renames
+from morph.history import History
 from morph.linear import narrowest
-from morph.policy import Policy
+from morph.plans import ColumnSource, FormatPlan
+from morph.reader import Reader, Reading
 from morph.resolution import Rejection, Resolution
-from morph.resolver import Resolver
+from morph.shortform.refusals import CANNOT_HOLD, NOT_NULLABLE, list_refusals
 from morph.transforms import Key, Route, TransformGraph
-from morph.units import Path, field_at
-
-_ANY = Policy(mismatch_threshold=1, same_name=False, unwritten_is_missing=False)
-"""Finds the best route even if a reader would reject its result."""
+from morph.units import Path, field_at, record_to_fields
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,48 +50,77 @@ class Compatibility:
 
 def compatibility(old: Key, new: Key, graph: TransformGraph) -> Compatibility:
     """Raises MORPH_UNKNOWN_FORMAT, MORPH_TOO_COMPLEX."""
-    return next(compatibilities(old, [new], graph))
+    return next(compatibilities(old, [new], History(graph)))
 
 
-def compatibilities(old: Key, news: Iterable[Key], graph: TransformGraph) -> Iterator[Compatibility]:
+def compatibilities(old: Key, news: Iterable[Key], history: History) -> Iterator[Compatibility]:
     """`compatibility` for each of many formats; no comparison is made twice."""
-    wanted = graph.known(old)
-    strict, lenient = Resolver({old: wanted}, graph), Resolver({old: wanted}, graph, _ANY)
-    return (_compatibility(old, strict.resolve(new), lenient) for new in news)
+    wishes = Wishes(((old, history.graph.known(old)),), ((old, old),), chosen=(old,))
+    reader = Reader(history, wishes)
+    return (_compatibility(old, reader.plan(new), history.graph) for new in news)
 
 
-def _compatibility(old: Key, real: Resolution | Rejection, lenient: Resolver) -> Compatibility:
-    graph, new = lenient.graph, real.incoming
-    best = real if isinstance(real, Resolution) else lenient.resolve(new)
-    route = best.route if isinstance(best, Resolution) else ()
-    last = route[-1].target if route else new
-    wanted, reached = graph.known(old), graph.known(last)
-    changes = [*field_changes(wanted, reached, known_renames(graph, old, last)), *_of_route(route, wanted, graph)]
-    rejection = real.reason if isinstance(real, Rejection) else ""
-    if reached.name != wanted.name:
-        rejection = f"the record is called {reached.name}, not {wanted.name}"
-    return Compatibility(route, tuple(changes), rejection, best.problems, real)
+def _compatibility(old: Key, reading: Reading, graph: TransformGraph) -> Compatibility:
+    plan, _, problems, answer = reading
+    assert answer is not None
+    wanted, last = graph.known(old), plan.route[-1].target if plan.route else answer.incoming
+    renames = NO_RENAMES if plan.route else known_renames(graph, old, last)
+    changes = [*field_changes(wanted, plan.reached, renames), *_of_plan(plan, wanted, graph)]
+    rejection = answer.reason if isinstance(answer, Rejection) else ""
+    if not answer.considered:
+        rejection = f"the record is called {plan.record.name}, not {wanted.name}"
+    return Compatibility(plan.hops, tuple(changes), rejection, problems, answer)
 
 
-def _of_route(route: Route, wanted: Record, graph: TransformGraph) -> Iterator[FieldChange]:
-    """The fields that transforms never write, copy although they need converting, or pass through too narrow a type."""
-    if not route:
-        return
-    effects, first = graph.effects(route), graph.known(route[0].source)
-    for path in unwritten_paths(effects, graph.known(route[-1].target)):
+def _of_plan(plan: FormatPlan, wanted: Record, graph: TransformGraph) -> Iterator[FieldChange]:
+    """The fields that transforms never write, may refuse, copy unconverted, or pass through too narrow a type."""
+    empty = unwritten_paths(plan.end[1], plan.reached) if plan.end else [p for p in plan.foreign if p in plan.unwritten]
+    for path in empty:
         if (field := field_at(wanted, path)) is not None:
             yield FieldChange(ChangeKind.UNWRITTEN, path, field, None, "the transform gives it no value")
-    for path, effect in effects.items():
-        if (old := field_at(wanted, path)) is None or old.notes.hidden:
-            continue
-        if (assigned := effect_to_assignment(effect)) is not None:
-            if (new := field_at(first, assigned.source)) is not None:
-                yield from _of_assignment(path, assigned, old, new)
-        elif isinstance(effect, Computed) and not any(references(old.type)):
-            for operand in _operands(route, path, graph):
-                if (narrow := narrowest(operand.operations)) and (new := field_at(first, operand.source)):
-                    yield _passed_through(path, narrow, old, new)
-                    break
+    for path, source in plan.foreign.items():
+        if (old := field_at(wanted, path)) is not None and source.number is None:
+            changes = list(_of_source(path, source, old, plan.record, graph))
+            yield from changes or _of_refusals(path, source, old, plan.record, graph)
+
+
+def _of_source(
+    path: Path, source: ColumnSource, old: Field, stored: Record, graph: TransformGraph
+) -> Iterator[FieldChange]:
+    if (assigned := effect_to_assignment(source.effect)) is not None:
+        if (new := field_at(stored, assigned.source)) is not None:
+            yield from _of_assignment(path, assigned, old, new)
+    elif isinstance(source.effect, Computed) and not any(references(old.type)):
+        for operand in _operands(source.route or (), path, graph):
+            if (narrow := narrowest(operand.operations)) and (new := field_at(stored, operand.source)):
+                yield _passed_through(path, narrow, old, new)
+                break
+
+
+def _of_refusals(
+    path: Path, source: ColumnSource, old: Field, stored: Record, graph: TransformGraph
+) -> Iterator[FieldChange]:
+    """The first generated check on the way to a field that makes a bad record of some values."""
+    new, needed = field_at(stored, min(source.effect.sources, default=())), {path}
+    if new is None or not isinstance(source.effect, Computed):
+        return
+    is_in_array = any(
+        shape(record_to_fields(source.reference or stored)[path[: n + 1]].type).dims for n in range(len(path))
+    )
+    for hop in reversed(source.route or ()):
+        for reason in (reason for own in sorted(needed) for reason in list_refusals(graph.program(hop).source, own)):
+            # Nulls pass outside arrays, and the ranges of a copy and the names of an enumeration are known.
+            is_known = reason.endswith(CANNOT_HOLD) and (find_exact_source(source.effect) or _has_symbols(old, new))
+            if is_in_array if reason.endswith(NOT_NULLABLE) else not is_known:
+                yield FieldChange(ChangeKind.RETYPED, path, old, new, f"{TOO_WIDE}: {reason}")
+                return
+        needed = {read for own in needed for read in effect_at(graph.effects((hop,)), own).sources}
+
+
+def _has_symbols(old: Field, new: Field) -> bool:
+    return bool(new.notes.symbols) and (
+        not old.notes.symbols or dict(new.notes.symbols).keys() <= dict(old.notes.symbols).keys()
+    )
 
 
 def _operands(route: Route, path: Path, graph: TransformGraph) -> Iterator[Copy | Linear]:

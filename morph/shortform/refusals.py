@@ -17,6 +17,7 @@ from morph.units import Path
 TRAP = "1 / 0"
 NOT_NULLABLE = "cannot be null"
 MISFIT = "cannot hold the value"
+CANNOT_HOLD = "cannot hold the value"
 
 _MARK = ";  // bad record: "
 
@@ -25,6 +26,12 @@ def remark(path: Path, reason: str) -> str:
     """The comment after a statement with `TRAP`; the reason goes on from the name of the field."""
     name = ".".join(name if is_identifier(name) else quote(name) for name in path)
     return f"{_MARK.removeprefix(';')}{name} {reason}"
+
+
+def list_refusals(source: str, path: Path) -> list[str]:
+    """All reasons for which a program may refuse a field, or an array around it."""
+    marks = [remark(path[: depth + 1], "") for depth in range(len(path))]
+    return [find_refusal(line, 1) for line in source.split("\n") if any(mark in line for mark in marks)]
 
 
 def find_refusal(source: str, line: int) -> str:

@@ -13,7 +13,6 @@ from morph.evolution.compatibility import compatibility
 from morph.evolution.renames import known_renames
 from morph.shortform.complete import complete_transform
 from morph.shortform.suggest import changes_to_json, suggest_changes
-from morph.transforms import record_to_meaning
 from morph.units import record_to_paths
 from pbio_spark.cli.console import printable, printable_lines, report
 from pbio_spark.cli.matching import (
@@ -22,6 +21,7 @@ from pbio_spark.cli.matching import (
     chosen_in_file,
     declared_format,
     formats_beside,
+    identify,
     named_header,
     parse_transform,
     said_names,
@@ -30,7 +30,7 @@ from pbio_spark.cli.matching import (
 from pbio_spark.cli.query import OF_TABLES, TableFlags, with_query
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.formats_to_graph import formats_to_graph
+from pbio_spark.formats.formats_to_graph import formats_to_graph, formats_to_history
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
@@ -120,7 +120,7 @@ class _Gate:
     """
 
     def __init__(self, old: _Side, new: _Side, allowed: Sequence[str], ids: Mapping[Format, bytes]) -> None:
-        formats = tuple(dict.fromkeys((*new[1], *old[1])))
+        self._formats = formats = tuple(dict.fromkeys((*new[1], *old[1])))
         self._graph = formats_to_graph(formats)
         self._old, self._new, self._allowed, self._ids = old[0], new[0], allowed, ids
         self.losses, self._has_allowed_loss = 0, False
@@ -143,11 +143,10 @@ class _Gate:
 
     def _written(self) -> list[Format]:
         """The new types, without those that OLD has too, or that are described only as the targets of transforms."""
-        known = {record_to_meaning(form.record) for form in self._old}
-        fresh = [form for form in self._new if record_to_meaning(form.record) not in known]
-        graph = self._graph
-        reached = {form: {graph.type_of(key) for key in graph.routes(form.id.hex())} for form in fresh}
-        return [form for form in fresh if not any(reached[form] < others for others in reached.values())]
+        known = {identify(form, self._formats) for form in self._old}
+        fresh = [form for form in self._new if identify(form, self._formats) not in known]
+        versions = {form: formats_to_history(self._formats).version_of(form.id.hex()) for form in fresh}
+        return [form for form in fresh if not any(versions[form] in other.ancestors for other in versions.values())]
 
     def lines(self, *, suggest: bool) -> Iterator[str]:
         """The report; with `suggest` as comments before the short form of each transform."""
@@ -169,7 +168,7 @@ class _Gate:
         yield start + (f"breaking: {count} for old readers" if self.losses else f"compatible: old readers lose {lost}")
 
     def _names_of(self, form: Format) -> set[str]:
-        return {self._graph.known(key).name for key in self._graph.routes(form.id.hex())}
+        return {self._graph.known(key).name for key in self._graph.routes(form.id.hex(), len(self._formats))}
 
     def _label(self, form: Format) -> str:
         return f"{form.name} ({self._ids.get(form, form.id).hex()})"

@@ -10,6 +10,7 @@ import math
 import os
 import re
 from collections.abc import Mapping
+from contextlib import suppress
 from functools import cache
 from typing import Annotated
 
@@ -17,12 +18,14 @@ import typer
 
 from ecode.json_text import parse_json
 from ecode.types import NO_NOTES, Record, references
-from morph import FFS, Policy, Resolution, Resolver, compare, edit_script
+from morph import FFS, PAPER, Policy, Resolution, Resolver, compare, edit_script
 from morph import lineage as graph_to_lineage
+from morph.binding import Wishes
 from morph.evolution.edits import Edit, Move, Remove
-from morph.evolution.lineages import labels_of
 from morph.evolution.renames import suspected_renames
 from morph.explain import describe
+from morph.history import History
+from morph.reader import Reader
 from morph.transforms import record_to_meaning
 from pbio_spark.c_parser.declarations import CPP_SUFFIXES
 from pbio_spark.cli.console import Files, each_file, printable, printable_lines, said_text, said_type, table
@@ -31,9 +34,10 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CHeader, make_header
 from pbio_spark.formats.chosen import only_choice, split_choice, unknown_choice
-from pbio_spark.formats.formats_to_graph import formats_to_graph, versions
+from pbio_spark.formats.formats_to_graph import formats_to_graph, formats_to_history, versions
 from pbio_spark.formats.history import with_histories, without_history
 from pbio_spark.formats.transform_text import TransformText, json_to_transform
+from pbio_spark.reading.version_names import find_numbered
 
 TRANSFORM_HELP = (
     'JSON such as {"changes": {"old field": "expression"}}, or E-code that fills `old` from `new`; or @FILE.'
@@ -94,10 +98,16 @@ def match(
     paths = [split_spec(spec)[0] for spec in (incoming, *wanted)]
     graph = formats_to_graph({f.id: f for path in paths for f in _formats(path)}.values())
     types = {f.id.hex(): f.record for spec in wanted for f in chosen_in_file(spec)}
-    resolver = Resolver(types, graph, Policy(diff_threshold, mismatch_threshold, same_name=not any_name))
+    policy = Policy(diff_threshold, mismatch_threshold, same_name=not any_name)
+    keys, history = tuple(f.id.hex() for f in chosen_in_file(incoming)), History(graph)
+    named, has_threshold = tuple((key, key) for key in types), mismatch_threshold != PAPER.mismatch_threshold
+    reader = Reader(
+        history,
+        Wishes(tuple(types.items()), named, read=keys, policy=policy, has_threshold=has_threshold, chosen=tuple(types)),
+    )
     ffs = Resolver(types, graph, FFS)
-    labels = labels_of(graph_to_lineage(graph).types)
-    answers = [as_read(resolver.resolve(f.id.hex()), graph, types) for f in chosen_in_file(incoming)]
+    labels = history.labels
+    answers = [as_read(answer, graph, types) for key in keys if (answer := reader.plan(key).answer)]
     if explain:
         for answer in answers:
             by_ffs = ffs.resolve(answer.incoming)
@@ -210,8 +220,14 @@ def chosen_in_file(spec: str) -> list[Format]:
     """The formats of a file that a name fits; those that are only a history, if it fits no other."""
     counted = _count(split_spec(spec)[0])
     formats = formats_beside(spec)
-    chosen, own = chosen_among(formats, spec), {form.record for form in without_history(formats, counted.records)}
-    return [form for form in chosen if form.record in own] or chosen
+    chosen = chosen_among(formats, spec)
+    own = {identify(form, formats) for form in without_history(formats, counted.records)}
+    return [form for form in chosen if identify(form, formats) in own] or chosen
+
+
+def identify(form: Format, formats: tuple[Format, ...]) -> tuple[object, Record]:
+    """What formats share that are read alike: the version among some formats, and the record type."""
+    return formats_to_history(formats).version_of(form.id.hex()), record_to_meaning(form.record)
 
 
 def chosen_among(formats: tuple[Format, ...], spec: str) -> list[Format]:
@@ -220,12 +236,13 @@ def chosen_among(formats: tuple[Format, ...], spec: str) -> list[Format]:
     chosen = [f for f in formats if not which or f.is_called((which,)) or f.id.hex().startswith(which.lower())]
     types = versions(formats)
     if not chosen:
-        named = {key for one in types if one.label == which for key in (one.key, *one.others)}
-        chosen = [f for f in formats if f.id.hex() in named]
+        with suppress(PbioError):
+            version, _ = find_numbered(which, formats_to_history(formats))
+            chosen = [f for f in formats if f.id.hex() == version.key]
     if not chosen:
         names = list(dict.fromkeys(text for one in types for text in (one.name, one.label)))
         raise unknown_choice(which, names, path)
-    return list({record_to_meaning(f.record): f for f in reversed(chosen)}.values())[::-1]
+    return list({identify(f, formats): f for f in reversed(chosen)}.values())[::-1]
 
 
 def split_spec(spec: str) -> tuple[str, str]:

@@ -12,6 +12,7 @@ from morph import Problem, Rejection, Resolution, TransformGraph
 from morph.evolution.changes import TOO_WIDE, ChangeKind, FieldChange
 from morph.evolution.compatibility import Compatibility, compatibilities
 from morph.evolution.lineages import Relative
+from morph.history import History
 from morph.resolution import Verdict
 from pbio_spark.errors import PbioError
 from pbio_spark.explore.steps import before_and_after
@@ -54,11 +55,12 @@ class Reading:
 
 
 def readings_by(
-    reader: Relative, writers: Sequence[Relative], graph: TransformGraph, labels: Mapping[str, str]
+    reader: Relative, writers: Sequence[Relative], history: History, labels: Mapping[str, str]
 ) -> Iterator[Reading]:
     """What one reader gets of each writer; `labels` has the version of each format. Raises MORPH_TOO_COMPLEX."""
+    graph = history.graph
     types = {reader.key: graph.known(reader.key)}
-    for writer, found in zip(writers, compatibilities(reader.key, [one.key for one in writers], graph), strict=True):
+    for writer, found in zip(writers, compatibilities(reader.key, [one.key for one in writers], history), strict=True):
         answer, changes = found.answer, found.changes
         if isinstance(answer, Resolution) and any(map(_depends_on_the_plan, changes)):
             answer = as_read(answer, graph, types)

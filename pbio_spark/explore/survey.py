@@ -8,8 +8,9 @@ from functools import cached_property
 from itertools import accumulate
 
 from ecode.types import Basic, Kind, Ref
-from morph import MorphError, Transform, lineage
-from morph.evolution.lineages import Relative, labels_of
+from morph import MorphError, Transform
+from morph.evolution.lineages import Relative, history_to_lineage, labels_of
+from morph.history import History
 from morph.units import count_paths
 from pbio_spark.explore.inventory import Advance, Inventory
 from pbio_spark.explore.readings import Reading, readings_by
@@ -48,7 +49,8 @@ class FormatSurvey:
     def __init__(self, title: str, inventory: Inventory, advance: Advance) -> None:
         self.title, self.inventory, self._advance = title, inventory, advance
         self.graph = formats_to_graph(inventory.formats.values())
-        self.lineage = lineage(self.graph)
+        self.history = History(self.graph)
+        self.lineage = history_to_lineage(self.history)
         self.labels = labels_of(self.lineage.types)
         self.families = [[one for one in family if one.name] for family in families_of(self.lineage)]
 
@@ -65,8 +67,8 @@ class FormatSurvey:
 
     def transform_of(self, step: VersionStep) -> Transform | None:
         """The transform from the new version of a step to the old one."""
-        carried = self.graph.transforms_from(step.new.key)
-        return next((one for one in carried if self.graph.type_of(one.target) == step.old.key), None)
+        carried = (hop for key in (step.new.key, *step.new.others) for hop in self.graph.transforms_of(key))
+        return next((hop for hop in carried if hop.target in (step.old.key, *step.old.others)), None)
 
     def flaw_of(self, transform: Transform) -> str:
         """Why a transform cannot be used; empty if it can."""
@@ -91,7 +93,7 @@ class FormatSurvey:
         for family in families:
             columns = []
             for reader in family:
-                columns.append(list(readings_by(reader, family, self.graph, self.labels)))
+                columns.append(list(readings_by(reader, family, self.history, self.labels)))
                 self._advance("readers", done := done + len(family), total)
             made.append((family, [list(row) for row in zip(*columns, strict=True)]))
         return made

@@ -65,9 +65,12 @@ def formats_to_graph(
 
 
 @lru_cache(maxsize=16)
-def formats_to_history(formats: tuple[Format, ...]) -> History:
-    """The history that some formats store."""
-    return History(formats_to_graph(formats))
+def formats_to_history(formats: tuple[Format, ...], own: tuple[Transform, ...] = ()) -> History:
+    """The history that some formats store, with a reader's own transforms."""
+    graph = formats_to_graph(formats)
+    for transform in own:
+        graph.add_transform(transform)
+    return History(graph)
 
 
 @lru_cache(maxsize=8)

@@ -133,6 +133,7 @@ class PbioDeserializer:
         self._known: FIFOCache[bytes, tuple[Format, Shown | None]] = FIFOCache(MOST_FORMATS)
         self._readers: FIFOCache[bytes, ValueReader] = FIFOCache(MOST_FORMATS)
         self._units = NO_UNITS
+        self._first: list[Format] = []
 
     def __call__(self, value: bytes | None, context: Any = None) -> dict[str, Any] | None:
         """The dict of a record; None for None.
@@ -178,8 +179,11 @@ class PbioDeserializer:
     def _reader(self, form: Format, type_: Record) -> ValueReader:
         reader = self._readers.get(form.id)
         if reader is None:
-            planner = ReadPlanner(ReadRequest.of_type(type_), Catalogue(self._own_formats, self._formats))
-            plan = planner.plan(InputSummary([form], units=self._units))
+            planner = ReadPlanner(
+                ReadRequest.of_type(next(iter(self._own_formats), type_)), Catalogue(self._own_formats, self._formats)
+            )
+            plan = planner.plan(InputSummary([form], units=self._units, earlier=self._first))
+            self._first = self._first or [form]
             self._units = plan.selection.units
             reader = self._readers[form.id] = ValueReader(plan)
         return reader

@@ -47,6 +47,10 @@ DECODES = (*READS, Scope.FROM)
 ENCODES = (*WRITES, Scope.TO)
 
 
+class Unstated(float):
+    """A default that can be told from the same number given by the user."""
+
+
 def option(parse: Callable[[str], object], default: object, *scopes: Scope, doc: str) -> Any:
     metadata = {"parse": parse, "scopes": scopes, "doc": doc}
     if default is dict:  # settings of other clients, which may be passwords
@@ -360,9 +364,10 @@ class Options:
     )
     mismatch_threshold: float = option(
         values.ratio,
-        0.5,
+        Unstated(0.5),
         *DECODES,
-        doc="The largest share of the fields of a reader schema that may stay empty. For `readerFormat` and channels.",
+        doc="The largest share of the fields of a reader schema that may stay empty. For `readerFormat` and channels. "
+        "The default rejects no version that transforms link to the reader's.",
     )
     field_weights: Mapping[str, float] = option(
         values.weights,

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 
 import pyarrow as pa
 
@@ -13,13 +15,15 @@ from ecode.types import Record
 from morph import MorphError, Policy, Transform, compile_transform
 from morph.shortform.complete import complete_transform
 from morph.transforms import record_to_meaning
+from morph.units import Path
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from pbio_spark.formats.arrow.metadata import has_notes
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.reading.catalogue import Catalogue, order_versions, record_to_known
+from pbio_spark.reading.catalogue import Catalogue, ReaderType, record_to_known
+from pbio_spark.reading.names import is_mentioned
 from pbio_spark.reading.request import BoundRequest, ReadRequest, records_to_targets
 from pbio_spark.reading.resolve import merge_formats
 
@@ -32,6 +36,7 @@ def bind_request(
     formats: Sequence[Format],
     channel: Format | None,
     earlier: Sequence[Format] = (),
+    kept: tuple[tuple[Path, str], ...] = (),
 ) -> BoundRequest | None:
     """What MaxMatch and the reader's programs need of a request; None if fields simply fill the columns.
 
@@ -40,17 +45,21 @@ def bind_request(
             a filter is written for the columns, and a transform needs a reader type.
         channel: the type of the channel that the records come from. It is the wanted type if the request gives none,
             and programs are written for it.
-        earlier: the formats that a stream has read, whose columns keep their form.
+        earlier, kept: the formats that a stream has read, and the versions that its columns have meant.
 
     Raises PBIO_NO_SCHEMA, PBIO_BAD_OPTION, and what `Catalogue.find`, `_bind_transforms` and `merge_formats` raise.
     """
     columns = request.selection.data_schema if request.is_projection else None
     has_program = request.filter is not None or request.transform is not None
-    targets = records_to_targets(catalogue.find_types(request.reader_types, formats))
+    wanted = catalogue.find_types(request.reader_types, formats)
     if request.transform is not None and request.context.output is None:
-        _check_types_of_transform(columns, bool(targets) or channel is not None or not request.is_stream)
-    if channel is not None and not targets and (columns is None or has_program):
-        targets = ((channel.name, channel.record),)
+        _check_types_of_transform(columns, bool(wanted) or channel is not None or not request.is_stream)
+    if channel is not None:
+        own = ReaderType(channel.record, channel, is_exact=True)
+        wanted = [own if type_ == ReaderType(channel.record) else type_ for type_ in wanted]
+        wanted = wanted or [own] * (columns is None or has_program)
+    targets = records_to_targets(type_.record for type_ in wanted)
+    versions = {name: type_.format for (name, _), type_ in zip(targets, wanted, strict=True) if type_.format}
     types = [record for _, record in targets]
     carries = channel is not None or any(map(carries_transforms, catalogue.formats))
     is_noted = columns is not None and has_notes(columns)
@@ -73,13 +82,31 @@ def bind_request(
         transform=request.transform,
         context=request.context,
         on_reject=request.on_reject,
-        described=(*named, *catalogue.find_stored(types), *filter(carries_transforms, filter(None, [channel]))),
-        versions=() if targets else order_versions(earlier, formats, catalogue.formats, transforms),
+        has_threshold=request.has_threshold,
+        described=(
+            *named,
+            *catalogue.find_stored(types),
+            *(form for new in versions.values() for form in (new, *new.history)),
+        ),
+        table=_find_table_type(request) if columns is None and not targets else None,
+        named=tuple((name, form.id.hex()) for name, form in versions.items()),
+        chosen=tuple(type_.format.id.hex() for type_ in wanted if type_.format and type_.is_exact),
+        read=tuple(form for form in formats if form not in earlier) if len(versions) < max(len(targets), 1) else (),
+        earlier=tuple(earlier),
+        kept=kept,
         channel=channel,
     )
     if sees_union:
-        return replace(bound, input_type=merge_formats(bound, formats, catalogue.formats, catalogue.store))
+        text = f"{request.filter} {request.transform}"
+        union = merge_formats(bound, formats, catalogue.formats, catalogue.store, partial(is_mentioned, text))
+        return replace(bound, input_type=union)
     return bound
+
+
+def _find_table_type(request: ReadRequest) -> Record | None:
+    with suppress(PbioError):  # not all columns can be written as records
+        return arrow_to_record(request.selection.data_schema, "columns") if request.selection.data_schema else None
+    return None
 
 
 def _on_channel(policy: Policy, types: Sequence[Record], channel: Format) -> Policy:

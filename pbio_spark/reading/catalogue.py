@@ -9,17 +9,16 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from ecode.types import NO_NOTES, Record, Struct
 from morph import Transform
-from morph.history import History
 from morph.transforms import record_to_meaning
 from morph.twins import count_nullable, has_null_elements, with_null_elements, without_nulls
 from morph.units import Units
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_graph, formats_to_history
+from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
 from pbio_spark.formats.history import prior_ids, with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
@@ -28,6 +27,14 @@ from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.version_names import LATEST, OLDEST, find_called, find_end, find_numbered, show_versions
 
 T = TypeVar("T")
+
+
+class ReaderType(NamedTuple):
+    """A wanted record type. Unless it is bare, a format of its version; `is_exact` if the reader named that one."""
+
+    record: Record
+    format: Format | None = None
+    is_exact: bool = False
 
 
 class Catalogue:
@@ -73,23 +80,23 @@ class Catalogue:
         """
         return self._find(name, read, list(wanted), alike=False)[0]
 
-    def find_types(self, types: Iterable[Record | str], read: Sequence[Format]) -> list[Record]:
-        """Record types, of which some are given by name. Raises what `find` raises.
+    def find_types(self, types: Iterable[Record | Format | str], read: Sequence[Format]) -> list[ReaderType]:
+        """Record types, of which some are given as formats or by name. Raises what `find` raises.
 
         A type called `Load?` is called `Load` if a format is. Otherwise it gets the name of a format with the same
         fields, or else the one name of the formats that are read.
         """
-        return [
-            self._settle_name(type_, read) if isinstance(type_, Record) else self._find_record(type_, read)
-            for type_ in types
-        ]
+        return [self._find_type(type_, read) for type_ in types]
 
-    def _find_record(self, name: str, read: Sequence[Format]) -> Record:
-        """`latest` and `oldest` have room for the null elements that only the twin of another version may have."""
-        record = self.find(name, read).record
-        is_end = name.lower() in (LATEST, OLDEST) and name != record.name
-        fields = (field for form in read for struct in form.record.structs for field in struct.fields)
-        return with_null_elements(record) if is_end and any(map(has_null_elements, fields)) else record
+    def _find_type(self, type_: Record | Format | str, read: Sequence[Format]) -> ReaderType:
+        if isinstance(type_, Record):
+            return ReaderType(self._settle_name(type_, read))
+        form = type_ if isinstance(type_, Format) else self.find(type_, read)
+        if isinstance(type_, Format) or type_.lower() == form.id.hex():
+            return ReaderType(form.record, form, is_exact=True)
+        # A version has room for the null elements that only the twin of another version may have.
+        fields = (field for other in read for struct in other.record.structs for field in struct.fields)
+        return ReaderType(with_null_elements(form.record) if any(map(has_null_elements, fields)) else form.record, form)
 
     def find_stored(self, types: Iterable[Record]) -> list[Format]:
         """The formats with transforms that the store has of some types, if the input describes none of that type.
@@ -192,10 +199,8 @@ def order_versions(
     """
     if not (own := tuple(own)) and not any(map(prior_ids, (*known, *formats))):
         return tuple(dict.fromkeys((*earlier, *formats)))
-    graph = formats_to_graph({form.id: form for form in (*known, *formats)}.values())
-    for transform in own:
-        graph.add_transform(transform)
-    history = History(graph)
+    known = tuple({form.id: form for form in (*known, *formats)}.values())
+    history = formats_to_history(known, own) if own else formats_to_history(known)
     ordered = sorted(formats, key=lambda form: history.age_of(history.version_of(form.id.hex())))
     return tuple(dict.fromkeys((*earlier, *ordered)))
 

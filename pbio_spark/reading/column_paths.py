@@ -29,8 +29,7 @@ def converter_to_unfilled(converter: AnyConverter) -> frozenset[str]:
             for column, node in zip(plan.schema, plan.nodes, strict=True)
             for path in _unfilled(node, column.name, column.type)
         )
-    direct = () if inner.direct is None else converter_to_unfilled(inner.direct.converter)
-    return frozenset({*inner.output.unfilled, *direct})
+    return frozenset(inner.output.unfilled).union(*map(converter_to_unfilled, inner.beside))
 
 
 def _unfilled(node: Node, path: str, type_: pa.DataType) -> Iterator[str]:

@@ -13,7 +13,7 @@ import pyarrow as pa
 
 import ecode
 from morph import Problem, Rejection, Transform
-from morph.resolver import NO_PROBLEMS
+from morph.scoring import NO_PROBLEMS
 from morph.units import Units, has_units, record_to_paths
 from pbio_spark.columns import (
     Converter,
@@ -104,7 +104,7 @@ def _with_predicate(plan: ReadPlan, formats: Iterable[Format], predicate: Predic
             prefilters[form.id] = tuple(
                 Prefilter(part, shared.compiled(split.plan, fused=fused and is_ahead), is_ahead)
                 for (part, is_ahead), split in splits
-                if not split.computed.schema
+                if not split.computed
             )
     return replace(plan, prefilters=prefilters, stored=stored)
 
@@ -123,7 +123,7 @@ def with_units(plan: ReadPlan, coming: Iterable[Format]) -> ReadPlan:
     columns = pa.schema([]) if request is not None and request.transform is not None else selection.reader_schema
     targets = [record for _, record in request.targets] if request is not None else []
     noted, stated = [form for form in coming if has_units(form.record)], schema_to_units(columns)
-    if not (noted or stated.wanted or selection.units.wanted or any(map(has_units, targets))):
+    if not (noted or selection.aliases or stated.wanted or selection.units.wanted or any(map(has_units, targets))):
         return plan
     paths = [path for path, _ in nested_fields(columns)]
     if request is not None and (request.filter or request.transform):
@@ -135,7 +135,10 @@ def with_units(plan: ReadPlan, coming: Iterable[Format]) -> ReadPlan:
     for form in order_versions((), noted, plan.formats, request.transforms if request is not None else ()):
         route = route_in_plan(plan, form)
         if not isinstance(route, Rejection):
-            plan = _in_units(plan, plan.selection.units.adopting(route.reached or form.record, paths))
+            units = plan.selection.units
+            bound = () if route.plan is None else route.plan.units
+            units = units.adding(pair for pair in bound if pair[0] in paths)
+            plan = _in_units(plan, units.adopting(route.reached or form.record, paths))
     return plan
 
 
@@ -207,7 +210,7 @@ def _route_to_converter(
 ) -> AnyConverter:
     if route.filter is None and route.transform is None:
         columns = split_columns(form, route, plan.selection.columns)
-        if not columns.computed.schema:
+        if not columns.computed:
             return Converter(form, shared.compiled(columns.plan, fused=fused), route.text, route.target)
     # Imported here: loading the compiler of programs takes longer than the rest of reading.
     from pbio_spark.columns import route_to_converter
@@ -237,9 +240,15 @@ def choose_route(
 ) -> RecordRoute | Rejection:
     """`route_in_plan` for a route that records will take: its warnings are logged."""
     route = route_in_plan(plan, form, unusable)
-    for warning in () if isinstance(route, Rejection) else route.warnings:
-        log.warning("%s", warning)
+    warn_once(plan, () if isinstance(route, Rejection) else route.warnings)
     return route
+
+
+def warn_once(plan: ReadPlan, warnings: Iterable[str]) -> None:
+    for warning in warnings:
+        if warning not in plan.told:
+            plan.told.add(warning)
+            log.warning("%s", warning)
 
 
 def route_in_plan(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 
@@ -38,6 +39,11 @@ def renamed(schema: pa.Schema, aliases: Mapping[str, str]) -> pa.Schema:
         return arrow
 
     return pa.schema(list(rename(list(schema), ()))) if new else schema
+
+
+def is_mentioned(text: str, name: str) -> bool:
+    """Whether some text may name a column."""
+    return re.search(rf"(?<!\w){re.escape(name)}(?!\w)", text, re.IGNORECASE) is not None
 
 
 def warn_of_new_columns(

@@ -73,6 +73,7 @@ class ReadPlan:
         pushdown: what becomes of the selection's batches; see `with_pushdown`.
         prefilters: by format ID, the stages that find the records which are worth decoding.
         stored: by format ID, what the predicate requires of stored fields.
+        told: the warnings that its query has given.
     """
 
     selection: Selection
@@ -85,6 +86,7 @@ class ReadPlan:
     pushdown: Pushdown | None = None
     prefilters: Mapping[bytes, tuple[Prefilter, ...]] = field(default_factory=dict)
     stored: Mapping[bytes, Predicate] = field(default_factory=dict)
+    told: set[str] = field(default_factory=set, compare=False)
 
     @property
     def schema(self) -> pa.Schema:

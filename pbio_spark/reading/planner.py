@@ -27,7 +27,7 @@ True
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
@@ -35,7 +35,7 @@ import pyarrow as pa
 
 from ecode.types import Record
 from morph import Rejection, Route
-from morph.units import NO_UNITS, UnitConflict, Units, has_units
+from morph.units import NO_UNITS, Path, UnitConflict, Units, has_units
 from pbio_spark.columns import AnyConverter, RecordRoute, SharedPlans, schema_to_symbols
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -47,6 +47,7 @@ from pbio_spark.reading.compile import (
     compile_converter,
     plan_to_shared,
     route_in_plan,
+    warn_once,
     with_converters,
     with_pushdown,
     with_units,
@@ -55,7 +56,7 @@ from pbio_spark.reading.implied_units import find_implied_conversions
 from pbio_spark.reading.names import warn_of_new_columns
 from pbio_spark.reading.plan import Misfit, ReadPlan, rejection_to_error
 from pbio_spark.reading.request import BoundRequest, ReadRequest, Selection
-from pbio_spark.reading.resolve import merge_formats
+from pbio_spark.reading.resolve import find_references, merge_formats
 from pbio_spark.reading.unfilled import Unfilled
 from pbio_spark.reading.walk import walk_kernel
 
@@ -78,6 +79,7 @@ class InputSummary:
         counts: how many records each format has, by its ID; None if unknown.
         units: those that the columns had before, as a stream's offset records them; by default the planner's own.
         earlier: the formats that a stream has read, as its offset records them; the first ones give columns their form.
+        kept: what `find_references` gave for a stream before these records.
         channel: the type of the channel that the records come from.
         awaits_events: whether events of the channel's type are still to come, so that its fields count as filled.
     """
@@ -90,6 +92,7 @@ class InputSummary:
     earlier: Sequence[Format] = ()
     channel: Format | None = None
     awaits_events: bool = False
+    kept: tuple[tuple[Path, str], ...] = ()
 
 
 @dataclass(slots=True)
@@ -115,6 +118,7 @@ class ReadPlanner:
         self._compiled: dict[Format | None, _Compiled] = {}
         """By the type of a channel; None stands for all other input."""
         self._unfilled = Unfilled(request, self.catalogue, _find_hops)
+        self._told: set[str] = set()
         self._misfits: set[str] = set()
         self._conversions: set[UnitConflict] = set()
 
@@ -140,22 +144,29 @@ class ReadPlanner:
         self._report_implied_units(summaries)
         return [self._prune(*pair) for pair in zip(compiled, summaries, strict=True)]
 
-    def find_table_type(self, formats: Sequence[Format]) -> Record:
+    def find_table_type(self, formats: Sequence[Format], is_needed: Callable[[str], bool] | None = None) -> Record:
         """The record type of the rows: that of the reader types, or else of all versions of some formats together.
+        Fields that conflict are left out unless they are needed; by default all are.
 
         Raises PBIO_CANNOT_MERGE, and what `bind_request` raises.
         """
         self.catalogue.add(formats)
         if self.request.reader_types:
-            return merge(self.catalogue.find_types(self.request.reader_types, formats))
+            return merge(type_.record for type_ in self.catalogue.find_types(self.request.reader_types, formats))
         bound = bind_request(self.request, self.catalogue, formats, None) or BoundRequest()
-        return merge_formats(bound, formats, self.catalogue.formats, self.catalogue.store)
+        return merge_formats(bound, formats, self.catalogue.formats, self.catalogue.store, is_needed)
 
     def find_units(self, summary: InputSummary) -> Units:
         """The units that the columns have once some records have come; nothing is compiled."""
         plan = self._prepare(summary).whole
         has_any = any(has_units(form.record) for form in summary.formats)
         return (with_units(plan, summary.formats) if has_any else plan).selection.units
+
+    def find_references(self, summary: InputSummary) -> dict[Path, str]:
+        """For each column that some records have bound, the ID of a format of its version."""
+        plan = self._prepare(summary).whole
+        request = plan.selection.request or BoundRequest()
+        return find_references(request, summary.formats, plan.formats, plan.store)
 
     def _prepare(self, summary: InputSummary) -> _Compiled:
         """Learn the formats of an input and bind the request. Earlier converters stay if their routes cannot change."""
@@ -164,23 +175,34 @@ class ReadPlanner:
         units = self._units if summary.units is None else summary.units
         compiled = self._compiled.get(channel)
         if channel is None:
-            plan = self._start_plan(bind_request(request, catalogue, summary.formats, None, summary.earlier), units)
+            plan = self._start_plan(
+                bind_request(request, catalogue, summary.formats, None, summary.earlier, summary.kept), units
+            )
             if compiled is None or not _has_same_routes(compiled.whole, plan):
                 compiled = _Compiled(plan)
         elif compiled is None:  # the store of a space has every body, so nothing that comes later changes a route
-            bound = bind_request(request, Catalogue([channel, *self._given], catalogue.store), [channel], channel)
+            own = Catalogue([channel, *self._given], catalogue.store)
+            bound = bind_request(request, own, [channel], channel)
+            catalogue.warnings |= own.warnings
             compiled = _Compiled(with_units(self._start_plan(bound, units), [channel]))
             self._units = compiled.whole.selection.units
         else:
             compiled.whole = replace(compiled.whole, formats=catalogue.formats)
         self._compiled[channel] = compiled
+        warn_once(compiled.whole, catalogue.warnings.values())
         return compiled
 
     def _start_plan(self, bound: BoundRequest | None, units: Units) -> ReadPlan:
         request, catalogue = self.request, self.catalogue
         selection = replace(request.selection, request=bound, units=units)
         return ReadPlan(
-            selection, request.errors, request.limits, catalogue.formats, catalogue.store, walk=walk_kernel()
+            selection,
+            request.errors,
+            request.limits,
+            catalogue.formats,
+            catalogue.store,
+            walk=walk_kernel(),
+            told=self._told,
         )
 
     def _compile(self, summary: InputSummary) -> _Compiled:

@@ -77,10 +77,15 @@ class ReaderPrograms:
 
 
 def compile_reader_programs(
-    request: BoundRequest, wanted: Record | None, aliases: Mapping[str, str], defaults: Mapping[str, Default]
+    request: BoundRequest,
+    wanted: Record | None,
+    aliases: Mapping[str, str],
+    defaults: Mapping[str, Default],
+    inherited: tuple[tuple[str, Default], ...],
 ) -> ReaderPrograms:
-    """The filter and the transform for records that have reached a wanted type. Raises PBIO_BAD_PROGRAM."""
-    return _own_programs(_Same(request), _Same(wanted), _Same(aliases), _Same(defaults))
+    """The filter and the transform for records that have reached a wanted type, and have `inherited` some defaults from
+    the versions on the way. Raises PBIO_BAD_PROGRAM."""
+    return _own_programs(_Same(request), _Same(wanted), _Same(aliases), _Same(defaults), inherited)
 
 
 @lru_cache(maxsize=16)
@@ -89,10 +94,11 @@ def _own_programs(
     wanted: _Same[Record | None],
     aliases: _Same[Mapping[str, str]],
     defaults: _Same[Mapping[str, Default]],
+    inherited: tuple[tuple[str, Default], ...],
 ) -> ReaderPrograms:
     """What is the same for all formats of a read, of which there may be thousands. Raises PBIO_BAD_PROGRAM."""
     asked = request.value
-    filling = _defaults(wanted.value) if wanted.value is not None else {}
+    filling = (_defaults(wanted.value) if wanted.value is not None else {}) | dict(inherited)
     seen = asked.input_type if filters_first(asked) else wanted.value
     if seen is None:
         return ReaderPrograms(None, filling)

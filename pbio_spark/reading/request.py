@@ -11,7 +11,7 @@ import pyarrow as pa
 import ecode
 from ecode.types import Default, Record
 from morph import PAPER, Policy, Transform
-from morph.units import NO_UNITS, Units
+from morph.units import NO_UNITS, Path, Units
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.schema import DEFAULT, Presentation, record_to_arrow
@@ -138,8 +138,8 @@ class ReadRequest:
     Attributes:
         selection: the records and the columns.
         is_projection: whether the user named the columns; otherwise they were inferred.
-        reader_types: the wanted record types, or their names in the catalogue. With any, MaxMatch may reject a format.
-        policy: of MaxMatch, for `reader_types`.
+        reader_types: the wanted record types or formats, or their names. With any, MaxMatch may reject a format.
+        policy: of MaxMatch, for `reader_types`; `has_threshold` if the user gave its mismatch threshold.
         transforms: the reader's own, whose ends are names in the catalogue.
         filter: E-code that says which records are kept; its parameter is `input`.
         transform: E-code that makes the columns, `output`, from `input`; returning 0 leaves the record out.
@@ -152,8 +152,9 @@ class ReadRequest:
 
     selection: Selection = field(default_factory=lambda: Selection(pa.schema([])))
     is_projection: bool = False
-    reader_types: tuple[Record | str, ...] = ()
+    reader_types: tuple[Record | Format | str, ...] = ()
     policy: Policy = PAPER
+    has_threshold: bool = False
     transforms: tuple[TransformText, ...] = ()
     filter: str | None = None
     transform: str | None = None
@@ -172,9 +173,10 @@ class ReadRequest:
         return not (self.is_projection or self.reader_types or self.transforms or self.filter or self.transform)
 
     @classmethod
-    def of_type(cls, record: Record, **attributes: Any) -> ReadRequest:
+    def of_type(cls, type_: Record | Format, **attributes: Any) -> ReadRequest:
         """The request for all fields of one record type."""
-        return cls(Selection(record_to_arrow(record)), reader_types=(record,), **attributes)
+        record = type_.record if isinstance(type_, Format) else type_
+        return cls(Selection(record_to_arrow(record)), reader_types=(type_,), **attributes)
 
 
 @dataclass(frozen=True, slots=True)
@@ -189,7 +191,8 @@ class BoundRequest:
         transforms: the reader's own, beside those that formats carry; keys are hexadecimal IDs.
         described: formats that these name, which no file need have.
         units: those of the reader's columns, which a route must reach.
-        versions: without targets, the formats that are read, in the order in which they give columns their form.
+        table: the record type of inferred columns.
+        named, chosen, read, earlier, kept: see `Wishes`.
         channel: the type of the channel that the records come from.
     """
 
@@ -197,6 +200,7 @@ class BoundRequest:
     columns: Record | None = None
     input_type: Record | None = None
     policy: Policy = PAPER
+    has_threshold: bool = False
     transforms: tuple[Transform, ...] = ()
     filter: str | None = None
     transform: str | None = None
@@ -204,7 +208,12 @@ class BoundRequest:
     on_reject: OnReject = "fail"
     described: tuple[Format, ...] = ()
     units: Units = NO_UNITS
-    versions: tuple[Format, ...] = ()
+    table: Record | None = None
+    named: tuple[tuple[str, str], ...] = ()
+    chosen: tuple[str, ...] = ()
+    read: tuple[Format, ...] = ()
+    earlier: tuple[Format, ...] = ()
+    kept: tuple[tuple[Path, str], ...] = ()
     channel: Format | None = None
 
 

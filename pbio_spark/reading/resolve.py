@@ -1,47 +1,36 @@
-"""MaxMatch for one format: the best route from it to what a reader wants, or a `Rejection`. The planner calls it."""
+"""The plan of one format for a request, with its programs; or a `Rejection`. The planner calls it."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache
 
-import ecode
-from ecode.types import Default, Record
-from morph import (
-    Criterion,
-    Key,
-    MorphError,
-    Policy,
-    Problem,
-    Rejection,
-    Resolution,
-    Resolver,
-    Transform,
-    TransformGraph,
-)
-from morph.effects import parameter_type
-from morph.resolver import NO_PROBLEMS
-from morph.transforms import Route
-from morph.units import Units
+from ecode.types import Default, Record, Struct, references
+from morph import PAPER, Key, Problem, Rejection, Transform, TransformGraph
+from morph.binding import Wishes, field_to_kind
+from morph.effects import Unwritten
+from morph.grafts import Donor, graft
+from morph.history import History
+from morph.plans import FormatPlan
+from morph.reader import Reader
+from morph.scoring import NO_PROBLEMS
+from morph.twins import has_null_elements
+from morph.units import Path, field_at, record_to_fields, struct_at
+from morph.written import without_fields
 from pbio_spark.columns import RecordRoute
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import NOTHING
 from pbio_spark.formats.arrow.names import record_to_counts
-from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_graph
+from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_graph, formats_to_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.machine import MACHINES
 from pbio_spark.formats.merge import merge
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.reading.column_sources import SourceFinder, TableColumns, merge_versions
-from pbio_spark.reading.conform import conform
 from pbio_spark.reading.reader_programs import compile_reader_programs
 from pbio_spark.reading.request import BoundRequest
-
-PROJECTION = Policy(mismatch_threshold=1.0, same_name=False, prefer=(Criterion.MISMATCH_RATIO, Criterion.HOPS))
-"""A schema alone never rejects: each format gives as much as it can, by as few transforms as it can (decision 4)."""
 
 MOST_GUESSED = 32
 """How many record types are laid out for all machines, in search of a missing body."""
@@ -57,35 +46,31 @@ def find_route(
     defaults: Mapping[str, Default] = NOTHING,
     unusable: Mapping[Transform, Problem] = NO_PROBLEMS,
 ) -> RecordRoute | Rejection:
-    """The best route from a format to what is wanted.
+    """How records of a format become what is wanted.
 
     Args:
         known: other formats, which transforms may lead to.
         aliases, defaults: those of columns (see `ColumnSpec`), which `filter` and `transform` see as the columns do.
-        unusable: transforms that were tried before, and why no route can lead through them.
+        unusable: transforms that were tried before, and why they cannot run.
 
     Raises:
         PbioError: PBIO_BAD_PROGRAM if `filter` or `transform` is wrong, or a program keeps state between records.
     """
-    route, wanted, warnings = RecordRoute(), request.columns, list[str]()
-    known = tuple(dict.fromkeys((*known, form, *request.described, *request.versions)))
-    if request.targets or request.transforms or any(map(carries_transforms, known)):
-        resolver = _find_resolver(request, known, store)
-        answer: Resolution | Rejection | None = None
-        if request.targets or _projection(request) is not None:
-            answer, unusable = _resolved(resolver, resolver.graph, form, unusable)
-            if isinstance(answer, Rejection) and request.targets:
-                return answer
-            incoming = answer.with_versions(answer.incoming)
-            warnings += [f"{incoming}: {answer.with_versions(problem)}" for problem in answer.problems]
-        if isinstance(answer, Resolution):
-            route = _follow(answer, resolver.graph)
-        if isinstance(answer, Resolution) and request.targets:
-            route, wanted = replace(route, target=answer.wanted), dict(request.targets)[answer.wanted]
+    route, wanted = RecordRoute(), request.columns
+    if (reader := find_reader(request, (*known, form), store)) is not None:
+        plan, _, problems, answer = reader.plan(form.id.hex(), unusable)
+        if isinstance(answer, Rejection):
+            return answer
+        route = _plan_to_route(plan, reader.history)
+        if answer is None:
+            warnings = [f"{form.name} {form.id.hex()}: {problem}" for problem in problems]
+            warnings += _warn_of_hidden(form, plan)
         else:
-            route, problems = _fill_columns(form, request, route, resolver.graph, unusable)
-            warnings += [f"{form.name} {form.id.hex()}: {problem}" for problem in problems]
-    own = compile_reader_programs(request, wanted, aliases, defaults)
+            route, wanted = replace(route, target=answer.wanted), dict(request.targets)[answer.wanted]
+            warnings = [f"{answer.with_versions(answer.incoming)}: {answer.with_versions(p)}" for p in problems]
+        route = replace(route, warnings=(*warnings, *reader.binder.doubts))
+    inherited = () if route.plan is None else tuple(_find_defaults(route.plan, wanted))
+    own = compile_reader_programs(request, wanted, aliases, defaults, inherited)
     own.check_state(form, request)
     has_counts = route.target is not None and own.transform is None
     return replace(
@@ -95,111 +80,157 @@ def find_route(
         seen=own.seen,
         defaults=own.defaults,
         counts=record_to_counts(wanted) if has_counts and wanted is not None else {},
-        warnings=tuple(warnings),
     )
+
+
+def _plan_to_route(plan: FormatPlan, history: History) -> RecordRoute:
+    steps = {hop: (_name_step(hop, history), history.graph.program(hop)) for hop in plan.hops}
+    text = f"via {', '.join(hop.target for hop in plan.hops)}" if plan.hops else "direct"
+    transforms = tuple(steps[hop] for hop in plan.route)
+    return RecordRoute(text, None, transforms, hops=plan.hops, reached=plan.reached, plan=plan, steps=steps)
+
+
+def _name_step(hop: Transform, history: History) -> str:
+    return f"transform {history.labels[hop.source]} -> {history.labels[hop.target]}{' (derived)' * hop.is_derived}"
+
+
+def _warn_of_hidden(form: Format, plan: FormatPlan) -> Iterator[str]:
+    for path, source in plan.foreign.items():
+        if isinstance(source.effect, Unwritten):
+            yield (
+                f"{form.name} {form.id.hex()}: its field {'.'.join(path)!r} is not shown, since the column has the "
+                "meaning of another version and no transform fills it; name this version with readerFormat"
+            )
+
+
+def _find_defaults(plan: FormatPlan, wanted: Record | None) -> Iterator[tuple[str, Default]]:
+    """The defaults that versions give the empty columns, unless the reader states another than its version has."""
+    for path, default in plan.unwritten.items():
+        if default is not None:
+            stated, bound = (record and field_at(record, path) for record in (wanted, plan.sources[path].reference))
+            if not (stated and bound) or stated.notes.default in (None, bound.notes.default):
+                yield ".".join(path), default
+
+
+def find_references(
+    request: BoundRequest, formats: Sequence[Format], known: Iterable[Format], store: FormatStore | None
+) -> dict[Path, Key]:
+    """For each column that some formats bind, a format of its version; the first format decides."""
+    reader, keys = find_reader(request, known, store), dict[Path, Key]()
+    for form in reversed(formats):
+        if reader is None:
+            keys |= dict.fromkeys(record_to_fields(form.record), form.id.hex())
+        else:
+            keys |= {path: version.key for path, version in reader.plan(form.id.hex()).binding.references.items()}
+    return keys
 
 
 def merge_formats(
-    request: BoundRequest, formats: Sequence[Format], known: Iterable[Format], store: FormatStore | None
+    request: BoundRequest,
+    formats: Sequence[Format],
+    known: Iterable[Format],
+    store: FormatStore | None,
+    is_needed: Callable[[str], bool] | None = None,
 ) -> Record:
-    """The record type of the table of some formats. Raises PBIO_CANNOT_MERGE."""
-    known = tuple(dict.fromkeys((*known, *formats, *request.described)))
-    if len({form.record for form in formats}) == 1 or not (request.transforms or any(map(carries_transforms, known))):
-        return merge(form.record for form in formats)
-    graph = _find_resolver(request, known, store).graph
-    return merge_versions(graph, _keys(formats), _keys(request.versions))
+    """The record type of the table of some formats: their fields, each in the form that its column is bound to.
 
+    Args:
+        is_needed: of an outermost field. The others are left out if they conflict.
 
-def _keys(formats: Iterable[Format]) -> list[Key]:
-    return [form.id.hex() for form in formats]
-
-
-def _projection(request: BoundRequest) -> Record | None:
-    """The columns that the user named, unless a program of theirs makes them."""
-    return request.columns if request.transform is None else None
-
-
-def _follow(answer: Resolution, graph: TransformGraph) -> RecordRoute:
-    programs = tuple((f"transform {answer.with_versions(hop)}", graph.program(hop)) for hop in answer.route)
-    return RecordRoute(_describe(answer.route), None, programs, hops=answer.route, reached=graph.known(answer.reached))
-
-
-def _describe(hops: Route) -> str:
-    return f"via {', '.join(hop.target for hop in hops)}" if hops else "direct"
-
-
-def _fill_columns(
-    form: Format, request: BoundRequest, chosen: RecordRoute, graph: TransformGraph, unusable: Collection[Transform]
-) -> tuple[RecordRoute, list[Problem]]:
-    """The route to the columns of a table, which is MaxMatch's choice if that fills each as it should; and the
-    problems that MaxMatch has not reported."""
-    channel = None if request.channel is None else request.channel.id.hex()
-    has_program = request.input_type is not None
-    columns = TableColumns(
-        _keys(request.versions), _projection(request), dict(request.units.wanted), channel, has_program
-    )
-    finder = SourceFinder(graph, form.id.hex(), columns, unusable)
-    sources = finder.find(chosen.hops)
-    problems = finder.problems if columns.named is None else []
-    if not (has_program and chosen.hops) and finder.is_delivered(sources, chosen.hops):
-        return chosen, problems
-    if not sources:
-        return RecordRoute(), problems
-    try:
-        programs = conform(form.record, sources, graph)
-    except MorphError as error:
-        reason = f"its transforms cannot fill the columns: {error.reason}"
-        return chosen, [*problems, Problem(error.code, reason, form.name)]
-    hops = tuple(dict.fromkeys(hop for source in sources.values() for hop in source.route))
-    reached = parameter_type(programs[-1][1], ecode.Mode.OUT)
-    return RecordRoute(_describe(hops), None, tuple(programs), hops=hops, reached=reached), problems
-
-
-def _find_resolver(request: BoundRequest, known: tuple[Format, ...], store: FormatStore | None) -> Resolver:
-    columns = _projection(request)
-    wishes = request.targets or (() if columns is None else (("", columns),))
-    formats = tuple(dict.fromkeys((*known, *_mentioned(request.transforms, store))))
-    key = formats, request.transforms, wishes, request.policy if request.targets else PROJECTION, request.units, store
-    resolver, missing = _resolver(*key)
-    if store is not None and any(store.get(format_id) is not None for format_id in missing):
-        _resolver.cache_clear()  # a body has come that was not there
-        resolver, _ = _resolver(*key)
-    return resolver
-
-
-def _resolved(
-    resolver: Resolver, graph: TransformGraph, form: Format, unusable: Mapping[Transform, Problem]
-) -> tuple[Resolution | Rejection, Mapping[Transform, Problem]]:
-    """The answer of morph; a transform that keeps state is as good as none, for the records of a read have no order."""
+    Raises PBIO_CANNOT_MERGE.
+    """
+    records = [form.record for form in formats]
+    if (
+        len(set(records)) > 1
+        and (reader := find_reader(replace(request, columns=None, table=None), (*known, *formats), store)) is not None
+    ):
+        plans = [reader.plan(form.id.hex()).plan for form in formats]
+        records = [_select(plan, record_to_fields(plan.record).__contains__) for plan in plans]
+        # A column has room for the null elements of all fields that fill it.
+        records += [
+            plan.reached for plan in plans if any(map(has_null_elements, record_to_fields(plan.record).values()))
+        ]
     while True:
-        answer = resolver.resolve(form.id.hex(), unusable)
-        stateful = {
-            hop: Problem("MORPH_BAD_TRANSFORM", f"it keeps state ({', '.join(graph.program(hop).statics)})", str(hop))
-            for hop in (() if isinstance(answer, Rejection) else answer.route)
-            if graph.program(hop).statics
-        }
-        if not stateful or stateful.keys() <= unusable.keys():
-            return answer, unusable
-        unusable = {**unusable, **stateful}
+        try:
+            return merge(records)
+        except PbioError as error:
+            paths = ((field.name,) for record in records for field in record.fields)
+            path = next((path for path in paths if f"{error.field}.".replace("[]", "").startswith(f"$.{path[0]}.")), ())
+            if not path or is_needed is None or is_needed(path[0]):
+                raise
+            records = [without_fields(record, [path]) for record in records]
+
+
+def _select(plan: FormatPlan, is_kept: Callable[[Path], bool]) -> Record:
+    return replace(plan, sources={path: source for path, source in plan.foreign.items() if is_kept(path)}).reached
+
+
+def _can_merge(record: Record, reference: Record, path: Path) -> bool:
+    """Whether two versions have a field in units and shapes that one column can hold."""
+    own, given = record_to_fields(record)[path], record_to_fields(reference)[path]
+    if any(references(own.type)) or any(references(given.type)):
+        return field_to_kind(own) == field_to_kind(given)
+    holders = (type_.subrecord(struct_at(type_, path[:-1]).name) for type_ in (record, reference))
+    try:
+        merge(graft(Record((Struct("alone", ()),)), {path[-1:]: Donor(holder, path[-1:])}) for holder in holders)
+    except PbioError:
+        return False
+    return True
+
+
+def find_reader(request: BoundRequest, known: Iterable[Format], store: FormatStore | None) -> Reader | None:
+    """The reader of a request, one for all formats that are known at once; None if fields simply fill the columns."""
+    formats = tuple(dict.fromkeys((*known, *request.described, *request.earlier, *request.read)))
+    has_steps = bool(request.transforms) or any(map(carries_transforms, formats))
+    if not (request.targets or has_steps):
+        return None
+    key = formats, request.transforms, request.targets, store
+    history, missing = _build_history(*key)
+    if store is not None and any(store.get(format_id) is not None for format_id in missing):
+        _build_history.cache_clear()  # a body has come that was not there
+        history, _ = _build_history(*key)
+    wishes = Wishes(
+        request.targets,
+        request.named,
+        request.columns if request.transform is None else None,
+        request.input_type is not None,
+        request.units,
+        _keys(request.read if has_steps else ()),
+        _keys(request.earlier if has_steps else ()),
+        tuple(pair for pair in request.kept if history.graph.record(pair[1]) is not None),
+        request.channel and request.channel.id.hex(),
+        request.policy,
+        request.has_threshold or request.policy.mismatch_threshold != PAPER.mismatch_threshold,
+        request.chosen,
+    )
+    return _build_reader(history, wishes, wishes.columns or request.input_type or request.table)
+
+
+def _keys(formats: Iterable[Format]) -> tuple[Key, ...]:
+    return tuple(form.id.hex() for form in formats)
 
 
 @lru_cache(maxsize=8)
-def _resolver(
+def _build_reader(history: History, wishes: Wishes, table: Record | None) -> Reader:
+    return Reader(history, wishes, _can_merge, table)
+
+
+@lru_cache(maxsize=8)
+def _build_history(
     formats: tuple[Format, ...],
     transforms: tuple[Transform, ...],
     targets: tuple[tuple[str, Record], ...],
-    policy: Policy,
-    units: Units,
     store: FormatStore | None,
-) -> tuple[Resolver, list[bytes]]:
-    """One for all formats that are known at once: what it finds out of one of them, it need not find again. And the IDs
-    of formats that the store does not have yet."""
-    missing: list[bytes] = []
+) -> tuple[History, list[bytes]]:
+    """The stored history with what the reader and the store add to it, and the IDs of formats that the store lacks."""
+    stored, missing = formats_to_history(formats), list[bytes]()
+    if not transforms and len(stored.graph.records) == len(stored.graph.keys):
+        return stored, missing
     graph = formats_to_graph(formats, store, missing)
     for transform in transforms:
         graph.add_transform(transform)
-    _recover_bodies(graph, (*(record for name, record in targets if name), *(form.record for form in formats)))
-    return Resolver(dict(targets), graph, policy, units), missing
+    _recover_bodies(graph, (*(record for _, record in targets), *(form.record for form in formats)))
+    return History(graph), missing
 
 
 def _recover_bodies(graph: TransformGraph, records: Iterable[Record]) -> None:
@@ -213,10 +244,3 @@ def _recover_bodies(graph: TransformGraph, records: Iterable[Record]) -> None:
             with suppress(PbioError):  # the machine cannot hold the type
                 if (layout := record_to_format(record, machine)).id.hex() in missing:
                     graph.add_format(layout.id.hex(), layout.record)
-
-
-def _mentioned(transforms: Iterable[Transform], store: FormatStore | None) -> Iterator[Format]:
-    """The formats that transforms lead from and to, as far as the store has them."""
-    for key in {key for transform in transforms for key in (transform.source, transform.target)}:
-        if store is not None and (stored := store.get(bytes.fromhex(key))) is not None:
-            yield stored

@@ -112,6 +112,7 @@ def scan_table(table: Table, schema: pa.Schema | None = None, columns: Iterable[
     if schema is not None and not isinstance(schema, pa.Schema):
         reason = f"schema is a {type(schema).__name__}, not a pyarrow.Schema"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="name the columns alone with columns=[...]")
+    table.chosen_columns = names or ()
     whole = table.schema() if schema is None else schema
     return table.scan(
         whole, Pushdown(whole if names is None else chosen(whole, names)), is_projection=schema is not None

@@ -219,10 +219,11 @@ def test_a_perfect_match_by_name_gives_no_namesake_of_another_meaning(tmp_path) 
     assert read_as_new(tmp_path, filled, row, readerFormat="latest") == [{"id": 1, "x": 5000}]
 
 
-def test_a_record_of_which_nothing_keeps_its_meaning_is_rejected(tmp_path) -> None:
+def test_a_record_of_which_nothing_keeps_its_meaning_is_rejected_only_by_a_given_threshold(tmp_path) -> None:
     form = pbio.evolve(typed(x="int"), typed(x="long"), changes={"x": "x / 1000"})
+    assert read_as_new(tmp_path, form, {"x": 5}, readerFormat="latest") == [{"x": None}]
     with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_REJECTED.*another meaning"):
-        read_as_new(tmp_path, form, {"x": 5}, readerFormat="latest")
+        read_as_new(tmp_path, form, {"x": 5}, readerFormat="latest", mismatchThreshold=0.5)
 
 
 def test_a_channel_says_which_fields_an_older_writer_leaves_empty(tmp_path) -> None:
@@ -233,7 +234,7 @@ def test_a_channel_says_which_fields_an_older_writer_leaves_empty(tmp_path) -> N
 
 
 @pytest.mark.parametrize(
-    ("changes", "wanted"), [({"x": "x / 1000"}, {"x": 7, "both": None}), ({}, {"x": 7000, "both": 2})], ids=str
+    ("changes", "wanted"), [({"x": "x / 1000"}, {"x": 7, "both": 2}), ({}, {"x": 7000, "both": 2})], ids=str
 )
 def test_a_namesake_passes_between_branches_only_with_its_meaning(tmp_path, changes, wanted) -> None:
     root = typed(id="int", x="int")

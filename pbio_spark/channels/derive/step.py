@@ -113,7 +113,7 @@ class Stage:
         )
         return ReadRequest(
             Selection(columns),
-            reader_types=(self.input.record,),
+            reader_types=(self.input,),
             policy=replace(WHOLE, mismatch_threshold=1.0) if self.takes_earlier else WHOLE,
             filter=self.filter,
             transform=self.transform,

@@ -12,8 +12,7 @@ import pyarrow as pa
 from cachetools import LRUCache
 
 from ecode.types import Field, Record, references
-from morph import MorphError, Rejection, field_fits
-from morph.effects import unwritten_paths
+from morph import Rejection, field_fits
 from morph.evolution.edits import Insert, Move, Update, edit_script
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.state import ChannelInfo
@@ -24,7 +23,7 @@ from pbio_spark.columns import Encoded
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.formats_to_graph import formats_to_graph
+from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.history import oldest_first
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.catalogue import Catalogue
@@ -122,7 +121,7 @@ class Admission:
         return plans
 
     def _plan(self, info: ChannelInfo, forms: Sequence[Format], own: Format) -> ReadPlan:
-        planner = ReadPlanner(ReadRequest.of_type(own.record, policy=WHOLE), Catalogue([*forms, own], self.formats))
+        planner = ReadPlanner(ReadRequest.of_type(own, policy=WHOLE), Catalogue([*forms, own], self.formats))
         for form in forms:
             route = planner.resolve(form)
             if isinstance(route, Rejection):
@@ -139,7 +138,7 @@ class Admission:
                 assert isinstance(route, Rejection)
                 raise _rejected(route, form, own, info.name)
             versions.check(form, version)
-        request = ReadRequest.of_type(own.record, on_unfilled="ignore")
+        request = ReadRequest.of_type(own, on_unfilled="ignore")
         return ReadPlanner(request, Catalogue([*forms, own], self.formats)).plan(InputSummary(forms, channel=own))
 
     def _check_id(self, form: Format) -> None:
@@ -174,12 +173,11 @@ def _rejected(route: Rejection, form: Format, own: Format, channel: str) -> Pbio
 
 def _unfilled_by_upgrade(form: Format, own: Format) -> list[str]:
     """The fields of a channel's type that events of one of its older versions leave empty; none for other events."""
-    graph = formats_to_graph([form, own, *own.history])
-    for key, route in graph.derived_routes(form.id.hex()).items():
-        if graph.type_of(key) == graph.type_of(own.id.hex()) and all(hop.is_derived for hop in route):
-            with suppress(MorphError):  # the explanation of the rejection shows it
-                return [".".join(path) for path in unwritten_paths(graph.effects(graph.settle(route)), own.record)]
-    return []
+    history = formats_to_history((form, own, *own.history))
+    if history.version_of(form.id.hex()) not in history.version_of(own.id.hex()).ancestors:
+        return []
+    route = ReadPlanner(ReadRequest.of_type(own)).resolve(form, own)
+    return [] if isinstance(route, Rejection) or route.plan is None else list(map(".".join, route.plan.unwritten))
 
 
 def _lacking(form: Format, own: Format, channel: str) -> tuple[str, str]:

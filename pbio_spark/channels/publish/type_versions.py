@@ -47,13 +47,13 @@ class TypeVersions:
 
     def route(self, form: Format, version: Format) -> Route | Rejection:
         """The transforms by which events of a format fill all fields of a version."""
-        planner = ReadPlanner(ReadRequest.of_type(version.record, policy=WHOLE), self._catalogue(form, version))
+        planner = ReadPlanner(ReadRequest.of_type(version, policy=WHOLE), self._catalogue(form, version))
         answer = planner.resolve(form)
         return answer if isinstance(answer, Rejection) else answer.hops
 
     def plan(self, form: Format, version: Format) -> ReadPlan:
         """How the subscribers of a version read events of a format; the converter may be a `Rejection`."""
-        request = ReadRequest.of_type(version.record, on_reject="drop", on_unfilled="ignore")
+        request = ReadRequest.of_type(version, on_reject="drop", on_unfilled="ignore")
         return ReadPlanner(request, self._catalogue(form, version)).plan(InputSummary([form], channel=version))
 
     def unfilled(self, form: Format, version: Format) -> frozenset[str] | Rejection:
@@ -88,7 +88,7 @@ class TypeVersions:
 
     def _passes(self, form: Format, through: Format, version: Format) -> bool:
         """Whether events of a format reach a version by way of another."""
-        route = ReadPlanner(ReadRequest.of_type(version.record), self._catalogue(form, version)).resolve(form, version)
+        route = ReadPlanner(ReadRequest.of_type(version), self._catalogue(form, version)).resolve(form, version)
         passed = set() if isinstance(route, Rejection) else {hop.source for hop in route.hops}
         return any(one.id.hex() in passed for one in (form, through) if one.record == through.record)
 

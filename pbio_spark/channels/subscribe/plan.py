@@ -100,7 +100,7 @@ class SubscriberPlanner:
 
     def _find_plan(self, form: Format) -> tuple[ReadPlan, str | None] | None:
         own = channel_format(self.channel, self._formats)
-        any_type = ReadRequest(reader_types=tuple(self.types.values()))
+        any_type = ReadRequest(reader_types=tuple(map(self._as_given, self.types.values())))
         route = ReadPlanner(any_type, Catalogue(self._own_formats, self._formats)).resolve(form, own)
         if isinstance(route, Rejection):
             if self._takes_rest:
@@ -123,17 +123,23 @@ class SubscriberPlanner:
             )
         return plan, type_
 
+    def _as_given(self, record: Record) -> Record | Format:
+        """A bare type is the earliest version that has it, and a format is its own."""
+        return next((form for form in self._own_formats if form.record == record), record)
+
     def _new_planner(self, record: Record, *, is_wanted: bool) -> ReadPlanner:
         """The planner for events as one of the subscriber's types, or, for the rest, as their own."""
         columns = record_to_arrow(record).append(PLACE if self.channel.is_live else PLACES)
         request = ReadRequest(Selection(columns, metadata_column=PLACE.name), errors=ErrorPolicy(self._options.mode))
         if is_wanted:
-            request = replace(request, reader_types=(record,), filter=self._options.filter)
+            request = replace(request, reader_types=(self._as_given(record),), filter=self._options.filter)
         return ReadPlanner(request, Catalogue(self._own_formats, self._formats))
 
     def _unfilled(self, type_: Record, own: Format, form: Format) -> frozenset[str] | Rejection:
         """The fields of a type that events of a format leave null; or why they do not reach the type."""
-        planner = ReadPlanner(ReadRequest.of_type(type_, on_reject="drop"), Catalogue(self._own_formats, self._formats))
+        planner = ReadPlanner(
+            ReadRequest.of_type(self._as_given(type_), on_reject="drop"), Catalogue(self._own_formats, self._formats)
+        )
         converter = planner.plan(InputSummary([form], channel=own)).converters[form.id]
         return converter if isinstance(converter, Rejection) else converter_to_unfilled(converter)
 

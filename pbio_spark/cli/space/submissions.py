@@ -95,9 +95,7 @@ def _part(path: str, records: Iterator[Item]) -> FilePart:
 def _store_route(form: Format, known: Sequence[Format], channel: Channel) -> bool:
     """Whether transforms lead from a format to a channel's type; the space gets the formats on their way."""
     own, store = channel.format, channel.space.formats
-    route = ReadPlanner(ReadRequest(reader_types=(own.record,), policy=WHOLE), Catalogue([own, *known], store)).resolve(
-        form
-    )
+    route = ReadPlanner(ReadRequest(reader_types=(own,), policy=WHOLE), Catalogue([own, *known], store)).resolve(form)
     passed = () if isinstance(route, Rejection) else {key for hop in route.hops for key in (hop.source, hop.target)}
     for one in known:
         if one.id.hex() in passed:

@@ -28,16 +28,17 @@ from morph.shortform.refusals import NOT_NULLABLE, find_refusal
 from pbio_spark.columns.decode.converter import Converter, Decoded, SharedPlans
 from pbio_spark.columns.decode.runner import Int64s
 from pbio_spark.columns.programs.binding import WireBinding
-from pbio_spark.columns.programs.direct import split_columns
+from pbio_spark.columns.programs.conform import conform
+from pbio_spark.columns.programs.direct import ColumnGroup, split_columns
 from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED, BlockFilter, program_to_excluding
 from pbio_spark.columns.programs.hops import Hop, hops_before, route_to_hops, with_presence
+from pbio_spark.columns.programs.joining import Decodes, JoiningDecoder, OptionalDecoder, RetryingDecoder
 from pbio_spark.columns.programs.output import ProgramOutput
 from pbio_spark.columns.programs.route import RecordRoute
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.names import Names
-from pbio_spark.values.rows import columns_to_batch
 
 FILTER, TRANSFORM = "filter", "transform"
 
@@ -56,17 +57,30 @@ def route_to_converter(
     route are too much for one kernel.
     """
     try:
-        if route.transform is not None:
-            programs = _own_programs(form, route, {FILTER: route.filter, TRANSFORM: route.transform}, spec)
-            output = ProgramOutput(_output(route.transform), route.fill(spec))
-            return _tried(ProgramConverter(programs, output, route.text, route.target))
-        inner = _without_own_programs(form, route, spec, shared, fused=fused)
-        if route.filter is None:
+        inner = None if route.transform is not None else _without_own_programs(form, route, spec, shared, fused=fused)
+        if inner is not None and route.filter is None:
             return inner
-        filtering = _own_programs(form, route, {FILTER: route.filter}, spec)
-        return FilterConverter(inner, filtering, route.text, route.target)
+        converter = _with_own_programs(form, route, spec, inner)
+        if route.plan is None or not any(source.is_optional for source in route.plan.foreign.values()):
+            return converter
+        fallback = _with_own_programs(form, replace(route, plan=route.plan.without_optional()), spec, inner)
+        return replace(converter, fallback=fallback)
     except ecode.ParameterError as error:
         raise PbioError("PBIO_INCOMPATIBLE_TYPE", error.message, format=form.name, hint=error.hint or None) from error
+
+
+def _with_own_programs(
+    form: Format, route: RecordRoute, spec: ColumnSpec, inner: Converter | ProgramConverter | None
+) -> FilterConverter | ProgramConverter:
+    """The reader's filter before the converter of the columns; or without one, its filter and its transform."""
+    if inner is not None:
+        return FilterConverter(
+            inner, _own_programs(form, route, {FILTER: route.filter}, spec), route.text, route.target
+        )
+    assert route.transform is not None
+    programs = _own_programs(form, route, {FILTER: route.filter, TRANSFORM: route.transform}, spec)
+    output = ProgramOutput(_output(route.transform), route.fill(spec))
+    return _tried(ProgramConverter(programs, output, route.text, route.target))
 
 
 def _without_own_programs(
@@ -75,15 +89,20 @@ def _without_own_programs(
     """The converter of the transforms of a route, which run only for columns that they compute."""
     columns = split_columns(form, route, spec)
     direct = Converter(form, shared.compiled(columns.plan, fused=fused), route.text, route.target)
-    if not columns.computed.schema:
+    if not columns.computed:
         return direct
+    first, *others = (_group_to_converter(form, route, group) for group in columns.computed)
+    return replace(first, beside=(*others, *[direct] * bool(columns.plan.schema)), schema=spec.schema)
+
+
+def _group_to_converter(form: Format, route: RecordRoute, group: ColumnGroup) -> ProgramConverter:
+    route, fields = conform(route, group.fields), {path[0] for path in group.fields}
     assert route.reached is not None
-    hops, presence = with_presence(route_to_hops(form.record, route, columns.fields), columns.fields)
+    hops, presence = with_presence(route_to_hops(form.record, route, fields), fields)
     unwritten = unwritten_paths(programs_to_effects(route.programs), route.reached)
-    output = ProgramOutput(route.reached, columns.computed, unwritten, presence)
+    output = ProgramOutput(route.reached, group.spec, unwritten, presence)
     programs = _programs(form, hops, len(hops), {}, has_output=True)
-    beside = DirectColumns(direct, spec.schema) if columns.plan.schema else None
-    return _tried(ProgramConverter(programs, output, route.text, route.target, beside))
+    return _tried(ProgramConverter(programs, output, route.text, route.target, is_optional=group.is_optional))
 
 
 def _tried(converter: ProgramConverter) -> ProgramConverter:
@@ -306,12 +325,13 @@ class KeptState:
 @dataclass(frozen=True, slots=True)
 class FilterConverter:
     """Decodes the records that a filter keeps; the others are not looked at any further. Only the filter may keep state
-    (`make` is in one kernel with it)."""
+    (`make` is in one kernel with it). `fallback` is as for `ProgramConverter`."""
 
     inner: Converter | ProgramConverter
     programs: Programs
     route: str = "direct"
     target: str | None = None
+    fallback: FilterConverter | ProgramConverter | None = None
 
     @property
     def format(self) -> Format:
@@ -322,8 +342,9 @@ class FilterConverter:
         """The text of all kernels."""
         return f"{self.programs.program.kernel.source}\n\n{self.inner.source}"
 
-    def decoder(self, most_bytes: int = MOST_BYTES) -> FilterDecoder:
-        return FilterDecoder(self, most_bytes)
+    def decoder(self, most_bytes: int = MOST_BYTES) -> Decodes:
+        own = FilterDecoder(self, most_bytes)
+        return own if self.fallback is None else RetryingDecoder(own, self.fallback.decoder(most_bytes))
 
 
 class FilterDecoder:
@@ -361,22 +382,23 @@ class FilterDecoder:
 
 
 @dataclass(frozen=True, slots=True)
-class DirectColumns:
-    """The columns that need no program, and the schema in which they stand between the others."""
-
-    converter: Converter
-    schema: pa.Schema
-
-
-@dataclass(frozen=True, slots=True)
 class ProgramConverter:
-    """All programs of a route as one kernel."""
+    """All programs of a route as one kernel.
+
+    Attributes:
+        beside: the converters of the other columns of `schema`.
+        is_optional: whether its own columns are null where they cannot be computed.
+        fallback: for records on which the reader's programs trap: the same programs, with optional columns null.
+    """
 
     programs: Programs
     output: ProgramOutput
     route: str = "direct"
     target: str | None = None
-    direct: DirectColumns | None = None
+    beside: tuple[Converter | ProgramConverter, ...] = ()
+    schema: pa.Schema | None = None
+    is_optional: bool = False
+    fallback: FilterConverter | ProgramConverter | None = None
 
     @property
     def format(self) -> Format:
@@ -385,11 +407,16 @@ class ProgramConverter:
     @property
     def source(self) -> str:
         """The text of all kernels."""
-        source = self.programs.program.kernel.source
-        return source if self.direct is None else f"{source}\n\n{self.direct.converter.source}"
+        return "\n\n".join((self.programs.program.kernel.source, *(other.source for other in self.beside)))
 
-    def decoder(self, most_bytes: int = MOST_BYTES) -> ProgramDecoder:
-        return ProgramDecoder(self, most_bytes)
+    def decoder(self, most_bytes: int = MOST_BYTES) -> Decodes:
+        own: Decodes = ProgramDecoder(self, most_bytes)
+        own = own if self.fallback is None else RetryingDecoder(own, self.fallback.decoder(most_bytes))
+        own = OptionalDecoder(own) if self.is_optional else own
+        others = [
+            other.decoder() if isinstance(other, Converter) else other.decoder(most_bytes) for other in self.beside
+        ]
+        return JoiningDecoder([own, *others], self.schema) if others else own
 
     def decoded(self, result: BatchResult) -> Decoded:
         """What the programs made of records, as columns. Raises OverflowError if that is too much for them."""
@@ -409,25 +436,13 @@ class ProgramDecoder:
         self.converter, self._most_bytes = converter, most_bytes
         self._room: dict[str, int] = {}
         self._state = KeptState(converter.programs.initial, converter.programs.statics)
-        self._direct = None if converter.direct is None else converter.direct.converter.decoder()
 
     def decode(self, starts: Int64s, ends: Int64s) -> Decoded:
         statics = self._state.copy()
         result = self.converter.programs.run(starts, ends, self._room, self._most_bytes, statics)
         decoded = self.converter.decoded(result)
         self._state.keep(statics)
-        if self._direct is None or self.converter.direct is None:
-            return decoded
-        kept = slice(len(decoded.status)) if decoded.rows is None else np.flatnonzero(decoded.rows >= 0)
-        direct = self._direct.decode(starts[kept], ends[kept])
-        decoded.status[kept] = np.where(direct.status != 0, direct.status, decoded.status[kept])
-        return replace(decoded, batch=_joined(direct.batch, decoded.batch, self.converter.direct.schema))
-
-
-def _joined(first: pa.RecordBatch, second: pa.RecordBatch, schema: pa.Schema) -> pa.RecordBatch:
-    """The columns of two batches, in the order of a schema."""
-    columns = {name: batch.column(name) for batch in (first, second) for name in batch.schema.names}
-    return columns_to_batch([columns[name] for name in schema.names], schema, first.num_rows)
+        return decoded
 
 
 def _with_rows(decoded: Decoded, kept: Int64s | None, programs: Programs, result: BatchResult) -> Decoded:

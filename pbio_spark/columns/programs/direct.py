@@ -6,13 +6,14 @@ pointers and layouts are then the business of the plain decoder.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 import pyarrow as pa
 
 from ecode.types import Array, Basic, Field, Pointer, Ref, Struct, Type
-from morph.effects import Copy, Linear, Unwritten, effect_at, origins, programs_to_effects
+from morph.effects import Copy, Linear, Unwritten, can_trap, origins
+from morph.plans import FormatPlan
 from morph.units import Path
 from pbio_spark.columns.decode.plan import Plan
 from pbio_spark.columns.decode.planner import format_to_plan
@@ -22,56 +23,100 @@ from pbio_spark.columns.programs.scaling import can_scale
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec, FieldRule, Mapped, map_columns
+from pbio_spark.pushdown.pruning import pruned
+
+
+@dataclass(frozen=True, slots=True)
+class ColumnGroup:
+    """Columns, or parts of them, that one row of programs fills.
+
+    Attributes:
+        fields: the fields of the route's `reached` that they show.
+        is_optional: whether they are null where they cannot be computed.
+    """
+
+    spec: ColumnSpec
+    fields: tuple[Path, ...]
+    is_optional: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class SplitColumns:
-    """The wanted columns of a route.
-
-    Attributes:
-        plan: decodes those that need no program.
-        computed: the others.
-        fields: the outermost fields at the end of the route that these need.
-    """
+    """The wanted columns of a route: `plan` decodes those that need no program."""
 
     plan: Plan
-    computed: ColumnSpec
-    fields: frozenset[str]
+    computed: tuple[ColumnGroup, ...] = ()
 
 
 def split_columns(form: Format, route: RecordRoute, spec: ColumnSpec) -> SplitColumns:
     """Which columns need the transforms of a route. Raises what `format_to_plan` raises."""
-    spec = route.fill(spec)
-    if not route.transforms:
-        return SplitColumns(format_to_plan(form, spec), replace(spec, schema=pa.schema([])), frozenset())
-    assert route.reached is not None
-    try:
-        columns = map_columns(route.reached.flattened(), spec)
-    except PbioError as error:
-        raise error.at(format=route.reached.name) from None
-    tracer = _Tracer(form, route, spec)
-    stored = [tracer.column(column, (), form.record.structs[0], ()) for column in columns]
-    direct = pa.schema(wanted for wanted, node in zip(spec.schema, stored, strict=True) if node is not None)
-    computed = pa.schema(wanted for wanted, node in zip(spec.schema, stored, strict=True) if node is None)
-    schema = direct.with_metadata(spec.schema.metadata) if spec.schema.metadata else direct
-    plan = format_to_plan(form, replace(spec, schema=schema), [node for node in stored if node is not None])
-    fields = (column.field for column, node in zip(columns, stored, strict=True) if node is None)
-    return SplitColumns(plan, replace(spec, schema=computed), frozenset(field.name for field in fields if field))
+    spec, plan = route.fill(spec), route.plan
+    if plan is None or plan.is_direct:
+        return SplitColumns(format_to_plan(form, spec))
+    tracer, direct = _Tracer(plan, route, spec), list[Path]()
+    groups: dict[tuple[object, bool], dict[Path, Path]] = {}
+    columns = tracer.map(spec.schema)
+    nodes = list(map(tracer.trace, columns))
+    for column, node in zip(columns, nodes, strict=True):
+        for part, field in _find_parts(column, (), is_whole=bool(node or plan.route)):
+            if node or (len(part) > 1 and tracer.trace(*tracer.map(pruned(spec.schema, [part])))):
+                direct.append(part)
+            else:
+                groups.setdefault(_choose_group(plan, route, field), {})[part] = field
+    schema = pruned(spec.schema, direct) if groups else spec.schema
+    nodes = list(map(tracer.trace, tracer.map(schema))) if groups else nodes
+    computed = (
+        ColumnGroup(replace(spec, schema=pruned(spec.schema, parts)), tuple(parts.values()), is_optional)
+        for (_, is_optional), parts in groups.items()
+    )
+    return SplitColumns(format_to_plan(form, replace(spec, schema=schema), list(filter(None, nodes))), tuple(computed))
+
+
+def _find_parts(node: Mapped, above: Path, *, is_whole: bool = False) -> Iterator[tuple[Path, Path]]:
+    """The parts of a column that can be decoded apart, each with the path of its field."""
+    field, inner = above if node.field is None else (*above, node.field.name), node
+    while inner.rule in (FieldRule.POINTER, FieldRule.LIST):
+        inner = inner.parts[0]
+    if is_whole or inner.rule is not FieldRule.STRUCT or not inner.parts:
+        yield node.path, field
+    else:
+        yield from (pair for part in inner.parts for pair in _find_parts(part, field))
+
+
+def _choose_group(plan: FormatPlan, route: RecordRoute, field: Path) -> tuple[object, bool]:
+    """Columns share their programs if they share a route. An optional one that may trap must not empty others."""
+    path, source = next(iter(plan.select([field]).foreign.items()), ((), None))
+    if plan.route or source is None or not source.route:
+        return None, False
+    is_alone = source.is_optional and can_trap([route.steps[hop][1] for hop in source.route], [path])
+    return path if is_alone else id(source.route), source.is_optional
 
 
 class _Tracer:
-    """Follows nodes of a mapping back along a route. Each method returns None for a node that needs a program."""
+    """Follows nodes of a mapping back along a plan. Each method returns None for a node that needs a program."""
 
-    def __init__(self, form: Format, route: RecordRoute, spec: ColumnSpec) -> None:
-        self._record, self._presentation = form.record, spec.presentation
-        self._effects, self._origins = programs_to_effects(route.programs), origins(route.programs)
+    def __init__(self, plan: FormatPlan, route: RecordRoute, spec: ColumnSpec) -> None:
+        self._plan, self._record, self._spec, self._presentation = plan, plan.record, spec, spec.presentation
+        self._reached = plan.reached.flattened() if plan.route else plan.reached
+        self._origins = origins(route.programs) if plan.route else {}
+        self._touched = {path[0] for path in plan.foreign}
+
+    def map(self, schema: pa.Schema) -> tuple[Mapped, ...]:
+        try:
+            return map_columns(self._reached, replace(self._spec, schema=schema))
+        except PbioError as error:
+            raise error.at(format=self._reached.name) from None
+
+    def trace(self, column: Mapped) -> Mapped | None:
+        is_own = not self._plan.route and (column.field is None or column.field.name not in self._touched)
+        return column if is_own else self.column(column, (), self._record.structs[0], ())
 
     def column(self, node: Mapped, above: Path, struct: Struct, source_above: Path) -> Mapped | None:
         """A column of the structure at `above`, from a field of the stored structure at `source_above`."""
         if node.field is None:
             return node
         path = (*above, node.field.name)
-        effect = effect_at(self._effects, path)
+        effect = self._plan.effect_at(path)
         if isinstance(effect, Unwritten):
             return Mapped(
                 FieldRule.ABSENT, node.path, node.where, node.arrow, nullable=node.nullable, default=node.default
@@ -117,7 +162,7 @@ class _Tracer:
         return node if self._is_unchanged(path, (stored.element, element)) else None  # characters
 
     def _basic(self, node: Mapped, stored: Basic, path: Path) -> Mapped | None:
-        effect = effect_at(self._effects, path)
+        effect = self._plan.effect_at(path)
         assert isinstance(node.type, Basic)
         if self._is_unchanged(path, (stored, node.type)):
             return node
@@ -133,7 +178,7 @@ class _Tracer:
 
     def _is_unchanged(self, path: Path, ends: Sequence[Type]) -> bool:
         """Whether a value is copied, and has one type from end to end."""
-        effect = effect_at(self._effects, path)
+        effect = self._plan.effect_at(path)
         return isinstance(effect, Copy) and len({*ends, *(operation.type for operation in effect.operations)}) == 1
 
 

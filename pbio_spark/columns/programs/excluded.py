@@ -20,8 +20,9 @@ from ecode.analysis.bounds import Bound, program_to_bounds
 from ecode.semantics.arithmetic import limits
 from ecode.typed import FieldOf, Read, TypedProgram, static_path, walk
 from ecode.types import FLOAT32, Array, Basic, Kind, Record
-from morph.effects import Copy, Effect, Linear, programs_to_effects
+from morph.effects import Copy, Effect, Linear
 from morph.linear import Operations
+from morph.plans import FormatPlan
 from pbio_spark.columns.defaults import default_of
 from pbio_spark.columns.numbers import field_to_conversion
 from pbio_spark.columns.programs.route import RecordRoute
@@ -147,8 +148,8 @@ def stored_predicate(predicate: Predicate, form: Format, route: RecordRoute, spe
     if route.transform is not None:
         return TRUE
     spec = route.fill(spec)
-    columns = map_columns(route.reached.flattened() if route.transforms and route.reached else form.record, spec)
-    effects = programs_to_effects(route.programs) if route.transforms else {}
+    plan = route.plan or FormatPlan(form.record)
+    columns = map_columns(plan.reached.flattened() if plan.route else plan.reached, spec)
 
     def stored(condition: Condition) -> Predicate:
         nodes = _nodes(columns, condition.path)
@@ -156,21 +157,21 @@ def stored_predicate(predicate: Predicate, form: Format, route: RecordRoute, spe
         is_masked = any(node.notes.null_bit is not None for node in nodes)
         if last is not None and last.rule is FieldRule.ABSENT:
             value = default_of(last)
-            if value is not None and (is_masked or (route.transforms and len(nodes) > 1)):
+            if value is not None and (is_masked or (not plan.is_direct and len(nodes) > 1)):
                 return TRUE  # the structure around it may be null
             return assuming(condition, {condition.path: pa.scalar(value, last.arrow if value is not None else None)})
         is_text = last is not None and _is_stored_text(last, spec) and "null" not in condition.op
         if last is None or not (is_text or _is_as_stored(last, spec)):
             return TRUE
         if "null" in condition.op:
-            return FALSE if condition.op == "is null" and not (is_masked or route.transforms) else TRUE
+            return FALSE if condition.op == "is null" and plan.is_direct and not is_masked else TRUE
         path = tuple(node.field.name for node in nodes if node.field is not None)
-        return _through(effects.get(path) if route.transforms else Copy(path), condition)
+        return _through(plan.effect_at(path), condition)
 
     return rewritten(predicate, stored)
 
 
-def _through(effect: Effect | None, condition: Condition) -> Predicate:
+def _through(effect: Effect, condition: Condition) -> Predicate:
     """A condition on a field that transforms write, as one on the stored field."""
     if isinstance(effect, Copy) and len({operation.type for operation in effect.operations}) <= 1:
         return replace(condition, path=effect.source)

@@ -15,6 +15,7 @@ from ecode.typed import FieldOf, Parameter, walk
 from ecode.types import UINT8, Field, Notes, Pointer, Record, Ref, Struct, Type
 from morph.effects import origins, parameter_type, programs_to_effects, unwritten_paths
 from morph.units import Path
+from pbio_spark.columns.programs.conform import conform
 from pbio_spark.columns.programs.renumbering import renumber
 from pbio_spark.columns.programs.route import RecordRoute
 from pbio_spark.formats.arrow.names import Names, struct_to_counts
@@ -92,7 +93,7 @@ def hops_before(programs: Iterable[ecode.Program], record: Record, route: Record
     Raises PBIO_AMBIGUOUS_NAME, and what `renumber` raises.
     """
     fields = _fields_read_by(programs, route.reached or record, names)
-    route = renumber(route, record, fields)
+    route = renumber(conform(route, [(name,) for name in fields]), record, fields)
     return route_to_hops(record, route, fields) if route.transforms else []
 
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from ecode.types import Field, Notes, Record
 from morph import compile_transform
 from morph.comparison.convertible import DECIMAL
-from morph.grafts import graft
+from morph.grafts import Donor, graft
 from morph.shortform.factors import SAME
 from morph.shortform.numbers import notes_to_scale
 from morph.shortform.writer import Fill, ProgramDraft, Take
@@ -26,10 +26,10 @@ def renumber(route: RecordRoute, record: Record, fields: Collection[str]) -> Rec
     if seen is None or not any(field.notes.symbols or field.notes.logical for s in seen.structs for field in s.fields):
         return route
     read = (path for path in record_to_paths(source) if path[0] in fields)
-    paths = {path: path for path in read if _is_numbered_otherwise(field_at(source, path), field_at(seen, path))}
+    paths = [path for path in read if _is_numbered_otherwise(field_at(source, path), field_at(seen, path))]
     if not paths:
         return route
-    target = graft(source, seen, paths)
+    target = graft(source, {path: Donor(seen, path) for path in paths})
     fills: dict[Path, Fill] = {(f.name,): Take((f.name,), SAME) for f in source.fields if not f.notes.hidden}
     draft = ProgramDraft(source, target, fills | {path: Take(path) for path in paths})
     for path, gap in draft.gaps.items():

@@ -7,7 +7,8 @@ from dataclasses import dataclass, field, replace
 
 import ecode
 from ecode.types import Default, Record
-from morph import Route
+from morph import Route, Transform
+from morph.plans import FormatPlan
 from pbio_spark.formats.arrow.mapping import ColumnSpec
 
 
@@ -18,12 +19,13 @@ class RecordRoute:
     Attributes:
         text: for the metadata column: `direct`, or `via` and the IDs of the formats on it.
         target: the name of the wanted type that is reached; None without targets.
-        transforms: programs in a row, each with a name for error messages; `hops` are the same as morph knows them.
+        transforms: programs in a row that fill all columns, if there are such; each with a name for error messages.
+        plan: where each column comes from; `hops` are its transforms, and `steps` their named programs.
         filter, transform: the caller's programs, which run after them, in this order.
         seen: the record type that `filter` and `transform` see.
         defaults: of the fields that may be missing at the end, by path.
         counts: fields of the wanted type that say how long an array is (see `record_to_counts`).
-        reached: the record type after the transforms; None without any.
+        reached: the record type whose fields fill the columns; None without a plan.
         warnings: about transforms that could have been on the route, and cannot be used.
     """
 
@@ -38,10 +40,12 @@ class RecordRoute:
     counts: Mapping[str, tuple[tuple[str, int], ...]] = field(default_factory=dict)
     reached: Record | None = None
     warnings: tuple[str, ...] = ()
+    plan: FormatPlan | None = None
+    steps: Mapping[Transform, tuple[str, ecode.Program]] = field(default_factory=dict)
 
     @property
     def is_direct(self) -> bool:
-        return not (self.transforms or self.transform)
+        return self.transform is None and (self.plan is None or self.plan.is_direct)
 
     @property
     def programs(self) -> tuple[ecode.Program, ...]:

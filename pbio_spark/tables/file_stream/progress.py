@@ -81,6 +81,7 @@ class Progress:
         units: of the columns, which later batches keep.
         bodies: the formats that the stream's files have described. Transforms may lead to them when the files are gone.
         reader_types: for each name in `readerFormat`, the ID of the format that it meant at the first start.
+        references: for each column, the ID of a format of the version that it has meant.
     """
 
     names: tuple[str, ...] = ()
@@ -90,6 +91,7 @@ class Progress:
     units: Units = NO_UNITS
     bodies: tuple[Format, ...] = ()
     reader_types: tuple[tuple[str, str], ...] = ()
+    references: tuple[tuple[tuple[str, ...], str], ...] = ()
 
 
 class _File(msgspec.Struct, rename={"start": "from"}):
@@ -115,6 +117,7 @@ class _Stored(msgspec.Struct):
     units: tuple[list[str], ...] = ()
     bodies: str = ""
     reader_types: dict[str, str] = msgspec.field(default_factory=dict, name="readerFormats")
+    references: tuple[list[str], ...] = msgspec.field(default=(), name="columnVersions")
 
 
 def progress_to_json(progress: Progress) -> dict[str, Any]:
@@ -148,6 +151,8 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
         offset["bodies"] = pack_bodies(progress.bodies)
     if progress.reader_types:
         offset["readerFormats"] = dict(progress.reader_types)
+    if progress.references:
+        offset["columnVersions"] = [[*path, key] for path, key in progress.references]
     return FILE_OFFSET.marked(offset)
 
 
@@ -197,8 +202,16 @@ def progress_from_json(stored_json: Mapping[str, Any]) -> Progress:
             raise ValueError(f"the watermark is {stored.watermark}")
         units = Units(tuple((tuple(path), unit) for *path, unit in stored.units))
         formats, bodies = tuple(map(bytes.fromhex, stored.formats)), unpack_bodies(stored.bodies)
+        references = tuple((tuple(path), key) for *path, key in stored.references)
         return Progress(
-            stored.names, formats, stored.watermark, tuple(files), units, bodies, tuple(stored.reader_types.items())
+            stored.names,
+            formats,
+            stored.watermark,
+            tuple(files),
+            units,
+            bodies,
+            tuple(stored.reader_types.items()),
+            references,
         )
 
 

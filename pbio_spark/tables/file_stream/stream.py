@@ -11,10 +11,12 @@ from typing import BinaryIO
 
 import pyarrow as pa
 
+from morph.units import Path
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_to_units
 from pbio_spark.formats.body.lookup3 import format_id
+from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.options.options import Options
 from pbio_spark.reading.catalogue import Catalogue, order_versions
 from pbio_spark.reading.plan import ReadPlan
@@ -190,16 +192,30 @@ class FileStream(Follower):
             bodies=tuple(kept | dict.fromkeys(new)),
             reader_types=tuple((name, form.id.hex()) for name, form in fixed.items()),
         )
+        has_news = (latest.formats, latest.bodies) != (before.formats, before.bodies)
+        latest = replace(latest, references=self._find_references(before) if has_news else before.references)
         if not summary.formats:
             return latest
         self._catalogue.add(fixed.values())
-        units = self._planner_for((), latest).find_units(replace(summary, earlier=self._formats_read(latest)))
+        units = self._planner_for((), latest).find_units(
+            replace(summary, earlier=self._formats_read(latest), kept=latest.references)
+        )
         had = dict(before.units.wanted)
         for path, unit in units.wanted:
             if had.get(path, unit) != unit:
                 message = "the column %r has been in %r in this stream; its schema or readerFormat now changes it to %r"
                 log.warning(message, ".".join(path), had[path], unit)
         return replace(latest, units=units)
+
+    def _find_references(self, before: Progress) -> tuple[tuple[Path, str], ...]:
+        """What the columns have meant up to an offset, which a new version must not change."""
+        has_steps = self._options.transforms or any(map(carries_transforms, self._catalogue.formats))
+        read = [form for form in self._formats_read(before) if is_wanted(form, self._options)]
+        if self._types.names or not (has_steps and read):
+            return ()
+        planner = ReadPlanner(self._planner_for((), before).request, options_to_catalogue(self._options, before.bodies))
+        summary = InputSummary(read, units=before.units, earlier=read, kept=before.references)
+        return tuple(planner.find_references(summary).items())
 
     def _look_ahead(self) -> list[Format]:
         """The formats that a sample of today's files begins with."""
@@ -241,7 +257,9 @@ class FileStream(Follower):
         size = sum(split.end - split.start for split in splits)
         planner = self._planner_for(tuple(name for name, _ in splits[0].file.partition), progress)
         plan = planner.plan(
-            InputSummary(formats, size=size, units=progress.units, earlier=self._formats_read(progress))
+            InputSummary(
+                formats, size=size, units=progress.units, earlier=self._formats_read(progress), kept=progress.references
+            )
         )
         if progress.names and plan.selection.request is None:
             return replace(plan, selection=replace(plan.selection, only_name=progress.names[0]))

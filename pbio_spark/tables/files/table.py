@@ -33,7 +33,8 @@ class FileTable:
 
     def schema(self) -> pa.Schema:
         """Raises what `files_to_read`, `scan_files` and `scan_to_schema` raise."""
-        self.snapshot = scan_files(files_to_read(self._paths, self._options), self._options)
+        options = replace(self._options, columns=tuple(self.chosen_columns))
+        self.snapshot = scan_files(files_to_read(self._paths, options), options)
         return scan_to_schema(self.snapshot)
 
     def scan(

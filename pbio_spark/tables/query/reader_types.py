@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ecode.types import Record
-from morph.transforms import record_to_version
+from morph.versions import record_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.reading.catalogue import Catalogue
+
+log = logging.getLogger("pbio_spark.source")
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +32,10 @@ class ReaderTypes:
 
     def look_up(self, catalogue: Catalogue, read: Sequence[Format]) -> dict[str, Format]:
         """What the names mean now. Raises what `Catalogue.find` raises."""
-        return {name: catalogue.find(name, read) for name in self.names}
+        formats = {name: catalogue.find(name, read) for name in self.names}
+        for warning in catalogue.warnings.values():
+            log.warning("%s", warning)
+        return formats
 
     def fix(
         self, stored: Mapping[str, str], catalogue: Catalogue, look_up: Callable[[], Mapping[str, Format]]
@@ -43,7 +49,7 @@ class ReaderTypes:
         """
         fixed = {name: catalogue.find(stored[name]) for name in self.names if name in stored}
         for name, form in fixed.items():
-            if record_to_version(self.inferred.get(name, form).record) != record_to_version(form.record):
+            if record_to_shape(self.inferred.get(name, form).record) != record_to_shape(form.record):
                 raise PbioError(
                     "PBIO_BAD_OPTION",
                     f"readerFormat={name} meant another version when this stream first started, and a restart must not "
@@ -54,8 +60,6 @@ class ReaderTypes:
                 )
         return fixed if fixed.keys() >= {*self.names} else {**(self.inferred or look_up()), **fixed}
 
-    def with_fixed(self, fixed: Mapping[str, Format]) -> tuple[Record | str, ...]:
-        """The types, with record types in place of the names that are fixed."""
-        return tuple(
-            fixed[type_].record if isinstance(type_, str) and type_ in fixed else type_ for type_ in self.types
-        )
+    def with_fixed(self, fixed: Mapping[str, Format]) -> tuple[Record | Format | str, ...]:
+        """The types, with formats in place of the names that are fixed."""
+        return tuple(fixed.get(type_, type_) if isinstance(type_, str) else type_ for type_ in self.types)

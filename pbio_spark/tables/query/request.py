@@ -17,7 +17,7 @@ from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
 from pbio_spark.formats.arrow.schema import Presentation
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.kafka.stores import open_store
-from pbio_spark.options.options import Options, declared_formats
+from pbio_spark.options.options import Options, Unstated, declared_formats
 from pbio_spark.pushdown.binding import bound
 from pbio_spark.pushdown.predicates import Predicate, all_of
 from pbio_spark.pushdown.pruning import Pushdown
@@ -55,6 +55,7 @@ def options_to_request(
         is_projection=is_projection,
         reader_types=options.reader_format,
         policy=Policy(options.diff_threshold, options.mismatch_threshold, tuple(options.field_weights.items())),
+        has_threshold=not isinstance(options.mismatch_threshold, Unstated),
         transforms=options.transforms,
         filter=options.filter or None,
         transform=options.transform or None,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from functools import partial
 
 import pyarrow as pa
 
@@ -15,7 +16,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.history import are_one_history, without_history
 from pbio_spark.options.options import Options, declared_formats
-from pbio_spark.reading.names import renamed
+from pbio_spark.reading.names import is_mentioned, renamed
 from pbio_spark.reading.plan import CORRUPT_TYPE
 from pbio_spark.reading.planner import ReadPlanner
 from pbio_spark.reading.request import ReadRequest
@@ -121,7 +122,11 @@ def infer_schema(formats: Sequence[Format], options: Options, described: Sequenc
         )
     request = ReadRequest(reader_types=options.reader_format, transforms=options.transforms)
     planner = ReadPlanner(request, options_to_catalogue(options, (*described, *formats)))
-    union = planner.find_table_type(formats if options.merge_schema or options.reader_format else formats[-1:])
+    mentions = f"{' '.join(options.columns)} {options.predicate} {options.field_aliases}"
+    is_needed = partial(is_mentioned, mentions) if options.columns else None
+    union = planner.find_table_type(
+        formats if options.merge_schema or options.reader_format else formats[-1:], is_needed
+    )
     if not options.reader_format and any(form.record != formats[0].record for form in formats):
         union = _without_defaults(union)
     return renamed(record_to_arrow(union, presentation_of(options)), options.field_aliases)

@@ -1,0 +1,251 @@
+"""`Binder`: each column is bound once, to a field of one version; and an unlinked type joins its nearest version."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property, lru_cache
+
+from ecode.types import Basic, Field, Kind, Record
+from morph.comparison.convertible import shape
+from morph.errors import MorphError
+from morph.history import History
+from morph.matcher import Matcher
+from morph.namesakes import Kinship, find_kinships
+from morph.policy import PAPER, Policy
+from morph.resolution import Candidate, Verdict
+from morph.shortform.writer import ProgramDraft
+from morph.transforms import Key, Route, Transform
+from morph.units import NO_UNITS, Path, Units, record_to_fields, record_to_leaves
+from morph.versions import Version
+
+
+@dataclass(frozen=True, slots=True)
+class Wishes:
+    """What a reader has said, and what it has read.
+
+    Attributes:
+        types: the wanted record types by name. Without any, the reader wants a table.
+        named: for those that are not bare, a format of their version; `chosen` are those that the reader named itself.
+        columns: that the user named for the table; by default it has the fields of the formats that are read.
+        sees_all: whether a program of the reader sees these fields, too.
+        units: that columns must have.
+        read: the formats that have records; `earlier` are those that came before, in their order.
+        kept: for the columns of a stream, a format of the version that they have meant so far.
+        channel: the type of the channel that the records come from.
+        has_threshold: whether the user gave the mismatch threshold; the default rejects no relative.
+    """
+
+    types: tuple[tuple[Key, Record], ...] = ()
+    named: tuple[tuple[Key, Key], ...] = ()
+    columns: Record | None = None
+    sees_all: bool = False
+    units: Units = NO_UNITS
+    read: tuple[Key, ...] = ()
+    earlier: tuple[Key, ...] = ()
+    kept: tuple[tuple[Path, Key], ...] = ()
+    channel: Key | None = None
+    policy: Policy = PAPER
+    has_threshold: bool = False
+    chosen: tuple[Key, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Binding:
+    """What a reader's columns mean in one family of versions.
+
+    Attributes:
+        references: the version whose field each column shows; structures come before their parts.
+        nearest: the version that a wanted type is, or else is nearest to.
+        is_related: whether the type is that version, or within the thresholds of it.
+    """
+
+    references: Mapping[Path, Version]
+    nearest: Version
+    is_related: bool = True
+
+
+class Binder:
+    """
+    Attributes:
+        doubts: warnings about types whose meaning had to be guessed.
+    """
+
+    def __init__(self, history: History, wishes: Wishes) -> None:
+        self._history, self._wishes = history, wishes
+        self._bindings: dict[tuple[object, ...], Binding] = {}
+        self._entries: dict[Key, Route] = {}
+        self.doubts: dict[str, None] = {}
+
+    def bind(self, wanted: Key | None, relatives: Collection[Version], key: Key) -> Binding:
+        """The columns of a wanted type, or with None those of the table, among the relatives of a format."""
+        own = self._find_home(key)
+        case = wanted, frozenset(relatives), own in self._read or own
+        if case not in self._bindings:
+            read = [version for version in dict.fromkeys((*self._read, own)) if version in relatives]
+            others = sorted(
+                (version for version in self._history.linked if version in relatives), key=self._history.age_of
+            )
+            versions = list(dict.fromkeys((*read, *others)))
+            self._bindings[case] = (
+                self._bind_table(read, versions) if wanted is None else self._bind_type(wanted, versions)
+            )
+        return self._bindings[case]
+
+    def find_entry(self, key: Key) -> Route:
+        """For a format of an unlinked type, the step that takes its fields by name to the nearest version, if any."""
+        if key not in self._entries:
+            self._entries[key] = ()
+            is_open = self._wishes.policy.same_name and self._history.version_of(key) not in self._history.linked
+            with suppress(MorphError):  # its fields still match by name
+                self._entries[key] = self._write_entry(key) if is_open and self._history.linked else ()
+        return self._entries[key]
+
+    def _write_entry(self, key: Key) -> Route:
+        graph = self._history.graph
+        record = graph.known(key)
+        distances = {
+            version: (pair.comparison.missing, pair.comparison.diff, self._count_retyped(record, version))
+            for version, pair in self._compare(record, self._history.linked, PAPER, NO_UNITS).items()
+            if pair.verdict is Verdict.ACCEPTED
+        }
+        least = min(distances.values(), default=None)
+        nearest = [version for version in distances if distances[version] == least]
+        if not nearest:
+            return ()
+        if doubt := self._find_doubt(record, nearest):
+            remedy = "its fields match by name until a transform links it to one of them"
+            self.doubts[f"the format {record.name} ({key}) {doubt}; {remedy}"] = None
+            return ()
+        entry = Transform(key, nearest[0].key, ProgramDraft(record, self._record_of(nearest[0]), {}).render())
+        graph.program(entry)
+        return (entry,)
+
+    @cached_property
+    def _read(self) -> dict[Version, None]:
+        """The versions with records, in the order in which columns are bound to them."""
+        earlier, read = (map(self._find_home, keys) for keys in (self._wishes.earlier, self._wishes.read))
+        return dict.fromkeys((*earlier, *sorted(read, key=self._history.age_of)))
+
+    def _find_home(self, key: Key) -> Version:
+        return self._history.version_of(entry[0].target if (entry := self.find_entry(key)) else key)
+
+    def _bind_table(self, read: Sequence[Version], versions: Sequence[Version]) -> Binding:
+        wishes = self._wishes
+        if wishes.columns is None:
+            return Binding(self._bind_columns(read, wishes.units), read[0])
+        columns = record_to_folded(wishes.columns)
+        has = {version: record_to_folded(self._record_of(version)).keys() for version in versions}
+        known = {path for version in versions for path in has[version] if path in columns}
+        if wishes.channel is None and {path for version in read for path in has[version]} != known:
+            versions = sorted(versions, key=lambda version: (not known <= has[version], known != has[version]))
+        references = self._bind_columns(versions, wishes.units, None if wishes.channel else wishes.columns)
+        return Binding(references if wishes.sees_all else self._select(references, wishes.columns), versions[0])
+
+    def _bind_type(self, wanted: Key, versions: Sequence[Version]) -> Binding:
+        history, wishes = self._history, self._wishes
+        record, named = dict(wishes.types)[wanted], dict(wishes.named).get(wanted)
+        units = wishes.units.stated_by(record)
+        exact = history.find_version(record) if named is None else history.version_of(named)
+        if exact in versions:
+            return Binding(dict.fromkeys(record_to_fields(self._record_of(exact)), exact), exact)
+        pairs = self._compare(record, versions, wishes.policy, units)
+        below = {version: number for number, version in enumerate(history.find_family(versions[:1], [False]))}
+
+        def misfit(version: Version) -> tuple[float, ...]:
+            comparison = pairs[version].comparison
+            retyped = self._count_retyped(record, version) if comparison.is_perfect else 0
+            return pairs[version].verdict is not Verdict.ACCEPTED, comparison.missing, comparison.diff > 0, retyped
+
+        def rank(version: Version) -> tuple[float, ...]:
+            """Among equals, what the paper's MaxMatch chooses for the first records."""
+            return *misfit(version), version not in below, pairs[version].comparison.diff, below.get(version, 0)
+
+        if not (ranked := sorted(pairs, key=rank)):
+            return Binding({}, versions[0], is_related=False)
+        nearest = ranked[0]
+        references = self._select(self._bind_columns(ranked, units), record)
+        if not wishes.kept and (doubt := self._find_doubt(record, [v for v in ranked if misfit(v) == misfit(nearest)])):
+            remedy = "other files may change that, so name a version, or state the unit"
+            self.doubts[f"the reader's type {doubt}. It is read as {history.label(nearest)}; {remedy}"] = None
+        return Binding(references, nearest, pairs[nearest].verdict is Verdict.ACCEPTED)
+
+    def _bind_columns(
+        self, versions: Sequence[Version], units: Units, kinds: Record | None = None
+    ) -> dict[Path, Version]:
+        """For each field, the first version that has it: in the stated unit, as so far, and of the column's kind."""
+        stated = {fold(path): unit for path, unit in units.wanted}
+        kept = {path: self._find_home(key) for path, key in self._wishes.kept}
+        columns = {} if kinds is None else record_to_folded(kinds)
+        best: dict[Path, tuple[tuple[bool, ...], Version]] = {}
+        for version in versions:
+            for path, field in record_to_fields(self._record_of(version)).items():
+                if path in best and not any(best[path][0]):
+                    continue
+                unit, column = stated.get(fold(path)), columns.get(fold(path))
+                misfit = (
+                    unit is not None and field.notes.units not in (None, unit),
+                    kept.get(path, version) is not version,
+                    column is not None and field_to_kind(field) != field_to_kind(column),
+                )
+                if path not in best or misfit < best[path][0]:
+                    best[path] = misfit, version
+        return {path: version for path, (_, version) in best.items()}
+
+    def _select(self, references: Mapping[Path, Version], record: Record) -> dict[Path, Version]:
+        """Those for the fields of a record type, and for the fields that their aliases name."""
+        columns, spellings = record_to_folded(record), Counter(map(fold, references))
+        aliased = {fold((*path.split(".")[:-1], name)) for path, name in self._wishes.units.aliases}
+        return {
+            path: version
+            for path, version in references.items()
+            if path in record_to_fields(record)
+            or (fold(path) in columns and spellings[fold(path)] == 1)
+            or any(fold(path[: len(alias)]) == alias for alias in aliased)
+        }
+
+    def _compare(
+        self, record: Record, versions: Iterable[Version], policy: Policy, units: Units
+    ) -> dict[Version, Candidate]:
+        matcher = Matcher({"": record}, policy, units)
+        return {version: pair for version in versions for pair in matcher.best("", self._record_of(version), 1)[0]}
+
+    def _count_retyped(self, record: Record, version: Version) -> int:
+        theirs = record_to_leaves(self._record_of(version))
+        pairs = ((field, theirs[path]) for path, field in record_to_leaves(record).items() if path in theirs)
+        return sum(shape(field.type).core != shape(other.type).core for field, other in pairs)
+
+    def _find_doubt(self, record: Record, versions: Sequence[Version]) -> str:
+        """Says how versions that fit a type equally well differ in the meaning of its fields; empty if they do not."""
+        history, (first, *others) = self._history, versions
+        routes = history.find_routes(first.key) if others else {}
+        for other in others:
+            with suppress(MorphError):  # the route reports it
+                kinships = find_kinships(history.graph, routes.get(other, ()), record_to_leaves(record))
+                for path in (path for path in kinships if kinships[path] is Kinship.REDEFINED):
+                    labels = f"{history.label(first)} and {history.label(other)}"
+                    return f"fits both {labels}, in which {'.'.join(path)!r} has different meanings"
+        return ""
+
+    def _record_of(self, version: Version) -> Record:
+        return self._history.graph.known(version.key)
+
+
+def fold(path: Path) -> Path:
+    return tuple(map(str.lower, path))
+
+
+@lru_cache(maxsize=1 << 10)
+def record_to_folded(record: Record) -> Mapping[Path, Field]:
+    """The visible fields by their paths in lower case, as columns find them."""
+    return {fold(path): field for path, field in record_to_fields(record).items()}
+
+
+def field_to_kind(field: Field) -> tuple[str, int]:
+    """What sort of column a field makes, whatever its width, and its number of dimensions."""
+    form = shape(field.type)
+    kinds = {Kind.FLOAT: "float", Kind.STRING: "text", Kind.CHAR: "text"}
+    kind = kinds.get(form.core.kind, "whole") if isinstance(form.core, Basic) else "structure"
+    return kind, len(form.dims) - (isinstance(form.core, Basic) and form.core.kind is Kind.CHAR)

@@ -1,0 +1,185 @@
+"""`Passages`: the routes from one format to its relatives, and what each does to the fields."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field
+
+from ecode.types import Record
+from morph.effects import Computed, Effects, Linear, compose_effects, effect_to_assignment, programs_to_effects
+from morph.errors import MorphError, Problem
+from morph.history import History
+from morph.namesakes import Kinship, find_kinships, means_same
+from morph.transforms import Key, Route, Transform, nominal_cost
+from morph.units import record_to_leaves
+from morph.versions import Version
+
+
+@dataclass(slots=True)
+class Passage:
+    """A route with the record type at its end, and its effects; an empty route has none.
+
+    Attributes:
+        is_detour: whether it turns, passes a type twice, or starts at an unlinked type.
+        can_run: if not, only its copies and linear functions count.
+    """
+
+    route: Route
+    record: Record
+    effects: Effects
+    is_detour: bool = False
+    can_run: bool = True
+    longer: dict[int, Passage] = field(default_factory=dict, repr=False)
+    """By the identity of the next transform, so that each is composed once."""
+
+
+@dataclass(slots=True)
+class FlawedStepError(Exception):
+    """A route has met a transform that must be avoided. One that `is_wrong` does not even say what its fields mean."""
+
+    transform: Transform
+    problem: Problem
+    is_wrong: bool
+
+
+class Passages:
+    """
+    Args:
+        entry: the step from a format of an unlinked type to its nearest version.
+        named: the formats that the reader names, with those that they evolved from.
+        flaws: those that were met so far.
+
+    Attributes:
+        routes: by the version that they reach.
+    """
+
+    def __init__(
+        self,
+        history: History,
+        key: Key,
+        entry: Route,
+        named: Collection[Key],
+        flaws: Mapping[Transform, FlawedStepError],
+        max_cost: float,
+    ) -> None:
+        self._history, self._graph = history, history.graph
+        self._entry, self._named, self._flaws, self._max_cost = entry, named, flaws, max_cost
+        self._start = entry[-1].target if entry else key
+        self.routes = history.find_routes(self._start, flaws, named)
+        if flaws:
+            wrong = [transform for transform, flaw in flaws.items() if flaw.is_wrong]
+            self.routes = history.find_routes(self._start, wrong, named) | self.routes
+        self.direct = Passage((), self._graph.known(key), {}, is_detour=bool(entry))
+        self._by_version: dict[Version, Passage] = {}
+
+    def to(self, version: Version) -> Passage:
+        """Raises FlawedStepError, MORPH_TOO_COMPLEX."""
+        if version not in self._by_version:
+            route = self.routes[version]
+            self._by_version[version] = self._follow(self._cut_loops(route) if self._history.has_returns else route)
+        return self._by_version[version]
+
+    def between_equals(self, version: Version) -> Iterator[Passage]:
+        """The written routes that serve in place of one, since a rollback has returned to the type at either end."""
+        for start in self._find_equivalents(self._history.version_of(self._start)) if self._history.has_returns else ():
+            routes = self._history.find_routes(start.key, self._flaws)
+            for route in filter(None, map(routes.get, self._find_equivalents(version))):
+                if not any(hop.is_derived for hop in route):
+                    yield self._follow(route)
+
+    def find_disputes(self) -> Iterator[Problem]:
+        """The steps taken whose formats carry programs of different meanings, of which nothing chose one."""
+        waiting = [(self.direct, self._start)]
+        for passage, key in waiting:  # grows while it is walked
+            for longer in passage.longer.values():
+                hop = longer.route[-1]
+                waiting.append((longer, hop.target))
+                if hop in self._entry or hop.is_own or _carrier(hop) == key or _carrier(hop) in self._named:
+                    continue
+                if rivals := [_carrier(rival) for rival in self._history.find_rivals(hop) if self._differ(hop, rival)]:
+                    reason = (
+                        f"formats of one version carry different E-code; that of {_carrier(hop)} is used, not that "
+                    )
+                    reason += f"of {', '.join(rivals)}. To choose, name a format by its ID"
+                    yield Problem("MORPH_TRANSFORMS_DISAGREE", reason, str(hop))
+
+    def _differ(self, hop: Transform, rival: Transform) -> bool:
+        if (hop.ecode, hop.upgrade) == (rival.ecode, rival.upgrade):
+            return False
+        are_twins = any(self._graph.type_of(a) != self._graph.type_of(b) for a, b in _pair_ends(hop, rival))
+        try:
+            return self._summarise(hop, are_twins) != self._summarise(rival, are_twins)
+        except MorphError:
+            return True
+
+    def _summarise(self, hop: Transform, is_of_twin: bool) -> dict[object, object]:
+        """What a program means. Only the text tells computations apart, and that of twins differs anyway."""
+        program, summary = self._graph.program(hop), dict[object, object]()
+        effects, inputs = programs_to_effects([program]), record_to_leaves(self._graph.known(hop.source))
+        for path in record_to_leaves(self._graph.known(hop.target)):
+            effect = effect_to_assignment(effects[path]) or effects[path]
+            scale = f"{effect.factor:.12g} {effect.offset:.12g}" if isinstance(effect, Linear) else ""
+            text = program.source.split() if isinstance(effect, Computed) and not is_of_twin else ()
+            summary[path] = effect.sources & inputs.keys(), scale, text
+        return summary
+
+    def _find_equivalents(self, version: Version) -> list[Version]:
+        routes = self._history.find_routes(version.key, self._flaws)
+        equals = (equal for equal in self._history.equals_of(version) if equal in routes)
+        return [equal for equal in equals if means_same(self._graph, self._check_route(routes[equal]))]
+
+    def _cut_loops(self, route: Route) -> Route:
+        """A route without the steps between two versions of one type that give every field back, or only lose it."""
+        version_of = self._history.version_of
+        for start, first in enumerate(route):
+            for end in range(len(route), start, -1):
+                if version_of(route[end - 1].target) in self._history.equals_of(version_of(first.source)):
+                    kinships = find_kinships(self._graph, self._check_route(route[start:end]))
+                    if {*kinships.values()} <= {Kinship.SAME, Kinship.INTERRUPTED}:
+                        return route[:start] + self._cut_loops(route[end:])
+        return route
+
+    def _follow(self, route: Route) -> Passage:
+        passage = self.direct
+        for hop in (*self._entry, *route):
+            passage = passage.longer.get(id(hop)) or passage.longer.setdefault(id(hop), self._extend(passage, hop))
+        return passage
+
+    def _extend(self, passage: Passage, hop: Transform) -> Passage:
+        self._check(hop)
+        history, program, route = self._history, self._graph.program(hop), (*passage.route, hop)
+        equals = history.equals_of(history.version_of(hop.target))
+        returns = len(equals) > 1 and any(history.version_of(earlier.source) in equals for earlier in route)
+        return Passage(
+            route,
+            self._graph.known(hop.target),
+            compose_effects(passage.effects, program) if passage.route else programs_to_effects([program]),
+            passage.is_detour or returns or hop.is_derived != route[0].is_derived,
+            passage.can_run and not (self._flaws and hop in self._flaws),
+        )
+
+    def _check_route(self, route: Route) -> Route:
+        for hop in route:
+            self._check(hop)
+        return route
+
+    def _check(self, hop: Transform) -> None:
+        try:
+            program = self._graph.program(hop)
+        except MorphError as error:
+            raise FlawedStepError(hop, Problem(error.code, error.reason, str(hop)), is_wrong=True) from error
+        if self._max_cost < math.inf and (cost := nominal_cost(program)) > self._max_cost:
+            reason = f"the transform may take {cost:g} operations, more than {self._max_cost:g}"
+            raise FlawedStepError(hop, Problem("MORPH_TOO_COSTLY", reason, str(hop)), is_wrong=True)
+        if program.checked.statics and hop not in self._flaws:  # the records of a read have no order
+            reason = f"it keeps state ({', '.join(program.statics)})"
+            raise FlawedStepError(hop, Problem("MORPH_BAD_TRANSFORM", reason, str(hop)), is_wrong=False)
+
+
+def _carrier(hop: Transform) -> Key:
+    return hop.target if hop.is_derived else hop.source
+
+
+def _pair_ends(hop: Transform, other: Transform) -> tuple[tuple[Key, Key], ...]:
+    return (hop.source, other.source), (hop.target, other.target)

@@ -1,0 +1,139 @@
+"""`FormatPlan`: where each column gets its values for the records of one format.
+
+Converters, statistics, warnings and reports all read this one value.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import NamedTuple
+
+from ecode.types import Basic, Default, Record
+from morph.effects import Copy, Effect, Effects, Linear, Unwritten, effect_at
+from morph.grafts import Donor, graft
+from morph.transforms import Route
+from morph.twins import has_null_elements, is_nullable, with_null_bit, with_null_elements
+from morph.units import Path, field_at, record_to_fields
+
+
+class ColumnSource(NamedTuple):
+    """
+    Attributes:
+        effect: what the column is, in terms of the stored fields.
+        route: the transforms that have this effect; None if only the effect itself says how to fill the column.
+        reference: the record type whose field gives the column its form; None for the record's own field.
+        number: the type of its numbers, if it is not that of the reference.
+        is_optional: whether a value that cannot be computed is null, rather than an error.
+    """
+
+    effect: Effect
+    route: Route | None
+    reference: Record | None = None
+    number: Basic | None = None
+    is_optional: bool = False
+
+
+@dataclass(frozen=True)
+class FormatPlan:
+    """
+    Attributes:
+        record: the stored type.
+        sources: by column; one without an entry has the record's own field, if there is one.
+        route, end: the transforms that fill all columns by themselves, and the type at their end; if there are such.
+    """
+
+    record: Record
+    sources: Mapping[Path, ColumnSource] = field(default_factory=dict)
+    route: Route = ()
+    end: tuple[Record, Effects] | None = None
+
+    @cached_property
+    def foreign(self) -> dict[Path, ColumnSource]:
+        """The sources that give a column something else than the record's own field of its name would."""
+        own = record_to_fields(self.record)
+        return {
+            path: source
+            for path, source in self.sources.items()
+            if source.reference is not None and (path in own or not isinstance(source.effect, Unwritten))
+        }
+
+    @property
+    def is_direct(self) -> bool:
+        """Whether the stored fields fill the columns by name."""
+        return not (self.route or self.foreign)
+
+    @cached_property
+    def hops(self) -> Route:
+        """All transforms that columns depend on."""
+        routes = {id(source.route): source.route for source in self.foreign.values() if source.route}
+        return self.route or tuple({id(hop): hop for route in routes.values() for hop in route}.values())
+
+    @cached_property
+    def reached(self) -> Record:
+        """The record type whose fields fill the columns by name."""
+        if self.end is not None:
+            return self.end[0]
+        donors, nullable = {}, []
+        for path, source in self.foreign.items():
+            assert source.reference is not None
+            origin = field_at(self.record, source.effect.source) if isinstance(source.effect, Copy | Linear) else None
+            donor = with_null_elements(source.reference) if origin and has_null_elements(origin) else source.reference
+            donors[path] = Donor(donor, path, source.number)
+            nullable += [path] if len(path) > 1 and origin and is_nullable(origin) else []
+        reached = graft(self.record, donors) if donors else self.record
+        for path in nullable:  # inside arrays, a program passes on only the nulls that it can write
+            if (column := field_at(reached, path)) and not is_nullable(column):
+                reached = with_null_bit(reached, path)
+        return reached
+
+    def effect_at(self, path: Path) -> Effect:
+        """Of a field of `reached`. Without `route`, a structure is a copy of the one that its parts come from."""
+        if self.end is not None:
+            return effect_at(self.end[1], path)
+        if path in self._structures:
+            return Copy(self._structures[path])
+        is_foreign = any(path[:depth] in self.foreign for depth in range(1, len(path) + 1))
+        return effect_at(self._effects, path) if is_foreign else Copy(path)
+
+    @cached_property
+    def _effects(self) -> Effects:
+        return {path: source.effect for path, source in self.foreign.items()}
+
+    @cached_property
+    def _structures(self) -> dict[Path, Path]:
+        own, origins = record_to_fields(self.record), dict[Path, Path]()
+        for path, effect in self._effects.items():
+            if isinstance(effect, Copy | Linear) and len(effect.source) == len(path):
+                origins |= {path[:n]: effect.source[:n] for n in range(1, len(path)) if path[:n] not in own}
+        return origins
+
+    @cached_property
+    def unwritten(self) -> dict[Path, Default]:
+        """The columns that get no value of the record, each with the default that a version gives it."""
+        effects = ((path, source.effect) for path, source in self.sources.items())
+        return {path: effect.default for path, effect in effects if isinstance(effect, Unwritten)}
+
+    @property
+    def units(self) -> Iterator[tuple[Path, str]]:
+        """The units of the columns that have the form of another version's field, filled or not."""
+        for path, source in self.sources.items():
+            if source.reference is not None and (unit := record_to_fields(source.reference)[path].notes.units):
+                yield path, unit
+
+    def select(self, paths: Collection[Path]) -> FormatPlan:
+        """The plan for some fields of `reached`, with their parts."""
+        sources = {
+            path: source
+            for path, source in self.sources.items()
+            if any(path[: len(other)] == other[: len(path)] for other in paths)
+        }
+        return replace(self, sources=sources)
+
+    def without_optional(self) -> FormatPlan:
+        """The plan for a record whose optional columns cannot be computed."""
+        empty = {
+            path: ColumnSource(Unwritten(), None, s.reference) for path, s in self.sources.items() if s.is_optional
+        }
+        return replace(self, sources={**self.sources, **empty})

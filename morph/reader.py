@@ -1,0 +1,209 @@
+"""`Reader`: the plan of each format for one reader. Records follow the declared steps to the version that each column
+is bound to, and MaxMatch chooses among the reader's types.
+
+>>> from ecode.types import FLOAT64, Field, record
+>>> from morph.transforms import TransformGraph
+>>> old, new = (record("way", [Field(name, FLOAT64)]) for name in ("m", "cm"))
+>>> history = History(TransformGraph({"v1": old, "v2": new}, [Transform("v2", "v1", "old.m = new.cm / 100;")]))
+>>> for (name,), source in Reader(history, Wishes(read=("v2", "v1"))).plan("v1").plan.sources.items():
+...     print(f"{name}: {source.effect}")
+m: a copy of m
+cm: 100 * m
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import cached_property
+from typing import NamedTuple
+
+from ecode.types import Basic, Kind, Record
+from morph.binding import Binder, Binding, Wishes, record_to_folded
+from morph.comparison.convertible import shape
+from morph.effects import unwritten_paths
+from morph.errors import Problem
+from morph.field_map import fills_by_name
+from morph.history import History
+from morph.passages import FlawedStepError, Passages
+from morph.plans import ColumnSource, FormatPlan
+from morph.resolution import Candidate, Rejection, Resolution, Verdict
+from morph.scoring import NO_PROBLEMS, SHOWN, Scorer
+from morph.sources import Fits, SourceFinder
+from morph.transforms import Key, Route, Transform
+from morph.units import Path, field_at, record_to_fields, struct_at
+from morph.written import without_fields
+
+
+class Reading(NamedTuple):
+    """
+    Attributes:
+        plan: of a rejected format, for the nearest type.
+        answer: of MaxMatch; None for a table, which rejects nothing.
+    """
+
+    plan: FormatPlan
+    binding: Binding
+    problems: tuple[Problem, ...]
+    answer: Resolution | Rejection | None = None
+
+
+class _Offer(NamedTuple):
+    """How a format would reach one wanted type."""
+
+    candidate: Candidate
+    plan: FormatPlan
+    binding: Binding
+    route: Route
+    unwritten: tuple[Path, ...]
+
+
+class Reader:
+    """
+    Args:
+        fits: whether one column of a table can hold two fields.
+        table: the types of the table's columns, once they are known.
+    """
+
+    def __init__(
+        self, history: History, wishes: Wishes, fits: Fits = fills_by_name, table: Record | None = None
+    ) -> None:
+        self.history, self.binder = history, Binder(history, wishes)
+        self._graph, self._wishes, self._fits, self._table = history.graph, wishes, fits, table
+        self._scorer = Scorer(dict(wishes.types), history.graph, wishes.policy, wishes.units, lambda: history.labels)
+        self._readings: dict[tuple[Key, frozenset[Transform]], Reading] = {}
+
+    def plan(self, key: Key, unrunnable: Mapping[Transform, Problem] = NO_PROBLEMS) -> Reading:
+        """Routes avoid flawed transforms, and those that the caller cannot run. Raises MORPH_TOO_COMPLEX."""
+        case = key, frozenset(unrunnable)
+        flaws = {hop: FlawedStepError(hop, problem, is_wrong=False) for hop, problem in unrunnable.items()}
+        while case not in self._readings:
+            is_wanted = any(self.history.version_of(key) is version for version in self._wanted_versions)
+            entry = () if is_wanted else self.binder.find_entry(key)
+            passages = Passages(self.history, key, entry, self._named, flaws, self._wishes.policy.max_cost)
+            problems = tuple(flaw.problem for flaw in flaws.values())
+            try:
+                plan = self._plan_types if self._wishes.types else self._plan_table
+                self._readings[case] = plan(key, passages, problems)
+            except FlawedStepError as flaw:
+                flaws[flaw.transform] = flaw
+        return self._readings[case]
+
+    @cached_property
+    def _wanted_versions(self) -> list[object]:
+        return [self.history.find_version(record) for _, record in self._wishes.types]
+
+    @cached_property
+    def _named(self) -> set[Key]:
+        """The formats that the reader names or whose channel it reads, and those that they evolved from."""
+        parents = (hop.target for _, key in self._wishes.named for hop in self._graph.transforms_of(key))
+        keys = [*self._wishes.chosen, *parents, *filter(None, [self._wishes.channel])]
+        for key in keys:  # grows while it is walked
+            keys += [hop.target for hop in self._graph.transforms_of(key) if hop.target not in keys]
+        return set(keys)
+
+    def _plan_table(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Reading:
+        binding, asked = self.binder.bind(None, passages.routes, key), self._wishes.columns
+        named = {} if asked is None else record_to_folded(asked)
+        finder = SourceFinder(self._graph, passages, self._fits, self._table, True, named)
+        plan = self._assemble(key, finder.find(binding.references))
+        if asked is not None or any(self.history.version_of(read) not in passages.routes for read in self._wishes.read):
+            problems += self._find_problems(key, passages)
+        return Reading(plan, binding, (*problems, *passages.find_disputes()))
+
+    def _plan_types(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Reading:
+        scorer, direct = self._scorer, FormatPlan(passages.direct.record)
+        offers = [offer for wanted, _ in self._wishes.types if (offer := self._make_offer(key, wanted, passages))]
+        offers.sort(key=self._rank)
+        pairs = {(offer.candidate.reached, offer.candidate.wanted): offer.candidate for offer in offers}
+        for pair in scorer.score(key, ())[0]:  # for the explanation
+            if pair.verdict is not Verdict.ACCEPTED or offers[0].candidate.verdict is Verdict.ACCEPTED:
+                pairs.setdefault((key, pair.wanted), pair)
+        considered = tuple(pairs.values())
+        if not offers or offers[0].route or not considered[0].comparison.is_perfect:
+            problems = (*self._find_problems(key, passages), *problems)
+        problems += tuple(passages.find_disputes())
+        _, plan, binding, route, unwritten = (
+            offers[0] if offers else (None, direct, Binding({}, next(iter(passages.routes))), (), ())
+        )
+        answer = scorer.answer(key, considered[:SHOWN], len(considered[SHOWN:]), problems, route, unwritten)
+        return Reading(plan, binding, problems, scorer.with_versions(answer))
+
+    def _rank(self, offer: _Offer) -> tuple[object, ...]:
+        """Written steps compete by the type that they reach, and win over derived ones that fill no more."""
+        candidate, is_derived = offer.candidate, any(hop.is_derived for hop in offer.route)
+        if offer.plan.route and not is_derived:
+            by_type = self._scorer.compare(candidate.reached, offer.plan.reached, candidate.wanted)
+            candidate = replace(candidate, comparison=(by_type or candidate).comparison)
+        verdict, first, *others = self._scorer.matcher.rank(candidate)
+        return verdict, first, is_derived, *others
+
+    def _make_offer(self, key: Key, wanted: Key, passages: Passages) -> _Offer | None:
+        """None if no version has the name of the type."""
+        binding = self.binder.bind(wanted, passages.routes, key)
+        by_name = self._scorer.compare(key, passages.direct.record, wanted)
+        offer = self._follow(key, wanted, passages, binding, prefers_own=False)
+        if offer is None:
+            return None
+        is_sparse = offer.candidate.verdict is Verdict.MISMATCH_RATIO
+        is_derived = any(hop.is_derived for hop in offer.route)
+        if offer.route and by_name and (is_sparse or is_derived or by_name.comparison.is_perfect):
+            # The fields that keep their meaning need no program, and also pass where one has forgotten them.
+            own = self._follow(key, wanted, passages, binding, prefers_own=True)
+            if own and (own.plan.is_direct or (is_sparse and len(own.plan.unwritten) < len(offer.plan.unwritten))):
+                offer = own
+        is_relative = binding.is_related and not passages.direct.is_detour and passages.to(binding.nearest).can_run
+        if offer.candidate.verdict is Verdict.MISMATCH_RATIO and is_relative and not self._wishes.has_threshold:
+            return offer._replace(candidate=replace(offer.candidate, verdict=Verdict.ACCEPTED))
+        return offer
+
+    def _follow(
+        self, key: Key, wanted: Key, passages: Passages, binding: Binding, *, prefers_own: bool
+    ) -> _Offer | None:
+        passage, record = passages.to(binding.nearest), self._scorer.matcher.wanted[wanted]
+        sources = SourceFinder(self._graph, passages, _fills_exactly, record, prefers_own).find(binding.references)
+        plan, route = self._assemble(key, sources), passage.route
+        is_idle = plan.is_direct and (prefers_own or passage.is_detour) and plan.record.name == passage.record.name
+        if route and not is_idle and all(source.route is route for source in sources.values()):
+            plan = FormatPlan(plan.record, sources, route, (passage.record, passage.effects))
+            unwritten = unwritten_paths(passage.effects, passage.record)
+        else:
+            route = () if is_idle else route
+            unwritten = () if is_idle else tuple(plan.unwritten)
+        is_whole = route and all(version is binding.nearest for version in binding.references.values())
+        is_whole = is_whole and not passages.direct.is_detour
+        reached = passage.record if is_whole else _with_name(plan.reached, passage.record.name)
+        if unwritten and (self._scorer.counts_unwritten(route) or not passage.can_run):
+            reached = without_fields(reached, unwritten)
+        candidate = self._scorer.compare(route[-1].target if route else key, reached, wanted)
+        return candidate and _Offer(replace(candidate, hops=len(route)), plan, binding, route, unwritten)
+
+    def _assemble(self, key: Key, sources: Mapping[Path, ColumnSource]) -> FormatPlan:
+        record = self._graph.known(key)
+        placed = {path: source for path, source in sources.items() if not source.reference or _has_place(record, path)}
+        return FormatPlan(record, placed)
+
+    def _find_problems(self, key: Key, passages: Passages) -> tuple[Problem, ...]:
+        routes = {route[-1].target: route for route in passages.routes.values() if route and not route[0].is_derived}
+        problems = self._graph.problems_from({key: (), **routes})
+        return tuple(problem for problem in problems if not problem.reason.startswith("formats of the same"))
+
+
+def _fills_exactly(record: Record, reference: Record, path: Path) -> bool:
+    """A match by name refuses what a narrower float cannot hold, where a step gives the nearest value."""
+    own, given = (shape(record_to_fields(type_)[path].type).core for type_ in (record, reference))
+    is_rounded = (
+        isinstance(own, Basic) and isinstance(given, Basic) and own.kind is Kind.FLOAT and given.size < own.size
+    )
+    return not is_rounded and fills_by_name(record, reference, path)
+
+
+def _has_place(record: Record, path: Path) -> bool:
+    """Whether a field can stand at a path among a record's own: not in place of a count or of a hidden field."""
+    own = field_at(record, path)
+    return own is None or not (own.notes.hidden or own.name in struct_at(record, path[:-1]).controls)
+
+
+def _with_name(record: Record, name: str) -> Record:
+    top, *inner = record.structs
+    return record if top.name == name else Record((replace(top, name=name), top, *(s for s in inner if s.name != name)))

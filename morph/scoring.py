@@ -1,0 +1,146 @@
+"""`Scorer`: compares record types with a reader's, and puts the result into an answer."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from itertools import islice
+from types import MappingProxyType
+
+from ecode.suggest import did_you_mean
+from ecode.types import Record
+from morph.errors import MorphError, Problem
+from morph.evolution.changes import NO_RENAMES
+from morph.evolution.renames import known_renames
+from morph.explain import FIELDS_SHOWN, describe
+from morph.field_map import StructMap, map_fields
+from morph.matcher import Matcher
+from morph.policy import Policy
+from morph.resolution import Candidate, Rejection, Resolution, Verdict
+from morph.shortform.suggest import changes_to_json, suggest_changes
+from morph.transforms import Key, Route, Transform, TransformGraph
+from morph.units import Path, Units, record_to_fields, record_to_paths
+from morph.written import without_fields
+
+NO_PROBLEMS: Mapping[Transform, Problem] = MappingProxyType({})
+
+SHOWN = 8
+"""The number of candidates that an answer keeps."""
+
+CHANGES_SHOWN = 20
+
+
+class Scorer:
+    """`labels` gives the version of each format, for the messages of a graph that shows versions."""
+
+    def __init__(
+        self,
+        wanted: Mapping[Key, Record],
+        graph: TransformGraph,
+        policy: Policy,
+        units: Units,
+        labels: Callable[[], Mapping[Key, str]],
+    ) -> None:
+        self.graph, self.policy, self.matcher = graph, policy, Matcher(wanted, policy, units)
+        self._labels = labels if graph.shows_versions else dict[Key, str]
+        self._scores: dict[tuple[Key, tuple[Path, ...]], tuple[list[Candidate], int]] = {}
+
+    def score(self, key: Key, unwritten: tuple[Path, ...]) -> tuple[list[Candidate], int]:
+        """The best candidates of a format, of which some fields are not written, and their total number."""
+        if (key, unwritten) not in self._scores:
+            record = without_fields(self.graph.known(key), unwritten) if unwritten else self.graph.known(key)
+            self._scores[key, unwritten] = self.matcher.best(key, record, SHOWN)
+        return self._scores[key, unwritten]
+
+    def compare(self, key: Key, record: Record, wanted: Key) -> Candidate | None:
+        """The pair with one wanted type; None if its name does not match."""
+        return next(iter(self.matcher.best(key, record, 1, wanted)[0]), None)
+
+    def counts_unwritten(self, route: Route) -> bool:
+        """Whether the fields that a route leaves empty count as missing."""
+        is_own = any(hop.is_own for hop in route)
+        return any(hop.is_derived for hop in route) or (self.policy.unwritten_is_missing and not is_own)
+
+    def answer(
+        self,
+        incoming: Key,
+        considered: tuple[Candidate, ...],
+        passed_over: int,
+        problems: tuple[Problem, ...],
+        route: Route,
+        unwritten: tuple[Path, ...],
+    ) -> Resolution | Rejection:
+        """The answer for candidates, of which the first takes a route that leaves some fields unwritten."""
+        common = incoming, self.graph.known(incoming).name, considered, passed_over, problems
+        names = self._wanted(unwritten, considered[0]) if considered else ()
+        if not is_accepted(considered):
+            reason, hint = self._why(common[1], considered)
+            if not record_to_fields(self.graph.known(incoming)).keys().isdisjoint(unwritten):
+                reason += "; fields of the same name may have another meaning there"
+            if names:
+                reason += f"; no transform writes {', '.join(names[:FIELDS_SHOWN])}"
+            if names and considered[0].verdict is Verdict.MISMATCH_RATIO:
+                hint = f"fill them with `{'upgrade' if route and route[-1].is_derived else 'changes'}`; or {_accept(considered[0])}"
+            return Rejection(*common, reason, hint)
+        best = considered[0]
+        return Resolution(*common, route, best.wanted, best.comparison, self._fields(best.reached, best.wanted), names)
+
+    def with_versions(self, answer: Resolution | Rejection) -> Resolution | Rejection:
+        keys = [answer.incoming, *(key for pair in answer.considered for key in (pair.reached, pair.wanted))]
+        keys += (
+            [key for hop in answer.route for key in (hop.target, hop.source)] if isinstance(answer, Resolution) else []
+        )
+        keys += [key for problem in answer.problems for key in problem.at.split()]
+        versions = self._labels()
+        return replace(answer, versions=tuple({key: versions[key] for key in keys if key in versions}.items()))
+
+    def _why(self, name: str, considered: tuple[Candidate, ...]) -> tuple[str, str]:
+        """Why nothing matches, and what would help."""
+        if considered:
+            best, versions = considered[0], self._labels()
+            wanted, reached = (versions.get(key, key) for key in (best.wanted, best.reached))
+            transform = f"add a transform from {reached} to {wanted}{self._show_changes(best)}"
+            if conflict := self.matcher.units[best.wanted].conflict(self.graph.known(best.reached)):
+                return str(conflict), f"{transform}, which converts the unit; or leave the field out"
+            reason = f"the nearest reader schema is {wanted} with {describe(best.comparison)}: {best.verdict}"
+            if best.verdict is Verdict.DIFF:
+                return reason, f"{transform}; or raise diffThreshold"
+            return reason, f"{transform}; or {_accept(best)}"
+        names = sorted({record.name for record in self.matcher.wanted.values()})
+        near = f"the format is called {name!r}; is a reader schema misspelled?" if did_you_mean(name, names) else ""
+        return (
+            f"no reader schema has the name {name!r}; wanted: {', '.join(names) or 'nothing'}",
+            near or f"call the reader schema {name!r}, or add a transform to it",
+        )
+
+    def _show_changes(self, candidate: Candidate) -> str:
+        """The short form that would make a candidate match, as far as names and types suggest it."""
+        graph, wanted = self.graph, self.matcher.wanted[candidate.wanted]
+        try:
+            key = graph.find_type(wanted)
+            renames = NO_RENAMES if key is None else known_renames(graph, key, candidate.reached)
+            changes = suggest_changes(wanted, graph.known(candidate.reached), renames)
+        except MorphError:
+            return ""
+        if len(changes) <= CHANGES_SHOWN:
+            return f', such as "changes": {changes_to_json(changes)}'
+        return f', whose "changes" begin with {changes_to_json(dict(islice(changes.items(), CHANGES_SHOWN)))}'
+
+    def _fields(self, reached: Key, wanted: Key) -> tuple[StructMap, ...]:
+        return map_fields(self.graph.known(reached), self.matcher.wanted[wanted], self.policy.convertible)
+
+    def _wanted(self, paths: tuple[Path, ...], candidate: Candidate) -> tuple[str, ...]:
+        """The paths that are fields of a candidate's wanted type, as text."""
+        wanted = record_to_paths(self.matcher.wanted[candidate.wanted]) if paths else ()
+        return tuple(".".join(path) for path in wanted if path in paths)
+
+
+def _accept(candidate: Candidate) -> str:
+    ratio = math.ceil(candidate.comparison.mismatch_ratio * 100) / 100
+    return f"accept the empty fields with mismatchThreshold={ratio:g}"
+
+
+def is_accepted(considered: tuple[Candidate, ...]) -> bool:
+    """Whether the best candidate is within the thresholds."""
+    return bool(considered) and considered[0].verdict is Verdict.ACCEPTED

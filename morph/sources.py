@@ -1,0 +1,128 @@
+"""`SourceFinder`: for the records of one format, the source of each bound column."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass
+
+from ecode.types import Basic, Field, Kind, Record, references
+from morph.binding import field_to_kind, fold, record_to_folded
+from morph.comparison.convertible import shape
+from morph.effects import Computed, Copy, Effect, Unwritten, effect_at, effect_to_assignment, find_exact_source
+from morph.linear import Operation, may_lose
+from morph.namesakes import Kinship, find_kinship
+from morph.passages import Passage, Passages
+from morph.plans import ColumnSource
+from morph.transforms import TransformGraph
+from morph.units import Path, record_to_fields, record_to_leaves
+from morph.versions import Version, record_to_shape
+
+Fits = Callable[[Record, Record, Path], bool]
+"""Whether a field of the first record type can fill a column that has the form of its namesake in the second."""
+
+
+@dataclass
+class SourceFinder:
+    """
+    Attributes:
+        columns: the types of the columns, as far as they are known.
+        prefers_own: whether a field that keeps its meaning passes by name on any route, and not only on a detour.
+        asked: for a table, the columns that the user named, in lower case; the others are optional.
+    """
+
+    graph: TransformGraph
+    passages: Passages
+    fits: Fits
+    columns: Record | None
+    prefers_own: bool
+    asked: Collection[Path] | None = None
+
+    def __post_init__(self) -> None:
+        self._record = self.passages.direct.record
+        self._own = record_to_fields(self._record)
+
+    def find(self, references_: Mapping[Path, Version]) -> dict[Path, ColumnSource]:
+        """Raises what `Passages.to` raises."""
+        sources: dict[Path, ColumnSource] = {}
+        entered: set[Path] = {()}
+        for path, version in references_.items():
+            if path[:-1] not in entered:
+                continue
+            passage, own = self.passages.to(version), self._own.get(path)
+            if (given := record_to_fields(passage.record).get(path)) is None:
+                continue
+            is_value = path in record_to_leaves(passage.record)
+            if not is_value and (own is None or field_to_kind(own) == field_to_kind(given)):
+                entered.add(path)
+            elif passage.route:
+                sources[path] = self._find_source(path, version, own, given)
+            else:
+                sources[path] = ColumnSource(Copy(path), ())
+        return sources
+
+    def _find_source(self, path: Path, version: Version, own: Field | None, given: Field) -> ColumnSource:
+        passage = self.passages.to(version)
+        effect = _find_effect(passage, path)
+        if own is not None and isinstance(effect, Copy) and effect.source == path and _is_kept(effect, own, given):
+            return ColumnSource(effect, passage.route if passage.can_run else ())
+        if own is not None and self._passes_by_name(path, passage, effect, own, given):
+            return ColumnSource(Copy(path), ())
+        for other in self.passages.between_equals(version) if isinstance(effect, Unwritten) else ():
+            if not isinstance(_find_effect(other, path), Unwritten):
+                passage, effect = other, _find_effect(other, path)
+                break
+        is_optional = isinstance(effect, Computed) and self.asked is not None and fold(path) not in self.asked
+        is_optional = is_optional and (own is None or self.fits(self._record, passage.record, path))
+        source = ColumnSource(effect, passage.route if passage.can_run else None, passage.record, None, is_optional)
+        return self._straighten(path, source, given)
+
+    def _passes_by_name(self, path: Path, passage: Passage, effect: Effect, own: Field, given: Field) -> bool:
+        if not (self.prefers_own or passage.is_detour):
+            return False
+        kinship, is_empty = find_kinship(self.graph, passage.route, path), isinstance(effect, Unwritten)
+        if not self.fits(self._record, passage.record, path):
+            # Where no step converts it, the conflict of units or shapes stays, and is an error.
+            is_unconverted = effect == Copy(path) and len({own.notes.units, given.notes.units} - {None}) > 1
+            is_kept = is_empty and all(path in record_to_fields(self.graph.known(hop.target)) for hop in passage.route)
+            return self.asked is not None and (is_unconverted or is_kept)
+        if kinship is Kinship.REBUILT:
+            return is_empty and record_to_shape(self._record) == record_to_shape(passage.record)
+        return kinship is Kinship.SAME or (kinship is Kinship.INTERRUPTED and passage.is_detour)
+
+    def _straighten(self, path: Path, source: ColumnSource, given: Field) -> ColumnSource:
+        """A copy goes straight into the column's type, never through a narrower one."""
+        assigned = effect_to_assignment(source.effect)
+        if self.columns is None or not isinstance(assigned, Copy) or len({op.type for op in assigned.operations}) < 2:
+            return source
+        stored = _to_number(self._own.get(find_exact_source(source.effect) or ()))
+        wanted = _to_number(record_to_folded(self.columns).get(fold(path)))
+        if stored is None or wanted is None or _to_number(given) is None:
+            return source
+        if all(_holds(step.type, stored) or _holds(step.type, wanted) for step in assigned.operations):
+            return source
+        number = wanted if wanted.kind is Kind.FLOAT else stored  # the column checks whole numbers
+        if source.is_optional and not _holds(wanted, number):
+            return source
+        copy = Copy(assigned.source, (Operation("as", stored), Operation("as", number)))
+        return ColumnSource(copy, None, source.reference, number)
+
+
+def _find_effect(passage: Passage, path: Path) -> Effect:
+    effect = effect_at(passage.effects, path)
+    return Unwritten() if isinstance(effect, Computed) and not passage.can_run else effect
+
+
+def _is_kept(copy: Copy, own: Field, given: Field) -> bool:
+    """Whether a copy has one type and one meaning from end to end."""
+    meanings = {(field.notes.units, field.notes.logical, field.notes.symbols) for field in (own, given)}
+    is_alike = own.type == given.type or shape(own.type) == shape(given.type) or any(references(own.type))
+    return is_alike and len(meanings) == 1 and len({operation.type for operation in copy.operations}) < 2
+
+
+def _to_number(field: Field | None) -> Basic | None:
+    core = None if field is None or field.notes.logical or field.notes.symbols else shape(field.type).core
+    return core if isinstance(core, Basic) and core.kind in (Kind.INTEGER, Kind.UNSIGNED, Kind.FLOAT) else None
+
+
+def _holds(wide: Basic, narrow: Basic) -> bool:
+    return not may_lose((Operation("as", narrow), Operation("as", wide)))

@@ -1,0 +1,140 @@
+"""The programs in a row that fill some columns of a plan, for a reader's program or for a group of columns.
+
+Columns that share a route take its transforms. Otherwise the routes run one after the other, carrying the record's own
+fields and the results so far along, and a last program puts the columns together.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import lru_cache
+
+import ecode
+from ecode.limits import Limits
+from ecode.syntax.lexer import Lexer
+from ecode.types import Kind, Record
+from morph import Route, compile_transform
+from morph.comparison.convertible import shape
+from morph.effects import Computed, Copy, Linear, parameter_type
+from morph.grafts import Donor, graft
+from morph.plans import ColumnSource, FormatPlan
+from morph.shortform.expressions import Formula, Mention
+from morph.shortform.factors import SAME
+from morph.shortform.numbers import type_to_c
+from morph.shortform.writer import Fill, ProgramDraft, Take
+from morph.units import Path, field_at
+from pbio_spark.columns.programs.route import RecordRoute
+from pbio_spark.errors import PbioError
+
+_OWN = "carried "
+
+
+def conform(route: RecordRoute, paths: Collection[Path]) -> RecordRoute:
+    """A route whose `transforms` fill some fields of its `reached`.
+
+    Raises PBIO_INCOMPATIBLE_TYPE if E-code cannot express that.
+    """
+    if route.plan is None or route.transforms:
+        return route
+    plan = route.plan.select(paths)
+    if plan.is_direct:
+        return replace(route, reached=plan.record)
+    hops = next(iter(plan.foreign.values())).route
+    is_bound = all(any(path[: len(other)] == other for path in plan.sources) for other in paths)
+    if hops and is_bound and all(source.route is hops for source in plan.sources.values()):
+        transforms = tuple(route.steps[hop] for hop in hops)
+    else:
+        transforms = tuple(_gather(plan, route))
+    return replace(route, transforms=transforms, reached=parameter_type(transforms[-1][1], ecode.Mode.OUT))
+
+
+def _gather(plan: FormatPlan, route: RecordRoute) -> Iterator[tuple[str, ecode.Program]]:
+    record, name = plan.record, "transform to the table's columns"
+    computed: dict[Route, list[Path]] = {}
+    for path, column in plan.foreign.items():
+        if isinstance(column.effect, Computed) and column.route:
+            computed.setdefault(column.route, []).append(path)
+    prefix = _OWN if computed else ""
+    restoring: dict[Path, Fill] = {(own,): Take((prefix + own,), SAME) for own in _visible_names(record)}
+    fills = restoring | {path: _to_fill(column, prefix) for path, column in plan.foreign.items()}
+    source, luggage = record, {(_OWN + own,): Donor(record, (own,)) for own in _visible_names(record)}
+    packing: dict[Path, Fill] = {place: Take(donor.path, SAME) for place, donor in luggage.items()}
+    for number, (hops, paths) in enumerate(computed.items()):
+        yield name, _write(source, graft(record, luggage), tuple(packing.items()))
+        for step, program in map(route.steps.__getitem__, hops):
+            yield step, _carry(program, tuple(luggage.items()))
+        end = parameter_type(program, ecode.Mode.OUT)
+        source, results = graft(end, luggage), "" if number == len(computed) - 1 else f"{_OWN}{number}: "
+        fills |= {path: Take((results + path[0], *path[1:]), SAME) for path in paths}
+        luggage |= {(results + path[0],): Donor(end, path[:1]) for path in paths}
+        packing = restoring | {(results + path[0],): Take(path[:1], SAME) for path in paths}
+    _add_structures(fills, record, source, plan.reached)
+    yield name, _write(source, plan.reached, tuple(fills.items()))
+
+
+def _visible_names(record: Record) -> list[str]:
+    return [field.name for field in record.fields if not field.notes.hidden]
+
+
+def _to_fill(source: ColumnSource, prefix: str) -> Fill:
+    effect = source.effect
+    if not isinstance(effect, Copy | Linear):
+        return None
+    origin = (prefix + effect.source[0], *effect.source[1:])
+    if isinstance(effect, Copy) and not effect.may_lose:
+        return Take(origin, SAME)
+    # The same operations in the same types, so that the result is that of the transforms to the last bit.
+    before, after = "", ""
+    for operation in effect.operations[1:]:
+        cast = f"({type_to_c(operation.type)})"
+        number = f"({float(operation.constant)!r})" if operation.type.kind is Kind.FLOAT else f"({operation.constant})"
+        if operation.op == "as":
+            before, after = f"{cast}({before}", f"{after})"
+        elif operation.op == "from":
+            before, after = f"({cast}{number} - {before}", f"{after})"
+        else:
+            before, after = f"({before}", f"{after} {operation.op} {cast}{number})"
+    return Formula((before, Mention(origin), after))
+
+
+def _add_structures(fills: dict[Path, Fill], record: Record, source: Record, table: Record) -> None:
+    """A structure that records lack, and whose parts come from one of theirs, has its nulls and its elements."""
+    above = {path[:depth] for path in fills for depth in range(1, len(path))} - fills.keys()
+    for path in sorted((path for path in above if field_at(record, path) is None), key=len, reverse=True):
+        origins = {_origin(fill)[:-1] for part, fill in fills.items() if part[:-1] == path}
+        have, want = field_at(source, min(origins, default=())), field_at(table, path)
+        if len(origins) == 1 and have and want and len(shape(have.type).dims) == len(shape(want.type).dims):
+            fills[path] = Take(origins.pop(), SAME)
+
+
+def _origin(fill: Fill) -> Path:
+    return () if fill is None else fill.path if isinstance(fill, Take) else fill.mentions[0].path
+
+
+@lru_cache(maxsize=256)
+def _write(source: Record, target: Record, fills: Sequence[tuple[Path, Fill]]) -> ecode.Program:
+    draft = ProgramDraft(source, target, dict(fills))
+    _check_gaps(draft, target)
+    return compile_transform(draft.render(), source, target)
+
+
+@lru_cache(maxsize=256)
+def _carry(program: ecode.Program, luggage: tuple[tuple[Path, Donor], ...]) -> ecode.Program:
+    """A transform that also passes some other fields on."""
+    source, target = (graft(parameter_type(program, mode), dict(luggage)) for mode in (ecode.Mode.IN, ecode.Mode.OUT))
+    fills = {path: Take(path, SAME) for path, _ in luggage}
+    names = program.params[0].name, program.params[1].name
+    draft = ProgramDraft(source, target, fills, by_name=False, names=names)
+    _check_gaps(draft, target, fills)
+    lexer = Lexer(program.source, (), Limits().nesting)
+    block = program.source[next(iter(lexer)).at :].rstrip()
+    return compile_transform(draft.render(f"{block}\n", lexer.includes), source, target, is_own=True)
+
+
+def _check_gaps(draft: ProgramDraft, target: Record, among: Mapping[Path, object] | None = None) -> None:
+    for path, gap in draft.gaps.items():
+        if among is None or path[:1] in among:
+            reason = f"a program needs fields of several versions together, and cannot get this one: {gap.reason}"
+            hint = "name the version to read with readerFormat, or test the column with the option predicate"
+            raise PbioError("PBIO_INCOMPATIBLE_TYPE", reason, format=target.name, field=".".join(path), hint=hint)

@@ -100,7 +100,7 @@ class Binder:
             self._entries[key] = ()
             is_open = self._wishes.policy.same_name and self._history.version_of(key) not in self._history.linked
             with suppress(MorphError):  # its fields still match by name
-                self._entries[key] = self._write_entry(key) if is_open and self._history.linked else ()
+                self._entries[key] = self._write_entry(key) if is_open and self._history.chained else ()
         return self._entries[key]
 
     def _write_entry(self, key: Key) -> Route:
@@ -108,7 +108,7 @@ class Binder:
         record = graph.known(key)
         distances = {
             version: (pair.comparison.missing, pair.comparison.diff, self._count_retyped(record, version))
-            for version, pair in self._compare(record, self._history.linked, PAPER, NO_UNITS).items()
+            for version, pair in self._compare(record, self._history.chained, PAPER, NO_UNITS).items()
             if pair.verdict is Verdict.ACCEPTED
         }
         least = min(distances.values(), default=None)

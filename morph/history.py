@@ -65,6 +65,12 @@ class History:
         """The versions that have relatives, in order."""
         return {version: None for version in self.versions if self._steps[version]}
 
+    @cached_property
+    def chained(self) -> dict[Version, None]:
+        """The versions that stored steps link, in order."""
+        parents = {parent for version in self.versions for parent in version.parents}
+        return {version: None for version in self.versions if version.parents or version in parents}
+
     def find_family(self, versions: Iterable[Version], directions: Collection[bool] = (False, True)) -> list[Version]:
         """Some versions, and those that written steps (False) or derived ones (True) lead to in turn."""
         family = list(met := dict.fromkeys(versions))
@@ -156,11 +162,10 @@ class History:
             counts[version][version.name] += 1
             if version not in cut and cut.isdisjoint(version.ancestors):
                 claims.setdefault((version.name, counts[version][version.name]), []).append(version)
-        parents = {parent for version in self.versions for parent in version.parents}
         names = Counter(version.name for version in self.versions)
         numbers = {}
         for (name, number), rivals in claims.items():
-            chained = [version for version in rivals if version.parents or version in parents or names[name] == 1]
+            chained = [version for version in rivals if version in self.chained or names[name] == 1]
             if len(chained) == 1:
                 numbers[chained[0]] = number
         return numbers

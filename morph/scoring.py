@@ -81,7 +81,8 @@ class Scorer:
             if names:
                 reason += f"; no transform writes {', '.join(names[:FIELDS_SHOWN])}"
             if names and considered[0].verdict is Verdict.MISMATCH_RATIO:
-                hint = f"fill them with `{'upgrade' if route and route[-1].is_derived else 'changes'}`; or {_accept(considered[0])}"
+                entry = "upgrade" if route and route[-1].is_derived else "changes"
+                hint = f"fill them with `{entry}`; or {_accept(considered[0])}"
             return Rejection(*common, reason, hint)
         best = considered[0]
         return Resolution(*common, route, best.wanted, best.comparison, self._fields(best.reached, best.wanted), names)

@@ -12,6 +12,7 @@ import numpy as np
 import pyarrow as pa
 
 from benchmarks import Row, side_by_side
+from benchmarks.programs import histories
 from benchmarks.spark.readings import reading, readings
 from ecode.columns import BatchProgram, Column
 from ecode.columns.column import ITEMS
@@ -62,6 +63,8 @@ def rows() -> Iterator[Row]:
             yield interpreted(fast, records)
     for size in SIZES[:3]:
         yield chain(size)
+    yield from histories.compare_queries()
+    yield from histories.time_planning()
 
 
 class Records:

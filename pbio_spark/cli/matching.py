@@ -18,7 +18,7 @@ import typer
 
 from ecode.json_text import parse_json
 from ecode.types import NO_NOTES, Record, references
-from morph import FFS, PAPER, Policy, Resolution, Resolver, compare, edit_script
+from morph import FFS, Policy, Resolution, Resolver, compare, edit_script
 from morph import lineage as graph_to_lineage
 from morph.binding import Wishes
 from morph.evolution.edits import Edit, Move, Remove
@@ -100,10 +100,10 @@ def match(
     types = {f.id.hex(): f.record for spec in wanted for f in chosen_in_file(spec)}
     policy = Policy(diff_threshold, mismatch_threshold, same_name=not any_name)
     keys, history = tuple(f.id.hex() for f in chosen_in_file(incoming)), History(graph)
-    named, has_threshold = tuple((key, key) for key in types), mismatch_threshold != PAPER.mismatch_threshold
+    named = tuple((key, key) for key in types)
     reader = Reader(
         history,
-        Wishes(tuple(types.items()), named, read=keys, policy=policy, has_threshold=has_threshold, chosen=tuple(types)),
+        Wishes(tuple(types.items()), named, read=keys, policy=policy, has_threshold=True, chosen=tuple(types)),
     )
     ffs = Resolver(types, graph, FFS)
     labels = history.labels

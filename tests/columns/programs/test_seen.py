@@ -372,7 +372,15 @@ def test_a_transform_that_cannot_be_compiled_gives_way_to_the_next_best(
     target = closer.record
     request = BoundRequest(targets=(("mine", target),))
     plan = plan_of(record_to_arrow(target), store=MemoryStore((closer, new)), request=request)
-    assert rows(plan, content((new, {"key": 1, "id": 9}), described=(closer,))) == [{"id": 9, "note": None}]
+    with pytest.raises(PbioError, match=r"(?s)PBIO_REJECTED.*MORPH_BAD_TRANSFORM"):  # no `id` passes around it
+        rows(plan, content((new, {"key": 1, "id": 9}), described=(closer,)))
+    between = evolve(closer, {"m": {"key": "int32"}}, changes={"id": "key", "note": None})
+    new = evolve(between, new, changes={})
+    plan = plan_of(record_to_arrow(target), store=MemoryStore((closer, between, new)), request=request)
+    assert rows(
+        plan,
+        content((new, {"key": 1, "id": 9}), described=(closer,)),
+    ) == [{"id": 1, "note": None}]
     assert any("MORPH_BAD_TRANSFORM" in message for message in caplog.messages)
 
 

@@ -62,12 +62,11 @@ def test_units_name_the_version_of_columns_that_fit_two(space, sensors):
     space.evolve_channel(sensors, pbio.evolve(V1, {"sensor": {"n": "int64", "rh": "float64", "temp": C}}, changes={}))
     with pytest.raises(pbio.PbioError, match="different meanings"):
         write(space, batch(1, 1), channel="sensors")
-    with pytest.raises(pbio.PbioError, match="which meaning temp has"):
-        write(space, batch(1, 1), channel="sensors", transforms=json.dumps([{"to": V1.id.hex(), "changes": {}}]))
+    write(space, batch(1, 1), channel="sensors", transforms=json.dumps([{"to": V1.id.hex(), "changes": {}}]))
     noted = StructType().add("n", "long").add("rh", "double").add("temp", "double", metadata={"units": "degF"})
     made = source(space.root, channel="sensors").writer(noted, False)
     made.commit([run_task(made, 0, batch(1, 1))])
-    assert [event["temp"] for event in values(sensors)] == [100.0]
+    assert [event["temp"] for event in values(sensors)] == [100.0, 100.0]
 
 
 def test_tasks_that_wrote_before_the_evolution_are_checked_at_the_commit(space, sensors):

@@ -1,177 +1,251 @@
-"""Random histories of a record type, and a model in plain Python of what each version sees of a record."""
+"""Random histories of a record type, and their records.
+
+Types are small and names few: names then come back with other meanings, and histories share compiled kernels.
+"""
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+import operator
+from dataclasses import dataclass, field, replace
 from itertools import count
 from random import Random
 
-import pytest
+from tests.evolution.model import Field, Rule, Step, Version, keep_oldest, scale
 
-import pbio_spark as pbio
-
-UNITS = [
-    {"K": (1, 0), "degC": (1, 273.15), "degF": (5 / 9, 459.67 * 5 / 9)},
-    {"m": (1, 0), "km": (1000, 0), "mm": (0.001, 0)},
+FIELDS = [
+    *[Field("float64")] * 3,
+    *(Field("float64", unit) for unit in ("degC", "degF", "m", "km")),
+    *(Field("int32", unit) for unit in (None, "s", "ms", "degF")),
+    *(Field(type_) for type_ in ("int16", "float32", "string")),
 ]
-"""For each unit, the factor and the offset that lead to the first of its family."""
-
+OTHER_UNIT = {"degC": "degF", "degF": "degC", "m": "km", "km": "m", "s": "ms", "ms": "s"}
 WIDER = {"int16": "int32", "int32": "int64", "float32": "float64"}
+NAMES = {"flo": "abcd", "int": "klmn", "str": "pq"}
+DEFAULTS = {"flo": 7.5, "int": 7, "str": "none"}
+KEYS = ("id", "items.id")
+CHANGES = [*["rename", "unit", "drop", "add"] * 3, "move", "widen", "widen", "nullable", "scale", "split", "swap"]
 
 
 @dataclass(frozen=True)
-class Member:
-    """A quantity as one version holds it; `parent` is the name of the structure around it, if any."""
+class Member(Field):
+    """A field with the number of the quantity that it holds, under whatever name, unit and width."""
 
-    name: str
-    type: str
-    parent: str | None = None
-    unit: str | None = None
-    is_nullable: bool = False
-    is_array: bool = False
+    quantity: int = field(default=-1, compare=False)
 
-    @property
-    def path(self):
-        return (self.name,) if self.parent is None else (self.parent, self.name)
 
-    def to_json(self):
-        type_ = "*" * self.is_nullable + self.type + "[]" * self.is_array
-        return {"type": type_, "units": self.unit} if self.unit else type_
+def get_place(path):
+    """`gps.` in the structure, `items.` in the array of structures, else nothing."""
+    return path[: path.find(".") + 1]
 
 
 class History:
-    """Three to six versions. Each maps the numbers of its quantities to members; no name is used twice."""
+    """Three to six versions, with branches, rollbacks and steps that skip a version.
+
+    Attributes:
+        with_bare_parent: the versions that name their parent by its type alone.
+        has_pointer: whether the structure `gps` can be null.
+    """
 
     def __init__(self, seed):
-        self.chance, self._numbers = Random(seed), count()
-        self.versions = [{-1: Member("id", "int64")} | {next(self._numbers): self._new_member() for _ in range(4)}]
-        self.formats = [pbio.Format.of(pbio.parse_record(self.to_json(0)), self._machine())]
-        for number in range(1, self.chance.randint(3, 6)):
-            old = self.versions[-1]
-            self.versions.append(new := self._next_version(old))
-            changes = {
-                ".".join(member.path): ".".join(new[key].path) if key in new else None
-                for key, member in old.items()
-                if key not in new or new[key].path != member.path
-            }
-            layout = pbio.Format.of(pbio.parse_record(self.to_json(number)), self._machine())
-            self.formats.append(pbio.evolve(self.formats[-1], layout, changes=changes))
+        self._chance = chance = Random(seed)
+        self._quantities, self._formulas = count(), []
+        self._places = chance.choice([[""], [""], [""], ["", "gps."], ["", "gps."], ["", "items."]])
+        self._has_arrays, self.has_pointer = chance.random() < 0.2, chance.random() < 0.4
+        keys = [key for key in KEYS if get_place(key) in self._places]
+        fields = {key: Member("int64", quantity=next(self._quantities)) for key in keys}
+        for _ in range(chance.randint(2, 3)):
+            self._add_field(fields)
+        self.versions, length = [Version("v1", fields)], chance.randint(3, 6)
+        while len(self.versions) < length:
+            self._try_version()
+        self.with_bare_parent = [
+            version
+            for version in self.versions[1:]
+            if chance.random() < 0.2 and all(map(self.owns_type, version.steps))
+        ]
 
-    def _machine(self):
-        return self.chance.choice(["x86-64", "sparc", "i386"])
+    def owns_type(self, version):
+        """Whether its bare type means this version."""
+        return keep_oldest([other for other in self.versions if other.fields == version.fields]) == [version]
 
-    def _new_member(self):
-        chance = self.chance
-        type_ = chance.choice(["int16", "int32", "float32", "float64", "float64", "float64", "string"])
-        unit = chance.choice(list(chance.choice(UNITS))) if type_ == "float64" else None
-        form = chance.choice(["plain", "plain", "nullable", "array"]) if type_ != "string" else "plain"
-        parent = chance.choice([None, None, "inner"])
-        return Member(f"f{next(self._numbers)}", type_, parent, unit, form == "nullable", form == "array")
+    def _try_version(self):
+        chance = self._chance
+        parent = chance.choice(self.versions) if chance.random() < 0.2 else self.versions[-1]
+        ancestors = [version for version in self.versions if version in parent.lineage - {parent}]
+        if ancestors and chance.random() < 0.15:
+            fields = dict(chance.choice(ancestors).fields)
+        else:
+            fields = dict(parent.fields)
+            for _ in range(chance.randint(1, 3)):
+                self._change_field(fields)
+            if fields == parent.fields and chance.random() < 0.8:
+                return
+        parents = [parent, chance.choice(ancestors)] if ancestors and chance.random() < 0.15 else [parent]
+        steps = {old: self._link(old.fields, fields) for old in parents}
+        is_known = any(other.fields == fields and other.steps.keys() == steps.keys() for other in self.versions)
+        if all(steps.values()) and not is_known:
+            self.versions.append(Version(f"v{len(self.versions) + 1}", fields, steps))
 
-    def _next_version(self, old):
-        new = {}
-        for key, member in old.items():
-            change = self.chance.choice(["", "", "rename", "rename", "unit", "unit", "widen", "move", "drop"])
-            if key < 0:
-                pass
-            elif change == "drop":
-                continue
-            elif change == "rename":
-                member = replace(member, name=f"f{next(self._numbers)}")
-            elif change == "move":
-                member = replace(member, name=f"f{next(self._numbers)}", parent=None if member.parent else "inner")
-            elif change == "unit" and member.unit:
-                member = replace(member, unit=self.chance.choice(list(_family(member.unit))))
-            elif change == "widen":
-                member = replace(member, type=WIDER.get(member.type, member.type))
-            new[key] = member
-        return new | {next(self._numbers): self._new_member()}
+    def _put(self, fields, place, member):
+        """Under a free name. A name always has the same kind of value, so that a plain read has a type for it."""
+        paths = [place + name + "s" * member.is_array for name in NAMES[member.type[:3]]]
+        if free := [path for path in paths if path not in fields]:
+            fields[self._chance.choice(free[:2])] = replace(member, default=None) if place else member
 
-    def to_json(self, number):
-        members = self.versions[number].values()
-        top = {member.name: member.to_json() for member in members if member.parent is None}
-        inner = {member.name: member.to_json() for member in members if member.parent is not None}
-        return {"reading": top | {"inner": "part"}, "part": inner} if inner else {"reading": top}
+    def _add_field(self, fields):
+        chance = self._chance
+        like, place = chance.choice(FIELDS), chance.choice(self._places)
+        is_number = like.type != "string"
+        is_array = is_number and self._has_arrays and place != "items." and chance.random() < 0.5
+        is_nullable = is_number and not is_array and place != "items." and chance.random() < 0.2
+        default = DEFAULTS[like.type[:3]] if not (is_array or is_nullable) and chance.random() < 0.25 else None
+        self._put(fields, place, Member(like.type, like.unit, is_array, is_nullable, default, next(self._quantities)))
 
-    def draw(self, number, id_):
-        """The values of a record of a version, by quantity. Every type of every version holds them."""
+    def _change_field(self, fields):
+        chance = self._chance
+        paths, change = [path for path in fields if path not in KEYS], chance.choice(CHANGES)
+        if change == "add" or not paths:
+            self._add_field(fields)
+            return
+        path = chance.choice(paths)
+        member, place = fields[path], get_place(path)
+        if change in ("rename", "move"):
+            is_moved = change == "move" and "gps." in self._places
+            self._put(fields, ("" if place else "gps.") if is_moved else place, member)
+            del fields[path]
+        elif change == "drop":
+            del fields[path]
+        elif change == "unit":
+            fields[path] = replace(member, unit=OTHER_UNIT.get(member.unit))
+        elif change == "widen":
+            fields[path] = replace(member, type=WIDER.get(member.type, member.type))
+        elif change == "swap":
+            other = chance.choice([name for name in paths if get_place(name) == place and fields[name] == member])
+            fields[path], fields[other] = fields[other], member
+        elif member.type == "string":
+            return
+        elif change == "nullable":
+            fields[path] = replace(member, is_nullable=not member.is_array and place != "items.", default=None)
+        else:
+            self._compute_field(fields, path, change)
 
-        def scalar(member):
-            whole = self.chance.randint(-500, 500)
-            return f"text {whole}" if member.type == "string" else whole / 4 if "float" in member.type else whole
-
-        def value(member):
-            if member.is_array:
-                return [scalar(member) for _ in range(self.chance.randint(0, 3))]
-            return (
-                None
-                if (member.is_nullable or member.type == "string") and self.chance.random() < 0.4
-                else scalar(member)
+    def _compute_field(self, fields, path, change):
+        """Replace a quantity with one or two from which it follows."""
+        old, place = fields[path], get_place(path)
+        first, second = (replace(old, quantity=next(self._quantities), default=None) for _ in range(2))
+        fields[path] = first
+        if self._chance.random() < 0.5:
+            self._put(fields, place, first)
+            del fields[path]
+        if change == "split":
+            self._put(fields, place, replace(second, is_array=False))
+            self._formulas.append(
+                (old.quantity, Rule((first.quantity, second.quantity), "{} - {}", operator.sub, None))
             )
+        elif old.is_integer:
+            self._formulas.append((old.quantity, Rule((first.quantity,), "{} / 4", lambda value: value / 4, None)))
+        else:
+            self._formulas += [(old.quantity, scale(first.quantity, 4.0)), (first.quantity, scale(old.quantity, 0.25))]
 
-        return {key: value(member) for key, member in self.versions[number].items()} | {-1: id_}
+    def _link(self, old, new):
+        """The step between two types; None if it would drop a name that stays, or change a type into itself."""
+        paths, changes = {member.quantity: path for path, member in new.items()}, {}
+        for path, member in old.items():
+            formulas = [rule for quantity, rule in self._formulas if quantity == member.quantity]
+            if rules := [rule for rule in (Rule((member.quantity,)), *formulas) if set(rule.inputs) <= set(paths)]:
+                changes[path] = replace(rules[0], inputs=tuple(map(paths.get, rules[0].inputs)))
+        used = {path for rule in changes.values() for path in rule.inputs}
+        changes = {path: Rule((path,)) for path in old if new.get(path) == old[path] and path not in used} | changes
+        if (old.keys() & new.keys()) - changes.keys():
+            return None
+        if old == new and any(rule != Rule((path,)) for path, rule in changes.items()):
+            return None
+        added = [path for path in list_numbers(new) if path not in used and path not in old]
+        pairs = [(path, source) for path in added for source in list_numbers(old) if old[source].type == new[path].type]
+        if not pairs or self._chance.random() < 0.7:
+            return Step(changes, {})
+        path, source = self._chance.choice(pairs)
+        return Step(changes, {path: Rule((source,), "{0} < 0 ? -{0} : {0}", abs, None)})
 
-    def to_row(self, number, values):
-        """The row that a writer of a version takes."""
-        row = {}
-        for key, member in self.versions[number].items():
-            (row if member.parent is None else row.setdefault(member.parent, {}))[member.name] = values[key]
+    def to_json(self, fields, comment=None, suffix="t"):
+        structs = {"reading": {}}
+        for path in sorted(fields, key=lambda path: (path not in KEYS, path)):
+            member, (outer, _, name) = fields[path], path.rpartition(".")
+            if outer:
+                structs["reading"][outer] = (
+                    f"items_{suffix}[]" if outer == "items" else "*" * self.has_pointer + f"gps_{suffix}"
+                )
+            notes = {"type": spell_type(member), "units": member.unit, "default": member.default}
+            notes["comment"] = comment if path == "id" else None
+            struct = structs.setdefault(f"{outer}_{suffix}" if outer else "reading", {})
+            struct[name] = {key: note for key, note in notes.items() if note}
+        return structs
+
+    def draw_record(self, chance, version, id_, nulls="declared"):
+        """`nulls` says where they may be: `nowhere`, where they are `declared`, or `anywhere`."""
+        length = chance.randint(nulls == "nowhere", 2)
+        lacks_gps = self.has_pointer and nulls != "nowhere" and chance.random() < 0.3
+
+        def draw_value(member):
+            whole = chance.choice([-1, 1, 1]) * chance.randint(10, 99)
+            if not member.is_integer:
+                return f"t{whole}" if member.type == "string" else whole / 4
+            return whole * 101 if member.unit == "ms" else whole
+
+        def draw_field(path, member):
+            if get_place(path) == "items.":
+                return [draw_value(member) for _ in range(length)]
+            is_nullable = nulls == "anywhere" or member.is_nullable or member.type == "string"
+            if (lacks_gps and get_place(path)) or (is_nullable and nulls != "nowhere" and chance.random() < 0.4):
+                return None
+            if member.is_array:
+                return [draw_value(member) for _ in range(length)]
+            is_large = member.type == "int32" and not member.unit and chance.random() < 0.15
+            return 100_000 if is_large else draw_value(member)
+
+        return {path: draw_field(path, member) for path, member in version.fields.items()} | {"id": id_}
+
+    def to_row(self, values):
+        """A record as a writer takes it."""
+        row, gps, items = (
+            {path.removeprefix(place): value for path, value in values.items() if get_place(path) == place}
+            for place in ("", "gps.", "items.")
+        )
+        if gps:
+            row["gps"] = None if self.has_pointer and all(value is None for value in gps.values()) else gps
+        if items:
+            row["items"] = [dict(zip(items, element, strict=True)) for element in zip(*items.values(), strict=True)]
         return row
 
-    def as_version(self, writer, values, reader):
-        """By path, the values that a reader of one version gets of a record of another, apart from nulls."""
-        return self._as_members(writer, values, self.versions[reader].items())
-
-    def as_table(self, writer, values, read):
-        """The same for a plain read of some versions: each column is as the oldest version with it has it."""
-        columns = {
-            member.path: (key, member)
-            for number in sorted(read, reverse=True)
-            for key, member in self.versions[number].items()
-        }
-        own = {member.path for member in self.versions[writer].values()}
-        # A wider number is not narrowed for a column of another name.
-        kept = [
-            (key, member)
-            for path, (key, member) in columns.items()
-            if path in own or key not in values or not _narrows(self.versions[writer][key], member)
-        ]
-        return self._as_members(writer, values, kept)
-
-    def _as_members(self, writer, values, members):
-        written = self.versions[writer]
-        return {
-            member.path: _convert(values[key], written[key].unit, member.unit)
-            for key, member in members
-            if values.get(key) is not None
-        }
+    def __str__(self):
+        lines = ["gps is a pointer"] if self.has_pointer and "gps." in self._places else []
+        for version in self.versions:
+            lines.append(f"{version}: {describe_fields(version.fields)}")
+            bare = "bare " * (version in self.with_bare_parent)
+            lines += [f"    from {bare}{parent}: {spell_step(parent, step)}" for parent, step in version.steps.items()]
+        return "\n".join(lines)
 
 
-def _narrows(written, column):
-    return "int" in column.type and int(written.type[3:]) > int(column.type[3:])
+def list_numbers(fields):
+    """The outermost single numbers, apart from the key."""
+    numbers = [path for path, member in fields.items() if member.type != "string" and not member.is_array]
+    return [path for path in numbers if not get_place(path) and path not in KEYS]
 
 
-def _family(unit):
-    return next(family for family in UNITS if unit in family)
+def spell_type(member):
+    return "*" * member.is_nullable + member.type + "[]" * member.is_array
 
 
-def _convert(value, have, want):
-    if have is None:
-        return value
-    (factor, offset), (other_factor, other_offset) = _family(have)[have], _family(have)[want]
-    exact = [
-        (number * factor + offset - other_offset) / other_factor
-        for number in (value if isinstance(value, list) else [value])
-    ]
-    return pytest.approx(exact if isinstance(value, list) else exact[0], abs=1e-6)
+def spell_step(parent, step):
+    """The arguments of `evolve`."""
+    rules = {path: step.changes.get(path) for path in parent.fields}
+    arguments = {"changes": {path: rule and str(rule) for path, rule in rules.items() if rule != Rule((path,))}}
+    return arguments | ({"upgrade": {path: str(rule) for path, rule in step.upgrade.items()}} if step.upgrade else {})
 
 
-def flatten(row, above=()):
-    """A row's values by path, apart from nulls."""
-    values = {}
-    for name, value in row.items():
-        if isinstance(value, dict):
-            values |= flatten(value, (*above, name))
-        elif value is not None:
-            values[(*above, name)] = value
-    return values
+def describe_fields(fields):
+    return ", ".join(
+        " ".join(filter(None, (path, spell_type(member), member.unit, member.default and f"= {member.default}")))
+        for path, member in sorted(fields.items())
+        if path not in KEYS
+    )

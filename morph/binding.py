@@ -36,6 +36,8 @@ class Wishes:
         kept: for the columns of a stream, a format of the version that they have meant so far.
         channel: the type of the channel that the records come from.
         has_threshold: whether the user gave the mismatch threshold; the default rejects no relative.
+        is_inferring: whether plans need only the columns whose type the format bears on: its own fields, and all that
+            may get its null elements.
     """
 
     types: tuple[tuple[Key, Record], ...] = ()
@@ -50,6 +52,7 @@ class Wishes:
     policy: Policy = PAPER
     has_threshold: bool = False
     chosen: tuple[Key, ...] = ()
+    is_inferring: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,9 +101,11 @@ class Binder:
         """For a format of an unlinked type, the step that takes its fields by name to the nearest version, if any."""
         if key not in self._entries:
             self._entries[key] = ()
-            is_open = self._wishes.policy.same_name and self._history.version_of(key) not in self._history.linked
-            with suppress(MorphError):  # its fields still match by name
-                self._entries[key] = self._write_entry(key) if is_open and self._history.chained else ()
+            history, version = self._history, self._history.version_of(key)
+            if history.chained and version not in history.linked and self._wishes.policy.same_name:
+                is_wanted = any(history.find_version(record) is version for _, record in self._wishes.types)
+                with suppress(MorphError):  # its fields still match by name
+                    self._entries[key] = () if is_wanted else self._write_entry(key)
         return self._entries[key]
 
     def _write_entry(self, key: Key) -> Route:

@@ -31,6 +31,7 @@ from morph.resolution import Candidate, Rejection, Resolution, Verdict
 from morph.scoring import NO_PROBLEMS, SHOWN, Scorer
 from morph.sources import Fits, SourceFinder
 from morph.transforms import Key, Route, Transform
+from morph.twins import has_null_elements
 from morph.units import Path, field_at, record_to_fields, struct_at
 from morph.written import without_fields
 
@@ -78,8 +79,7 @@ class Reader:
         case = key, frozenset(unrunnable)
         flaws = {hop: FlawedStepError(hop, problem, is_wrong=False) for hop, problem in unrunnable.items()}
         while case not in self._readings:
-            is_wanted = any(self.history.version_of(key) is version for version in self._wanted_versions)
-            entry = () if is_wanted else self.binder.find_entry(key)
+            entry = self.binder.find_entry(key)
             passages = Passages(self.history, key, entry, self._named, flaws, self._wishes.policy.max_cost)
             problems = tuple(flaw.problem for flaw in flaws.values())
             try:
@@ -88,10 +88,6 @@ class Reader:
             except FlawedStepError as flaw:
                 flaws[flaw.transform] = flaw
         return self._readings[case]
-
-    @cached_property
-    def _wanted_versions(self) -> list[object]:
-        return [self.history.find_version(record) for _, record in self._wishes.types]
 
     @cached_property
     def _named(self) -> set[Key]:
@@ -104,9 +100,13 @@ class Reader:
 
     def _plan_table(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Reading:
         binding, asked = self.binder.bind(None, passages.routes, key), self._wishes.columns
+        references = binding.references
+        own = record_to_fields(passages.direct.record)
+        if self._wishes.is_inferring and not any(map(has_null_elements, own.values())):
+            references = {path: references[path] for path in own if path in references}
         named = {} if asked is None else record_to_folded(asked)
         finder = SourceFinder(self._graph, passages, self._fits, self._table, True, named)
-        plan = self._assemble(key, finder.find(binding.references))
+        plan = self._assemble(key, finder.find(references))
         if asked is not None or any(self.history.version_of(read) not in passages.routes for read in self._wishes.read):
             problems += self._find_problems(key, passages)
         return Reading(plan, binding, (*problems, *passages.find_disputes()))

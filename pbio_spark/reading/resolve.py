@@ -16,7 +16,6 @@ from morph.history import History
 from morph.plans import FormatPlan
 from morph.reader import Reader
 from morph.scoring import NO_PROBLEMS
-from morph.twins import has_null_elements
 from morph.units import Path, field_at, record_to_fields, struct_at
 from morph.written import without_fields
 from pbio_spark.columns import RecordRoute
@@ -142,14 +141,16 @@ def merge_formats(
     records = [form.record for form in formats]
     if (
         len(set(records)) > 1
-        and (reader := find_reader(replace(request, columns=None, table=None), (*known, *formats), store)) is not None
+        and (
+            reader := find_reader(
+                replace(request, columns=None, table=None), (*known, *formats), store, is_inferring=True
+            )
+        )
+        is not None
     ):
         plans = [reader.plan(form.id.hex()).plan for form in formats]
-        records = [_select(plan, record_to_fields(plan.record).__contains__) for plan in plans]
-        # A column has room for the null elements of all fields that fill it.
-        records += [
-            plan.reached for plan in plans if any(map(has_null_elements, record_to_fields(plan.record).values()))
-        ]
+        records = [_select_own(plan).reached for plan in plans]  # which give the order of the columns
+        records += [plan.reached for plan in plans if plan.foreign.keys() - record_to_fields(plan.record).keys()]
     while True:
         try:
             return merge(records)
@@ -161,8 +162,9 @@ def merge_formats(
             records = [without_fields(record, [path]) for record in records]
 
 
-def _select(plan: FormatPlan, is_kept: Callable[[Path], bool]) -> Record:
-    return replace(plan, sources={path: source for path, source in plan.foreign.items() if is_kept(path)}).reached
+def _select_own(plan: FormatPlan) -> FormatPlan:
+    own = record_to_fields(plan.record)
+    return replace(plan, sources={path: source for path, source in plan.foreign.items() if path in own})
 
 
 def _can_merge(record: Record, reference: Record, path: Path) -> bool:
@@ -178,7 +180,9 @@ def _can_merge(record: Record, reference: Record, path: Path) -> bool:
     return True
 
 
-def find_reader(request: BoundRequest, known: Iterable[Format], store: FormatStore | None) -> Reader | None:
+def find_reader(
+    request: BoundRequest, known: Iterable[Format], store: FormatStore | None, *, is_inferring: bool = False
+) -> Reader | None:
     """The reader of a request, one for all formats that are known at once; None if fields simply fill the columns."""
     formats = tuple(dict.fromkeys((*known, *request.described, *request.earlier, *request.read)))
     has_steps = bool(request.transforms) or any(map(carries_transforms, formats))
@@ -202,6 +206,7 @@ def find_reader(request: BoundRequest, known: Iterable[Format], store: FormatSto
         request.policy,
         request.has_threshold or request.policy.mismatch_threshold != PAPER.mismatch_threshold,
         request.chosen,
+        is_inferring,
     )
     return _build_reader(history, wishes, wishes.columns or request.input_type or request.table)
 

@@ -33,11 +33,12 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def test_versions_have_machines_records_and_files(folder: Path) -> None:
+    """No transform links the first type, so it takes no number from the two that one links."""
     assert columns(pbio.describe(folder).versions, "version machine records found_in") == [
-        ("Reading@1", "be32", 2, ["1.ffs"]),
-        ("Reading@2", "le32", 3, ["2.ffs.gz"]),
-        ("Reading@2", "le64", 4, ["3.ffs.zst"]),
-        ("Reading@3", "le64", 5, ["later/4.ffs"]),
+        ("Reading@4", "be32", 2, ["1.ffs"]),
+        ("Reading@1", "le32", 3, ["2.ffs.gz"]),
+        ("Reading@1", "le64", 4, ["3.ffs.zst"]),
+        ("Reading@2", "le64", 5, ["later/4.ffs"]),
     ]
     assert len(pbio.describe(folder, recursiveFileLookup=False).versions) == 3
     assert columns(pbio.describe(folder / "*.gz").versions, "records found_in") == [(3, ["2.ffs.gz"])]
@@ -51,22 +52,22 @@ def test_bytes_are_those_of_pbio_formats(folder: Path, request: pytest.FixtureRe
 
 def test_each_step_has_its_changes_and_its_transform(folder: Path) -> None:
     assert [tuple(row.values()) for row in pbio.describe(folder).changes] == [
-        ("Reading@1", "Reading@2", "flag", "removed", "int16", None, None),
-        ("Reading@1", "Reading@2", "place", "added", None, "string", None),
-        ("Reading@2", "Reading@3", "station", "retyped", "int32", "int64", BACK),
-        ("Reading@2", "Reading@3", "temp", "other unit", "C", "K", BACK),
-        ("Reading@2", "Reading@3", "place", "renamed", "place", "places", BACK),
+        ("Reading@4", "Reading@1", "flag", "removed", "int16", None, None),
+        ("Reading@4", "Reading@1", "place", "added", None, "string", None),
+        ("Reading@1", "Reading@2", "station", "retyped", "int32", "int64", BACK),
+        ("Reading@1", "Reading@2", "temp", "other unit", "C", "K", BACK),
+        ("Reading@1", "Reading@2", "place", "renamed", "place", "places", BACK),
     ]
 
 
 def test_readers_know_what_they_lose_and_why(folder: Path) -> None:
     rows = {(row["writer"][-1], row["reader"][-1]): row for row in pbio.describe(folder).readers}
-    assert [rows["3", "2"][name] for name in ("outcome", "route", "lost")] == ["lossy", ["Reading@2"], ["station"]]
-    assert "station: not every int64 fits int32" in rows["3", "2"]["why"]
-    assert [rows["1", "2"][name] for name in ("outcome", "lost", "ignored")] == ["lossy", ["place"], ["flag"]]
-    assert [rows["2", "3"][name] for name in ("outcome", "route")] == ["complete", ["Reading@3"]]
-    assert "a derived transform converts the records" in rows["2", "3"]["why"]
-    assert {rows[n, n]["outcome"] for n in "123"} == {"complete"}
+    assert [rows["2", "1"][name] for name in ("outcome", "route", "lost")] == ["lossy", ["Reading@1"], ["station"]]
+    assert "station: not every int64 fits int32" in rows["2", "1"]["why"]
+    assert [rows["4", "1"][name] for name in ("outcome", "lost", "ignored")] == ["lossy", ["place"], ["flag"]]
+    assert [rows["1", "2"][name] for name in ("outcome", "route")] == ["complete", ["Reading@2"]]
+    assert "a derived transform converts the records" in rows["1", "2"]["why"]
+    assert {rows[n, n]["outcome"] for n in "412"} == {"complete"}
 
 
 @pytest.mark.slow
@@ -122,7 +123,7 @@ def test_a_transform_to_a_missing_format_is_named_as_unused() -> None:
 
 
 def test_layouts_cover_every_byte_on_each_machine(folder: Path) -> None:
-    rows = [row for row in pbio.describe(folder).layouts if row["version"] == "Reading@2"]
+    rows = [row for row in pbio.describe(folder).layouts if row["version"] == "Reading@1"]
     assert [(row["machine"], row["field"], row["offset"], row["size"]) for row in rows] == [
         *(("le32", "station", 0, 4), ("le32", "temp", 4, 4), ("le32", "place", 8, 4)),
         *(("le64", "station", 0, 4), ("le64", "temp", 4, 4), ("le64", "place", 8, 8)),
@@ -239,7 +240,7 @@ def test_wrong_arguments_are_refused(tmp_path: Path, path: Any, options: dict[st
 def test_only_to_pandas_needs_pandas(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "pandas", None)
     found = pbio.describe(folder)
-    assert "Reading@3" in found.to_html()
+    assert "Reading@2" in found.to_html()
     with pytest.raises(PbioError, match="PBIO_MISSING_EXTRA"):
         found.versions.to_pandas()
 

@@ -186,7 +186,7 @@ def test_the_flow_has_a_line_for_each_channel_and_a_dot_for_its_events_in_each_c
 def test_the_lineage_says_what_changed(tmp_path: Path) -> None:
     remarks = [text.get_text().strip() for text in lineage_plot(three(tmp_path)).texts if isinstance(text, Annotation)]
     assert [remark for remark in remarks if remark] == [
-        *("No transform to Reading@1", "removed", "flag  int16", "added", "place  string"),
+        *("No transform to Reading@4", "removed", "flag  int16", "added", "place  string"),
         *("retyped", "station  int32 → int64", "other unit", "temp  C → K", "renamed", "place  → places"),
     ]
 

@@ -65,13 +65,13 @@ def fits(page: Page, width: int) -> bool:
 def test_a_click_on_a_cell_shows_its_explanation(show: Callable[[Path], None], page: Page, tmp_path: Path) -> None:
     show(three(tmp_path / "three"))
     said = click(page, 2, 3)
-    assert said.startswith("Reading@2 read as Reading@3 complete")
+    assert said.startswith("Reading@1 read as Reading@2 complete")
     assert "A derived transform converts the records" in said
     said = click(page, 3, 2)
-    assert said.startswith("Reading@3 read as Reading@2 lossy")
+    assert said.startswith("Reading@2 read as Reading@1 lossy")
     assert "station not every int64 fits int32" in said
     page.keyboard.press("ArrowUp")
-    assert why(page).startswith("Reading@2 read as Reading@2 complete")
+    assert why(page).startswith("Reading@1 read as Reading@1 complete")
     assert fits(page, 1280)
     assert fits(page, 400)
 
@@ -119,7 +119,7 @@ def test_the_output_of_a_notebook_takes_its_ink_and_answers_clicks(page: Page, t
     notebook = tmp_path / "notebook.html"
     notebook.write_text(f'<!doctype html><meta charset="utf-8"><body style="color: #eee">{outputs}', encoding="utf-8")
     page.goto(notebook.as_uri())
-    assert click(page, 1, 2).startswith("Reading@1 read as Reading@2 lossy")
+    assert click(page, 1, 2).startswith("Reading@4 read as Reading@1 lossy")
     assert page.evaluate("getComputedStyle(document.querySelector('td')).color") == "rgb(238, 238, 238)"
 
 

@@ -8,22 +8,31 @@ from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 from ecode.environment import Mode
 from ecode.errors import ParameterError
 from ecode.outcome import Statics, initial_statics
-from ecode.types import Basic, Record
+from ecode.types import Basic, Default, Record
 
 if TYPE_CHECKING:
     from ecode.program import Program
 
 
+EACH = "\0"
+"""In a path, the step from an array to its elements."""
+
+
 class InputField(NamedTuple):
-    """A field outside arrays in the input of a program, which has this number in its row."""
+    """A field in the input of a program, which has this number in its row.
+
+    It counts as null if it is absent although what is around it is present; in arrays, if that holds for any element.
+    """
 
     program: int
     path: tuple[str, ...]
 
 
-Absences: TypeAlias = Mapping[tuple[str, ...], InputField | None]
-"""Fields outside arrays in a program's output that the next program finds absent: where a field of this program's input
-or of an earlier one's is absent, or with None always."""
+Inputs: TypeAlias = frozenset[InputField]
+
+Absences: TypeAlias = Mapping[tuple[str, ...], Inputs | Default]
+"""Fields in a transform's output, in all elements of the arrays around them, whose values the next program lacks.
+It finds them absent where one of some inputs is null, or with None always; or it always finds a default."""
 
 
 def check_shared(programs: Sequence[Program]) -> None:

@@ -65,7 +65,7 @@ class Program:
     Attributes:
         source: the text.
         params: the parameters.
-        checked, typed: the typed tree as it is written, and as the engines run it.
+        checked: the typed tree as it is written.
         type_names: the words that name types in it.
     """
 
@@ -100,7 +100,11 @@ class Program:
         if mistakes:
             raise CompileError(mistakes)
         self.checked: TypedProgram = typed
-        self.typed: TypedProgram = lowered(typed)
+
+    @cached_property
+    def typed(self) -> TypedProgram:
+        """The typed tree as the engines run it."""
+        return lowered(self.checked)
 
     def __reduce__(self) -> tuple[Any, ...]:
         return Program, self._made_from
@@ -126,12 +130,7 @@ class Program:
 
     def writing(self, names: Iterable[str]) -> Program:
         """A transform without the statements that no outermost field of these names needs. It pickles whole."""
-        part = object.__new__(Program)
-        part._made_from, part.source, part.params = self._made_from, self.source, self.params
-        part.limits, part.type_names = self.limits, self.type_names
-        part.checked = self.slices.sliced(names)
-        part.typed = lowered(part.checked)
-        return part
+        return replace_tree(self, self.slices.sliced(names))
 
     @cached_property
     def _interpreter(self) -> Interpreter:
@@ -161,3 +160,11 @@ class Program:
             ParameterError: a value does not fit its parameter.
         """
         return self._interpreter.run(inputs, self.statics if statics is None else statics, budget)
+
+
+def replace_tree(program: Program, checked: TypedProgram) -> Program:
+    """A program that runs another tree. It pickles as the original."""
+    part = object.__new__(Program)
+    part._made_from, part.source, part.params = program._made_from, checked.source, program.params
+    part.limits, part.type_names, part.checked = program.limits, program.type_names, checked
+    return part

@@ -16,6 +16,7 @@ From the smallest question to the largest:
     matcher     MaxMatch: the best pair of two sets of record types
     transforms  E-code between formats, as a graph
     effects     what transforms do to each field; from `assignments`, `pointees` and `linear`
+    dependences what each field depends on, and which nulls empty it; from `flow`, `marks` and `slots`
     shortform   a complete transform from what changes
     grafts      a record type with fields of another
     in_place    numbers in place of pointers to them, for programs

@@ -39,10 +39,8 @@ from ecode.typed import (
     Local,
     Loop,
     Negate,
-    Not,
     Parameter,
     Place,
-    Present,
     Read,
     Return,
     Statement,
@@ -57,8 +55,9 @@ from ecode.typed import (
 )
 from ecode.types import STRING, Array, Basic, Kind, Pointer
 from morph.linear import Operation, Operations
+from morph.marks import find_nulled, find_tested
 from morph.pointees import Pointing, without_pointees
-from morph.shortform.refusals import MISFIT, find_refusal
+from morph.shortform.refusals import MISFIT, find_refusal_at
 from morph.units import Path
 
 _Key: TypeAlias = tuple[str | Variable, ...]
@@ -92,12 +91,16 @@ class Write:
     null_with: Path | None = None
 
 
-def program_to_writes(checked: TypedProgram) -> list[Write]:
-    """All writes of a program whose nulls and jumps are not lowered."""
+def program_to_writes(checked: TypedProgram, *, by_bits: bool = False) -> list[Write]:
+    """All writes of a program whose nulls and jumps are not lowered.
+
+    Args:
+        by_bits: see `find_tested`. What counts as a copy without it decides the text of stored transforms.
+    """
     program = fold_constants(checked)
     program = replace(program, body=without_pointees(program.body))
     has_jumps = any(isinstance(node, Goto) for node in walk(program.body))
-    return list(_Writes(program).of_statement(program.body, _Scope(is_certain=not has_jumps)))
+    return list(_Writes(program, by_bits=by_bits).of_statement(program.body, _Scope(is_certain=not has_jumps)))
 
 
 @dataclass(slots=True)
@@ -122,7 +125,8 @@ class _Scope:
 
 
 class _Writes:
-    def __init__(self, program: TypedProgram) -> None:
+    def __init__(self, program: TypedProgram, *, by_bits: bool) -> None:
+        self._by_bits = by_bits
         self._structs, self._text = program.structs, program.source
         self._pointed = pointed_variables(program.body)
         self._values: dict[Path, set[object]] = {}
@@ -173,7 +177,7 @@ class _Writes:
             yield Write(path, is_resize=path[-1] in resized, marks=None if path[-1] in resized else paths[0])
 
     def _of_assignment(self, node: Assign | CompoundAssign | CopyRecord | Unset, scope: _Scope) -> Iterator[Write]:
-        nulled = self._nulled(node)
+        nulled = find_nulled(node, self._structs)
         key = _key(nulled or node.place, Mode.OUT)
         if key is not None and nulled and scope.absent is not None and _indexes(key) == _indexes(scope.absent):
             yield Write(_names(key), null_with=_names(scope.absent))
@@ -183,7 +187,7 @@ class _Writes:
         source, _ = _assigned(unchecked) or (None, ())
         is_whole = source is not None and self._is_whole(node.place, source, scope)
         if unchecked is not node:
-            reason = find_refusal(self._text, self._text.count("\n", 0, node.at) + 1)
+            reason = find_refusal_at(self._text, node.at)
             yield replace(write, is_checked=is_whole and reason.endswith(MISFIT))
         else:
             yield replace(write, is_whole=is_whole, refuses_null=scope.absent is not None and is_refusal(node))
@@ -194,46 +198,9 @@ class _Writes:
             if extent is not None and is_final:
                 scope.sizes[key] = extent
 
-    def _nulled(self, node: Typed) -> Place | None:
-        """The place that an assignment makes null: by `unset`, by NULL, or by its mark in a hidden field."""
-        match node:
-            case Unset(place=place):
-                return place
-            case Assign(place=place, value=Constant(value=None)):
-                return place
-            case Assign(place=Element() as mark, value=Constant(value=int(number))) if number:
-                return self._marked(mark)
-            case CompoundAssign(op="|", place=Element(array=FieldOf() as bits, index=Constant(value=int(byte)))):
-                struct = self._structs[bits.struct]
-                if struct.null_bits == struct.find(bits.name) and isinstance(node.value, Constant):
-                    for masked in struct.fields:
-                        bit = masked.notes.null_bit
-                        if bit is not None and (byte, node.value.value) == (bit // 8, 1 << bit % 8):
-                            return replace(bits, name=masked.name)
-        return None
-
-    def _marked(self, mark: Element) -> Place | None:
-        """The element that a byte of a hidden array can make null."""
-        if not isinstance(mark.array, FieldOf):
-            return None
-        fields = self._structs[mark.array.struct].fields
-        name = next((array.name for array in fields if array.notes.null_items == mark.array.name), None)
-        return None if name is None else replace(mark, array=replace(mark.array, name=name))
-
     def _presence(self, condition: Expression) -> tuple[_Key, bool] | None:
         """The place of the input that a condition tests for null, and whether it is true if the place is present."""
-        place: Place | None = None
-        match condition:
-            case Not(value=value):
-                test = self._presence(value)
-                return test and (test[0], not test[1])
-            case Compare(op="==" | "!=", left=value, right=Constant(value=None)):
-                test = self._presence(value)
-                return test and (test[0], test[1] == (condition.op == "!="))
-            case Present(place=place) | Read(type=Pointer() | Basic(Kind.STRING), place=place):
-                is_present = True
-            case Read(place=Element() as mark):
-                place, is_present = self._marked(mark), False
+        place, is_present = find_tested(condition, self._structs, by_bits=self._by_bits) or (None, False)
         key = None if place is None else _key(place, Mode.IN)
         return (key, is_present) if key else None
 

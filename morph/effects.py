@@ -25,12 +25,14 @@ from typing import TypeAlias, cast
 from weakref import WeakKeyDictionary
 
 import ecode
-from ecode.types import Default, Field, Pointer, Record, references
+from ecode.in_a_row import EACH
+from ecode.types import Default, Field, Record
 from morph import linear
 from morph.assignments import Write, program_to_writes
 from morph.comparison.convertible import shape
-from morph.errors import check_paths
+from morph.dependences import Dependences, slots_to_sources
 from morph.linear import Operations
+from morph.slots import list_fields, list_prefixes, slot_to_path
 from morph.units import Path
 
 
@@ -189,7 +191,7 @@ def effect_to_assignment(effect: Effect) -> Copy | Linear | None:
 def unwritten_paths(effects: Effects, record: Record) -> tuple[Path, ...]:
     """The outermost visible fields of a record type that get no value."""
     unwritten = {path for path, effect in effects.items() if isinstance(effect, Unwritten)}
-    visible = (path for path, field_ in _fields(record) if not field_.notes.hidden) if unwritten else ()
+    visible = (path for path, field_ in list_fields(record) if not field_.notes.hidden) if unwritten else ()
     return tuple(path for path in visible if path in unwritten and path[:-1] not in unwritten)
 
 
@@ -201,7 +203,7 @@ def origins(programs: tuple[ecode.Program, ...]) -> Mapping[Path, Path]:
     """
     effects, sources = programs_to_effects(programs), dict[Path, Path]()
     around: dict[Path, set[Path | None]] = {}
-    for path, field_ in reversed(list(_fields(parameter_type(programs[-1], ecode.Mode.OUT)))):
+    for path, field_ in reversed(list(list_fields(parameter_type(programs[-1], ecode.Mode.OUT)))):
         effect, of_parts = effects[path], around.get(path, set())
         source = effect.source if isinstance(effect, Copy | Linear) else of_parts.pop() if len(of_parts) == 1 else None
         if source:
@@ -217,6 +219,20 @@ def _effects_in_a_row(programs: tuple[ecode.Program, ...]) -> Effects:
 
 
 _STEPS: WeakKeyDictionary[ecode.Program, _Step] = WeakKeyDictionary()
+_DEPENDENCES: WeakKeyDictionary[ecode.Program, Dependences] = WeakKeyDictionary()
+
+
+def program_to_dependences(program: ecode.Program) -> Dependences:
+    """Raises MORPH_TOO_COMPLEX."""
+    if program not in _DEPENDENCES:
+        source, target = parameter_type(program, ecode.Mode.IN), parameter_type(program, ecode.Mode.OUT)
+        _DEPENDENCES[program] = Dependences(program.checked, source, target)
+    return _DEPENDENCES[program]
+
+
+def list_changed(program: ecode.Program) -> Sequence[Path]:
+    """The fields of a transform's output that are not their namesakes as they come. Raises MORPH_TOO_COMPLEX."""
+    return _program_to_step(program).changed
 
 
 def _program_to_step(program: ecode.Program) -> _Step:
@@ -237,7 +253,6 @@ class _Step:
 
     @cached_property
     def changed(self) -> list[Path]:
-        """The fields that are not their namesakes as they come."""
         return [
             path
             for path, effect in self.effects.items()
@@ -286,7 +301,7 @@ class _Step:
         last, copied = effect_to_assignment(effect), find_exact_source(effect)
         original = None if copied is None else self._before(first, copied)
         earlier = None if last is None else self._before(first, last.source)
-        if isinstance(original, Unwritten) and not (last and _changes_kind(last.operations)):
+        if isinstance(original, Unwritten) and _keeps_default(last.operations if last else (), original.default):
             return original
         if _is_null(earlier):
             return Unwritten()
@@ -309,31 +324,21 @@ def _is_null(effect: Effect | None) -> bool:
     return isinstance(effect, Unwritten) and effect.default is None
 
 
-def _changes_kind(operations: Operations) -> bool:
-    """Whether a default would have to be converted, as from `True` to 1."""
-    return len({operation.type.kind for operation in operations}) > 1
+def _keeps_default(operations: Operations, default: Default) -> bool:
+    """Whether a default is a value of each type on the way as it stands; `True` is not 1."""
+    may_wrap = isinstance(default, int) and linear.may_wrap(operations, default, default)
+    return len({operation.type.kind for operation in operations}) <= 1 and not may_wrap
 
 
 def _effect_to_strict(effect: Effect | None) -> frozenset[Path]:
     if isinstance(effect, Copy | Linear):
-        return frozenset(effect.source[: depth + 1] for depth in range(len(effect.source)))
+        return frozenset(list_prefixes(effect.source))
     return effect.strict if isinstance(effect, Computed) else frozenset()
 
 
 def _assignment(source: Path, operations: Operations) -> Copy | Linear:
     is_copy = all(operation.op == "as" for operation in operations)
     return Copy(source, operations) if is_copy else Linear(source, operations)
-
-
-def _fields(record: Record) -> Iterator[tuple[Path, Field]]:
-    structs = {struct.name: struct for struct in record.structs}
-    waiting: list[tuple[Path, tuple[str, ...]]] = [((), (record.name,))]
-    count = 0
-    for above, around in waiting:  # grows while it is walked
-        check_paths(count := count + len(structs[around[-1]].fields))
-        for field_ in structs[around[-1]].fields:
-            yield (path := (*above, field_.name)), field_
-            waiting += [(path, (*around, name)) for name in references(field_.type) if name not in around]
 
 
 def parameter_type(program: ecode.Program, mode: ecode.Mode) -> Record:
@@ -348,11 +353,9 @@ class _Analysis:
 
     def __init__(self, program: ecode.Program) -> None:
         self._program = program
-        self.inputs = dict(_fields(parameter_type(program, ecode.Mode.IN)))
-        self.outputs = dict(_fields(parameter_type(program, ecode.Mode.OUT)))
-        self._writes: dict[Path, list[Write]] = {}
-        for write in program_to_writes(program.checked):
-            self._writes.setdefault(write.path, []).append(write)
+        self.inputs = dict(list_fields(parameter_type(program, ecode.Mode.IN)))
+        self.outputs = dict(list_fields(parameter_type(program, ecode.Mode.OUT)))
+        self._writes = _group(program_to_writes(program.checked))
         self._entered = {path[:depth] for path in self._writes for depth in range(len(path))}
         self.parts: dict[Path, list[Path]] = {}
         for path, own in self.outputs.items():
@@ -371,14 +374,18 @@ class _Analysis:
         return [write for depth in range(len(path) + 1) for write in self._writes.get(path[:depth], ())]
 
     def _computed(self, path: Path, assigned: Copy | Linear | None = None) -> Computed:
-        sources = self._program.slices.reads([path])
-        fields = ((source, self.inputs[source]) for source in sources if source in self.inputs)
-        plain = (source for source, own in fields if own.notes.null_bit is None and not isinstance(own.type, Pointer))
-        is_sure = len(path) == 1 and path not in self.parts and "present" not in self._program.source
-        return Computed(sources, assigned, frozenset(plain if is_sure else ()), self._find_exact(path))
+        dependence, exact = program_to_dependences(self._program).fields[path], self._find_exact(path)
+        of_parts = (source for part in self.parts.get(path, ()) for source in self.effects[part].sources)
+        strict = frozenset(slot_to_path(slot) for slot in dependence.strict if slot[-1] != EACH)
+        sources = slots_to_sources([*dependence.read, *of_parts])
+        return Computed(sources, assigned, strict.union(list_prefixes(exact or ())), exact)
+
+    @cached_property
+    def _writes_by_bits(self) -> dict[Path, list[Write]]:
+        return _group(program_to_writes(self._program.checked, by_bits=True))
 
     def _find_exact(self, path: Path) -> Path | None:
-        writes = self._around(path)
+        writes = [write for around in ((), *list_prefixes(path)) for write in self._writes_by_bits.get(around, ())]
         values = [write for write in writes if _gives_value(write) and not write.refuses_null]
         if path in self.parts or len(values) != 1 or (copied := values[0].source) is None:
             return None
@@ -392,7 +399,7 @@ class _Analysis:
         values = [write for write in writes if _gives_value(write)]
         if not values:
             # The parts of an array that only gets a length are zero; a part that is left out beside others is null.
-            is_set = any(write.path == path or write.path not in self._entered for write in writes)
+            is_set = any(write.path == path or write.path not in self._entered for write in writes if not write.marks)
             return self._computed(path) if is_set else Unwritten()
         write = values[0]
         if len(values) > 1 or write.source is None:
@@ -433,6 +440,13 @@ class _Analysis:
             write.null_with is None or source[: len(write.null_with)] == write.null_with for write in self._around(path)
         )
         return Copy(source) if are_copies and is_alike and keeps_nulls else self._computed(path)
+
+
+def _group(writes: Iterable[Write]) -> dict[Path, list[Write]]:
+    by_path: dict[Path, list[Write]] = {}
+    for write in writes:
+        by_path.setdefault(write.path, []).append(write)
+    return by_path
 
 
 def _gives_value(write: Write) -> bool:

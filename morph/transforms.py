@@ -35,7 +35,7 @@ from morph.errors import MorphError, Problem
 from morph.in_place import in_place
 from morph.policy import NOMINAL_SIZE, PAPER
 from morph.shortform.inverse import invert_transform
-from morph.twins import count_nullable, guard_nulls, without_nulls
+from morph.twins import count_nullable, without_nulls
 from morph.units import Path
 
 Key: TypeAlias = str
@@ -502,8 +502,6 @@ class TransformGraph:
         return program
 
     def _compile(self, transform: Transform, new: Record, old: Record) -> ecode.Program:
-        if transform.meets_nulls:
-            return guard_nulls(self.program(replace(transform, meets_nulls=False)))
         if transform.is_derived:
             written = self.program(transform.invert())
             return invert_transform(written, new, old, dict(transform.upgrade), transform.lacking)

@@ -11,14 +11,10 @@ True
 from __future__ import annotations
 
 from dataclasses import replace
-from functools import lru_cache, reduce
+from functools import lru_cache
 
-import ecode
-from ecode.limits import Limits
-from ecode.syntax.lexer import Lexer
 from ecode.types import (
     CHAR,
-    INT32,
     NULL_BITS,
     STRING,
     UINT8,
@@ -33,10 +29,6 @@ from ecode.types import (
     Type,
     references,
 )
-from morph.effects import Computed, parameter_type, programs_to_effects
-from morph.errors import MorphError
-from morph.shortform.places import member
-from morph.shortform.refusals import TRAP, remark
 from morph.units import Path, field_at
 
 
@@ -108,62 +100,6 @@ def with_null_elements(record: Record) -> Record:
 
 def _is_number(type_: Type) -> bool:
     return isinstance(type_, Basic) and type_ not in (CHAR, STRING)
-
-
-def guard_nulls(program: ecode.Program) -> ecode.Program:
-    """A transform for records with nulls that its author did not expect: computing with one ends the record.
-
-    Copies and linear functions need no guard, since readers keep their nulls.
-
-    Raises MORPH_BAD_TRANSFORM if it computes with or into the parts of arrays or structures.
-    """
-    record, effects = parameter_type(program, ecode.Mode.IN), programs_to_effects([program])
-    output, parents = parameter_type(program, ecode.Mode.OUT), {path[:-1] for path in effects}
-    new, old = (param.name for param in program.params)
-    tested: dict[Path, None] = {}
-    guards = []
-    for path, effect in effects.items():
-        if not isinstance(effect, Computed) or path in parents or _is_hidden(output, path):
-            continue
-        sources = sorted(source for source in effect.sources if _may_meet_null(record, source))
-        # The copies beside a computed part of a structure run as a program too, and would lose their nulls.
-        if not (_is_scalar(output, path) and all(_is_scalar(record, source) for source in sources)):
-            reason = f"it computes {'.'.join(path)} with arrays or structures, and does not expect these records' nulls"
-            raise MorphError("MORPH_BAD_TRANSFORM", reason, record.name, "give it in the option transforms")
-        for source in sources:
-            tested[source] = None
-            target = member(old, path[0])
-            why = remark(path, f"is computed from {source[0]!r}, which is null")
-            guards.append(f"if (!present({member(new, source[0])}) && {TRAP}) {target} = {target};{why}\n")
-    if not guards:
-        return program
-    lexer = Lexer(program.source, (), Limits().nesting)
-    start = next(iter(lexer)).at
-    text = f"{program.source[:start]}{{ {''.join(guards)}{program.source[start:]}\n}}"
-    params = [ecode.Param(new, reduce(with_null_bit, tested, record)), ecode.Param(old, output, ecode.Mode.OUT)]
-    try:
-        return ecode.compile(text, params, None if program.checked.returns is None else INT32)
-    except ecode.EcodeError as error:
-        reason = f"it cannot be guarded against the nulls of these records: {error.summary}"
-        raise MorphError("MORPH_BAD_TRANSFORM", reason, record.name, "give it in the option transforms") from error
-
-
-def _is_hidden(record: Record, path: Path) -> bool:
-    field = field_at(record, path)
-    return field is not None and field.notes.hidden
-
-
-def _is_scalar(record: Record, path: Path) -> bool:
-    field = field_at(record, path)
-    return len(path) == 1 and field is not None and isinstance(_without_pointers(field.type), Basic)
-
-
-def _may_meet_null(record: Record, path: Path) -> bool:
-    """Whether a program may take a null in a field for zero, because its type does not show it."""
-    field = field_at(record, path)
-    if field is None or isinstance(_without_pointers(field.type), Array):
-        return not _is_hidden(record, path)
-    return not (field.notes.hidden or field.type == STRING or is_nullable(field))
 
 
 def with_null_bit(record: Record, path: Path) -> Record:

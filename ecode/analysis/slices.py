@@ -90,7 +90,7 @@ class Slices:
     def can_trap(self, paths: Iterable[_Path]) -> bool:
         """Whether the statements that some fields of the output need may end an event."""
         statements = (self._statements[number] for number in _members(self._needed(paths)))
-        return any(_can_trap(node) for statement in statements for node in walk(statement))
+        return any(can_trap(node) for statement in statements for node in walk(statement))
 
     def sliced(self, names: Iterable[str]) -> TypedProgram:
         """The program without the statements that no outermost field of these names needs, and whose result does
@@ -216,7 +216,8 @@ def _exposed(node: Typed, replaced: set[Variable]) -> Iterator[Variable]:
                 replaced.add(variable)
 
 
-def _can_trap(node: Typed) -> bool:
+def can_trap(node: Typed) -> bool:
+    """Whether a node itself may end an event."""
     match node:
         case Arithmetic(op="/" | "%", type=type_, right=by) | CompoundAssign(op="/" | "%", common=type_, value=by):
             is_float = isinstance(type_, Basic) and type_.kind is Kind.FLOAT

@@ -14,6 +14,9 @@ from ecode.suggest import did_you_mean
 from ecode.typed import Structs, ValueType
 from ecode.types import FLOAT32, Array, Basic, Field, Kind, Pointer, Ref, Struct
 
+NULL = object()
+"""For a field that is absent and reads as zero, even if it has a default."""
+
 _DEEPEST = 100
 _MOST_ABSENT = 1 << 20
 
@@ -88,10 +91,13 @@ def _record(value: Any, type_: Ref, structs: Structs, path: str) -> RecordValue:
         name = min(unknown, key=str)
         hint = did_you_mean(str(name), known) or f"the fields are {', '.join(sorted(known))}"
         raise ParameterError(f"{path}: unknown field {name!r}", hint)
-    value = _counted(value, fields)
+    nulls = {name for name, given in value.items() if given is NULL}
+    value = _counted({**value, **dict.fromkeys(nulls)}, fields)
     absent = {i for i, field in enumerate(fields) if value.get(field.name) is None}
     given = [
-        _default(field, structs) if i in absent else _field(value[field.name], field, structs, f"{path}.{field.name}")
+        _default(field, structs, is_null=field.name in nulls)
+        if i in absent
+        else _field(value[field.name], field, structs, f"{path}.{field.name}")
         for i, field in enumerate(fields)
     ]
     record = RecordValue(given, frozenset(absent))
@@ -137,8 +143,8 @@ def _field(value: Any, field: Field, structs: Structs, path: str) -> Any:
     return to_memory(value, field.type, structs, path)
 
 
-def _default(field: Field, structs: Structs) -> Any:
-    if field.notes.default is not None and isinstance(field.type, Basic):
+def _default(field: Field, structs: Structs, *, is_null: bool) -> Any:
+    if field.notes.default is not None and isinstance(field.type, Basic) and not is_null:
         return to_memory(field.notes.default, field.type, structs, field.name)
     if isinstance(field.type, Ref):
         # Every field of an absent structure is null.

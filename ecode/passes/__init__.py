@@ -9,6 +9,8 @@ lower_gotos.py     jumps become a state machine
 count_loops.py     loops whose number of rounds is known before they begin
 fills.py           loops that set every element of an output's array
 weigh.py           the cost of loops, backward jumps and the program
+
+guard_statements.py is for transforms in a row: statements that do not run for nulls.
 """
 
 from collections.abc import Callable

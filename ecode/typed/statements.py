@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import TypeAlias
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, TypeAlias
 
 from ecode.environment import Function, Param
 from ecode.typed.expressions import Assign, CopyRecord, Expression
 from ecode.typed.places import Structs, Typed, ValueType, Variable
+
+if TYPE_CHECKING:
+    from ecode.in_a_row import Inputs
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,6 +134,7 @@ class TypedProgram:
         variables: all locals and statics, `variables[v.index] is v`.
         functions: the host and library functions that it calls.
         work: what a call costs by the text, without the rounds of loops.
+        flags: in a row of transforms, the parameters that say whether none of some inputs is null.
     """
 
     source: str
@@ -142,6 +146,7 @@ class TypedProgram:
     functions: tuple[Function, ...]
     body: Statement
     work: int = 0
+    flags: Mapping[str, Inputs] = field(default_factory=dict)
 
     @property
     def statics(self) -> tuple[Variable, ...]:

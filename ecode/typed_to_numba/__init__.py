@@ -4,6 +4,7 @@ event     one event, from its inputs to its end; the entry
 kernel    the loop over events around it
 stages    several programs, one after another, as one kernel
 bindings  text that reads the fields of a parameter
+presence  the nulls of an input, however they are stored
 code      the state of writing a program; operands in order
 emitter   lines, temporaries, traps, names
 numbers   arithmetic as text; `fitting` says which numbers fit where

@@ -33,23 +33,22 @@ from ecode.typed import (
     StateMachine,
     Statement,
     StringPointer,
-    Structs,
     Target,
     Typed,
     TypedProgram,
-    ValueType,
     children,
     root,
     static_path,
     walk,
 )
-from ecode.typed_to_numba.bindings import Binding, HomeSink, Sink, Site, WrittenFields
+from ecode.typed_to_numba.bindings import Binding, HomeSink, Sink, WrittenFields
 from ecode.typed_to_numba.code import Code, Literals, Parts
 from ecode.typed_to_numba.emitter import DROPPED, PASSED, Emitter
 from ecode.typed_to_numba.fills import place_fills
 from ecode.typed_to_numba.kernel import EventKernel, assembled
 from ecode.typed_to_numba.nodes.copying import copy_value
 from ecode.typed_to_numba.nodes.statements import write
+from ecode.typed_to_numba.presence import NullAwareBinding, ask_presence
 from ecode.typed_to_numba.state.statics import StaticsText
 from ecode.typed_to_numba.stored import MemoryBlock, Scattered, Stored, StoredSite, cast
 from ecode.types import STRING, Array, Basic, Pointer, Record
@@ -112,8 +111,8 @@ class Shared:
     ) -> None:
         self.frame, self.literals, self.blocks = MemoryBlock("frame"), Literals(), blocks
         self.statics = StaticsText(programs)
-        self.inputs: dict[int, tuple[Binding, Site, ValueType, Structs]] = {}
-        """By the number of a program around the text that is being written: how its input is read, and its type."""
+        self.inputs: dict[int, NullAwareBinding] = {}
+        """By the number of a program around the text that is being written: how its input is read."""
 
 
 class ProgramWriter:
@@ -145,8 +144,14 @@ class ProgramWriter:
 
     def write(self, *, is_morph: bool = False) -> None:
         """Writes the event, from its inputs to the return. The result of a transform is ignored."""
-        emitter, code = self.emitter, self.code
         self.is_morph = is_morph
+        writer: ProgramWriter | None = self
+        while writer is not None:
+            writer = writer._write_own()
+
+    def _write_own(self) -> ProgramWriter | None:
+        """Returns the writer of the next program, if its text simply follows: long rows then need no deep stack."""
+        emitter, code, is_morph = self.emitter, self.code, self.is_morph
         ways_out = [node for node in self.nodes if isinstance(node, Return) and (is_morph or not _is_dropped(node))]
         self.has_one_end = len(ways_out) + (is_morph or self.program.returns is None) <= 1
         code.spend(str(self.program.work), self.program.body.at)
@@ -170,9 +175,16 @@ class ProgramWriter:
                 for variable in self.program.variables:
                     if not variable.is_static:
                         code.stored.clear(emitter, code.variables[variable])
-            write(code, self.program.body)
-            if not ends(self.program.body):
-                self._finish(None)
+            body = _without_last_return(self.program.body) if is_morph else self.program.body
+            write(code, body)
+            if ends(body):
+                return None
+            for name, sink in self.to.sinks.items():
+                if is_morph and not self.program.statics and hasattr(sink, "begin"):
+                    following: ProgramWriter = sink.begin(emitter, *code.roots[name], self._find_written(name))
+                    return following
+            self._finish(None)
+        return None
 
     # Where things are
 
@@ -181,7 +193,7 @@ class ProgramWriter:
         sink = self.to.sinks.get(name)
         if not isinstance(sink, HomeSink) or not isinstance(site, Scattered):
             return
-        written = WrittenFields(site.type, self.program.structs, written_fields(self.program, name))
+        written = self._find_written(name)
         for field, inner in site.fields:
             if isinstance(inner, Scattered) and isinstance(inner.type, Array) and written.has((field,)):
                 find = sink.home(field, inner.type)
@@ -210,10 +222,15 @@ class ProgramWriter:
         for param in self.program.params:
             if param.mode is Mode.OUT:
                 continue
-            binding, type_ = self.bindings[param.name], self.program.param_types[param.name]
+            type_ = self.program.param_types[param.name]
+            if param.name in self.program.flags:
+                flag = ask_presence(emitter, self._inputs, self.program.flags[param.name])
+                code.roots[param.name] = (code.stored, Scattered(type_, (emitter.temp(f"1 * {flag}"),)))
+                continue
+            binding = self.bindings[param.name]
+            if param.mode is Mode.IN and (self.is_morph or self._inputs):
+                binding = self._inputs[emitter.program] = NullAwareBinding(binding, type_, self.program.structs)
             site = binding.root(emitter)
-            if param.mode is Mode.IN:
-                self._inputs[emitter.program] = binding, site, type_, self.program.structs
             if not isinstance(param.type, Record):
                 variable = code.stored.scattered(emitter, type_, param.name)
                 with self._charged(binding):
@@ -299,20 +316,29 @@ class ProgramWriter:
         answer = str(PASSED) if is_certain else f"{PASSED} if {parts[0]} != 0 else {DROPPED}"
         self._leave(answer, is_row=True)
 
+    def _find_written(self, name: str) -> WrittenFields:
+        is_output = any(param.name == name and param.mode is Mode.OUT for param in self.program.params)
+        fields = written_fields(self.program, name) if is_output else frozenset({()})
+        return WrittenFields(self.program.param_types[name], self.program.structs, fields)
+
     def _leave(self, answer: str, *, is_row: bool) -> None:
-        program, emitter = self.program, self.emitter
+        emitter = self.emitter
         if is_row:
             for name, sink in self.to.sinks.items():
-                reader, site = self.code.roots[name]
-                is_output = any(p.name == name and p.mode is Mode.OUT for p in program.params)
-                fields = written_fields(program, name) if is_output else frozenset({()})
-                sink.write(emitter, reader, site, WrittenFields(program.param_types[name], program.structs, fields))
+                sink.write(emitter, *self.code.roots[name], self._find_written(name))
                 if getattr(sink, "leaves", False):
                     return
         self.statics.store(self.code)
         if "log" in emitter.entries:
             emitter.line(f"store_int64({emitter.entry('log_used_at')}, log_used)")
         emitter.line(f"return {answer}")
+
+
+def _without_last_return(body: Statement) -> Statement:
+    match body:
+        case Block(statements=(*statements, Return(value=None | Constant()))):
+            return Block(body.at, tuple(statements))
+    return body
 
 
 def ends(statement: Statement) -> bool:

@@ -13,7 +13,7 @@ from typing import TypeAlias
 
 from ecode.environment import Mode
 from ecode.errors import NotCompilable, ParameterError
-from ecode.in_a_row import Absences, InputField
+from ecode.in_a_row import Absences, Inputs
 from ecode.limits import Limits
 from ecode.passes.fills import takes_once
 from ecode.semantics.arithmetic import plain
@@ -24,6 +24,7 @@ from ecode.typed_to_numba.code import Literals
 from ecode.typed_to_numba.emitter import Emitter
 from ecode.typed_to_numba.event import Destinations, ProgramWriter, Shared
 from ecode.typed_to_numba.fitting import fitted
+from ecode.typed_to_numba.presence import ask_presence
 from ecode.types import CHAR, STRING, UINT8, Array, Basic, Default, Field, Kind, Pointer, Ref, Struct
 
 MOST_ENDS = 64
@@ -89,32 +90,25 @@ class StageSink:
         return takes_once(self.program, self.input, names)
 
     def write(self, emitter: Emitter, source: Reader, site: Site, written: WrittenFields) -> None:
+        before = emitter.program
+        self.begin(emitter, source, site, written).write(is_morph=self.is_morph)
+        emitter.program = before
+
+    def begin(self, emitter: Emitter, source: Reader, site: Site, written: WrittenFields) -> ProgramWriter:
+        """The writer of the next program, whose text must come next."""
         self._written += 1
         if self._written > MOST_ENDS:
             raise NotCompilable(f"the programs before this one end in more than {MOST_ENDS} places")
-        before, emitter.program = emitter.program, self.number
+        emitter.program = self.number
         here = self.program.param_types[self.input]
         root, own = _MadeSite(site, written.type, here), self.program.structs
-        presence = {path: field and self._presence(emitter, field) for path, field in self.absences.items()}
-        made = _Made(source, root, written.structs, own, self.find, self.shared.literals, presence)
+        causes = dict.fromkeys(absence for absence in self.absences.values() if isinstance(absence, frozenset))
+        presence = {inputs: ask_presence(emitter, self.shared.inputs, inputs) for inputs in causes}
+        made = _Made(source, root, written.structs, own, self.find, self.shared.literals, self.absences, presence)
         bindings = {self.input: made, **self.shared.blocks}
         event = ProgramWriter(self.program, bindings, Destinations(self.sinks), self.limits, self.shared, emitter)
-        event.write(is_morph=self.is_morph)
-        emitter.program = before
-
-    def _presence(self, emitter: Emitter, field: InputField) -> str:
-        """The condition that a field of an earlier input is present, with all fields around it."""
-        reader, site, type_, structs = self.shared.inputs[field.program]
-        conditions = []
-        for name in field.path:
-            while isinstance(type_, Pointer):
-                site, type_ = reader.target(emitter, site), type_.target
-            assert isinstance(type_, Ref)
-            inner = structs[type_.name].find(name)
-            assert inner is not None
-            site, type_ = reader.field(emitter, site, inner), inner.type
-            conditions.append(f"({reader.present(emitter, site)})")
-        return f"{emitter.temp(f'1 if {_all(*conditions)} else 0')} != 0"
+        event.is_morph = self.is_morph
+        return event
 
 
 def _all(*conditions: str) -> str:
@@ -135,6 +129,7 @@ class _MadeSite:
         extent: the number of characters, if they are a string here.
         theirs: the names of the fields that lead to the site there.
         shown: the condition that the value is not null, whatever lies in its place; "" where it cannot be.
+        marks: the hidden array there that says which of its elements are null.
     """
 
     site: Site | None
@@ -146,13 +141,14 @@ class _MadeSite:
     default: Default = None
     theirs: tuple[str, ...] = ()
     shown: str = ""
+    marks: tuple[Site, Array] | None = None
 
 
 class _Made:
     """Reads the output of the earlier program, through its reader, by the names of fields.
 
     Args:
-        presence: the condition that a field of that output is present, by path; None if it never is.
+        presence: for the inputs in `absences`, the condition that none is null.
     """
 
     def __init__(
@@ -163,10 +159,11 @@ class _Made:
         own: Structs,
         find: Find,
         literals: Literals,
-        presence: Mapping[tuple[str, ...], str | None],
+        absences: Absences,
+        presence: Mapping[Inputs, str],
     ) -> None:
         self._reader, self._root, self._structs, self._own = reader, root, structs, own
-        self._find, self._literals, self._presence = find, literals, presence
+        self._find, self._literals, self._absences, self._presence = find, literals, absences, presence
         self.size = getattr(reader, "size", None)
 
     def root(self, emitter: Emitter) -> _MadeSite:
@@ -185,14 +182,24 @@ class _Made:
                 return _MadeSite(None, field.type, field.type, path, default=dim)
             theirs = struct.find(dim) if dim is not None else None
         their_path = (*site.theirs, field.name if theirs is None else theirs.name)
-        shown = self._presence.get(their_path, "")
-        if theirs is None or shown is None:
-            return _MadeSite(None, field.type, field.type, path, default=field.notes.default, shown=shown or "")
+        absence = self._absences.get(their_path, frozenset())
+        around = _all(site.shown, site.there)
+        if not isinstance(absence, frozenset):
+            default = field.notes.default if absence is None else absence
+            return _MadeSite(
+                None, field.type, field.type, path, default=default, shown="" if default is None else around
+            )
+        shown = self._presence.get(absence, "")
+        if theirs is None:
+            return _MadeSite(None, field.type, field.type, path, default=field.notes.default, shown=shown)
         shown = _all(site.shown, shown, self._unmasked(emitter, site.site, struct, theirs))
         found = self._reader.field(emitter, site.site, theirs)
         made = self._value(emitter, _MadeSite(found, theirs.type, field.type, path, theirs=their_path, shown=shown))
         if isinstance(field.type, Array):
             self._check_extents(site, made, field.type)
+            marks = struct.find(theirs.notes.null_items or "")
+            if marks is not None and isinstance(marks.type, Array) and len(marks.type.dims) == len(field.type.dims):
+                made = replace(made, marks=(self._reader.field(emitter, site.site, marks), marks.type))
         elif field.type == STRING and isinstance(made.type, Array):
             (dim,) = made.type.dims
             size = struct.find(dim) if isinstance(dim, str) else None
@@ -208,14 +215,19 @@ class _Made:
         if site.site is None or not isinstance(site.type, Array):
             return _MadeSite(None, array.element, array.element, site.path)
         found = self._reader.element(emitter, site.site, site.type, index)
-        return self._value(emitter, _MadeSite(found, site.type.element, array.element, site.path, theirs=site.theirs))
+        made = _MadeSite(found, site.type.element, array.element, site.path, theirs=site.theirs, shown=site.shown)
+        if site.marks is not None:
+            mark = self._reader.number(emitter, self._reader.element(emitter, *site.marks, index), UINT8)
+            made = replace(made, shown=_all(site.shown, f"{mark} == 0"))
+        return self._value(emitter, made)
 
     def elements(self, emitter: Emitter, site: _MadeSite) -> str | None:
         if site.site is None or not (isinstance(site.type, Array) and isinstance(site.wanted, Array)):
             return None
         theirs, wanted = site.type.element, site.wanted.element
         is_same = isinstance(theirs, Basic) and isinstance(wanted, Basic) and _as_read(theirs, wanted) == plain(wanted)
-        return self._reader.elements(emitter, site.site) if is_same else None
+        address = self._reader.elements(emitter, site.site) if is_same else None
+        return address and _unless_null(site, address)
 
     def target(self, emitter: Emitter, site: _MadeSite) -> _MadeSite:
         assert isinstance(site.wanted, Pointer)
@@ -238,18 +250,23 @@ class _Made:
         assert wanted is not None
         if site.site is None or not isinstance(site.type, Basic):
             default = site.default if isinstance(site.default, int | float) else 0
-            return numbers.constant(default, wanted)
+            return _unless_null(site, numbers.constant(default, wanted), numbers.constant(0, wanted))
         number, found = self._reader.number(emitter, site.site, site.type), _as_read(site.type, type_)
         assert found is not None
         if site.type.kind is Kind.BOOLEAN:
             number = f"(1 if {number} != 0 else 0)"
         elif found != plain(site.type):
             number = f"as_int64(as_{found}({number}))"
-        if site.shown:
-            number = f"({number} if {site.shown} else {numbers.constant(0, found)})"
+        number = _unless_null(site, number, numbers.constant(0, found))
         return fitted(emitter, number, found, wanted, ".".join(("$", *site.path)))
 
     def string(self, emitter: Emitter, site: _MadeSite) -> tuple[str, str]:
+        address, length = self._string(emitter, site)
+        return _unless_null(site, address), _unless_null(site, length)
+
+    # Inside
+
+    def _string(self, emitter: Emitter, site: _MadeSite) -> tuple[str, str]:
         if site.site is None:
             if not isinstance(site.default, str):
                 return "0", "0"
@@ -259,8 +276,6 @@ class _Made:
             return self._reader.string(emitter, site.site)
         address = emitter.temp(self._reader.elements(emitter, site.site) or "0")
         return address, emitter.temp(f"find_zero({address}, {site.extent} if {address} != 0 else 0)")
-
-    # Inside
 
     def _unmasked(self, emitter: Emitter, site: Site, struct: Struct, field: Field) -> str:
         """The condition that the bit of a field does not make it null; "" if it has none."""
@@ -317,6 +332,10 @@ class _Made:
             if there is not None and isinstance(there.type, Array) and len(there.type.dims) == len(array.type.dims):
                 return there.type.dims[array.type.dims.index(name)]
         return None
+
+
+def _unless_null(site: _MadeSite, value: str, zero: str = "0") -> str:
+    return f"({value} if {site.shown} else {zero})" if site.shown else value
 
 
 def _as_read(theirs: Basic, wanted: Basic) -> Basic | None:

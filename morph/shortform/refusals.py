@@ -34,6 +34,11 @@ def list_refusals(source: str, path: Path) -> list[str]:
     return [find_refusal(line, 1) for line in source.split("\n") if any(mark in line for mark in marks)]
 
 
+def find_refusal_at(source: str, at: int) -> str:
+    """`find_refusal` for the line of a place in the text."""
+    return find_refusal(source, source.count("\n", 0, at) + 1)
+
+
 def find_refusal(source: str, line: int) -> str:
     """Why a line of a program, counted from 1, divides by zero; empty if it does not do so on purpose."""
     statement, _, reason = source.split("\n")[line - 1].rpartition(_MARK)

@@ -124,10 +124,7 @@ def test_no_expression_takes_the_null_of_a_twin_for_zero(tmp_path, nulls, hops):
     columns = pa.schema([("id", pa.int64()), ("total", pa.float64()), (name, pa.float64())])
     rows = {"id": 2, "total": 5.0, name: 2.0}, {"id": 3, "total": 5.0, name: None}
     write_schema(tmp_path / "2.ffs", columns, *rows, nulls=nulls)
-    with pytest.raises(pbio.PbioError, match="free is computed from 'used', which is null"):
-        read(tmp_path, readerFormat="oldest")
-    rows = read(tmp_path, readerFormat="oldest", mode="DROPMALFORMED")
-    assert rows == [{"id": 1, "free": 4.0}, {"id": 2, "free": 3.0}]
+    assert [row["free"] for row in read(tmp_path, readerFormat="oldest")] == [4.0, 3.0, None]
 
 
 def test_twins_that_a_transform_links_are_two_versions(tmp_path):

@@ -11,7 +11,9 @@ import numpy as np
 import pyarrow as pa
 
 import ecode
-from ecode.types import STRING, Array, Basic, Pointer, Record, Ref, Struct, Type, item_type
+from ecode.in_a_row import EACH, Inputs
+from ecode.interpreter.convert import NULL
+from ecode.types import Array, Basic, Default, Field, Pointer, Record, Ref, Struct, Type, item_type
 from pbio_spark.channels.commits.derivation import block_to_inputs
 from pbio_spark.columns import Encoded, Hop, RecordRoute, hops_before
 from pbio_spark.formats import Format
@@ -80,48 +82,49 @@ class PlainProgram:
         """The result of one event: the transform's values, or an empty dict without a transform; None if the event is
         left out. Raises ecode.Trap, ecode.ParameterError and PbioError, with the state unchanged."""
         values: dict[str, Any] = decode(self.format, record, text=None)
-        morphed = [values]
+        seen: list[dict[str, Any]] = []
         for hop in self.hops:
             new, old = hop.program.params
-            assert isinstance(old.type, Record)
-            output = hop.program.run({new.name: _fitted(morphed[-1], new.type)}).outputs[old.name]
-            morphed.append(_with_nulls(output, old.type.structs[0], old.type))
-            for path, source in hop.absences.items():
-                is_null = source is None or _value_at(morphed[source.program], source.path) is None
-                if is_null and (around := _value_at(morphed[-1], path[:-1])) is not None:
-                    _make_null(around, path[-1])
-        inputs = {"input": _fitted(morphed[-1], self.stage.input.record), **given}
+            seen.append(_fitted(values, new.type))
+            flags = {name: _are_present(seen, inputs) for name, inputs in hop.program.typed.flags.items()}
+            values = hop.program.run({new.name: seen[-1], **flags}).outputs[old.name]
+            for path, absence in hop.absences.items():
+                if not isinstance(absence, frozenset):
+                    _replace(values, path, {} if absence is None else {path[-1]: absence})
+                elif not _are_present(seen, absence):
+                    _replace(values, path, {path[-1]: None})
+        inputs = {"input": _fitted(values, self.stage.input.record), **given}
         outcome = self.row.run(inputs, statics, self.stage.work)
         if not outcome.passed:
             return None
         return {} if self.stage.output is None else outcome.output
 
 
-def _value_at(values: Any, path: Sequence[str]) -> Any:
-    for name in path:
-        values = None if values is None else values.get(name)
-    return values
+def _are_present(seen: Sequence[Mapping[str, Any]], inputs: Inputs) -> bool:
+    return not any(_has_null(seen[program], path) for program, path in inputs)
 
 
-def _make_null(values: dict[str, Any], name: str) -> None:
-    """An array keeps its elements, since its count stays."""
-    if not (isinstance(values[name], list) and values[name]):
-        values[name] = None
+def _has_null(value: Any, path: Sequence[str]) -> bool:
+    """Whether a value has a null at the path of an `InputField`."""
+    if value is None or value is NULL:
+        return not path
+    if not path:
+        return False
+    if path[0] == EACH:
+        return any(_has_null(item, path if isinstance(item, list) else path[1:]) for item in value)
+    return _has_null(value.get(path[0]), path[1:])
 
 
-def _with_nulls(output: dict[str, Any], struct: Struct, record: Record) -> dict[str, Any]:
-    """A program's output as decoding gives it: None for each field outside arrays whose bit is set."""
-    bits = output[struct.null_bits.name] if struct.null_bits is not None else ()
-    for field in struct.fields:
-        if field.notes.null_bit is not None and bits[field.notes.null_bit // 8] >> field.notes.null_bit % 8 & 1:
-            _make_null(output, field.name)
-        elif isinstance(field.type, Ref):
-            _with_nulls(output[field.name], record.struct(field.type.name), record)
-    return output
-
-
-def _is_in_place(type_: Type) -> bool:
-    return isinstance(type_, Basic | Ref) and type_ != STRING
+def _replace(value: Any, path: Sequence[str], fields: Mapping[str, Any]) -> None:
+    """Puts some fields in place of the one at a path, in all elements of the arrays around it."""
+    if isinstance(value, list):
+        for item in value:
+            _replace(item, path, fields)
+    elif value is not None and len(path) > 1:
+        _replace(value.get(path[0]), path[1:], fields)
+    elif value is not None:
+        value.pop(path[0], None)
+        value.update(fields)
 
 
 def _marks(values: Mapping[str, Any], struct: Struct) -> dict[str, list[int]]:
@@ -131,35 +134,37 @@ def _marks(values: Mapping[str, Any], struct: Struct) -> dict[str, list[int]]:
     if bits is not None and isinstance(bits.type, Array) and isinstance(bits.type.dims[0], int):
         made[bits.name] = [0] * bits.type.dims[0]
         for field in struct.fields:
-            if field.notes.null_bit is not None and field.name in values and values[field.name] is None:
+            if field.notes.null_bit is not None and values.get(field.name) is None:
                 byte, bit = divmod(field.notes.null_bit, 8)
                 made[bits.name][byte] |= 1 << bit
     for field in struct.fields:
         items = values.get(field.name)
-        if field.notes.null_items is not None and isinstance(field.type, Array) and len(field.type.dims) == 1:
-            made[field.notes.null_items] = [int(item is None) for item in items or ()]
+        if items and field.notes.null_items is not None and isinstance(field.type, Array) and len(field.type.dims) == 1:
+            made[field.notes.null_items] = [int(item is None) for item in items]
     return made
 
 
 def _fitted(value: Any, type_: Type | Record, record: Record | None = None) -> Any:
-    """A decoded value in the form that a program takes: only the fields of its type, and zero for a null number."""
+    """A decoded value in the form that a program takes: the fields of its type, with defaults for missing ones."""
     match type_:
+        case _ if value is None:
+            return None
         case Record():
             return _fitted(value, Ref(type_.name), type_)
         case Ref() if record is not None:
             struct = record.struct(type_.name)
-            fields = struct.fields
-            given = {**(value or {}), **_marks(value or {}, struct)}
-            # A field that is left out is absent to the program, as a null is to kernels.
-            there = [
-                f for f in fields if given.get(f.name) is not None or (f.name in given and not _is_in_place(f.type))
-            ]
-            return {f.name: _fitted(given[f.name], f.type, record) for f in there}
+            given = {f.name: value.get(f.name, _find_default(f)) for f in struct.fields}
+            given |= _marks(given, struct)
+            return {
+                f.name: NULL if given[f.name] is None else _fitted(given[f.name], f.type, record) for f in struct.fields
+            }
         case Array():
-            inner = item_type(type_)
-            return [] if value is None else [_fitted(one, inner, record) for one in value]
+            return [_fitted(item, item_type(type_), record) for item in value]
         case Pointer():
-            return None if value is None else _fitted(value, type_.target, record)
-        case Basic() if value is None and type_ != STRING:
-            return 0
+            return _fitted(value, type_.target, record)
     return value
+
+
+def _find_default(field: Field) -> Default:
+    type_ = field.type.target if isinstance(field.type, Pointer) else field.type
+    return field.notes.default if isinstance(type_, Basic) else None

@@ -99,7 +99,7 @@ class WireBinding(WireRecord):
         if not site.levels:
             return WireSite(wanted, None, "0", "", "0", site.path)
         if site.extents or len(site.levels) > 1:
-            address = self._element_within(emitter, site, index)
+            address, there = self._element_within(emitter, site, index)
         else:
             (level,) = site.levels
             if self.form.column_major and len(level.extents) > 1:
@@ -110,7 +110,7 @@ class WireBinding(WireRecord):
             there = " and ".join(filter(None, (site.there, unmarked(site, index))))
             address = self._place(emitter, level, site.address, index, there)
         made = WireSite(wanted, site.levels[-1].element, address, site.struct, site.home, site.path)
-        return self._value(emitter, made)
+        return self._value(emitter, replace(made, shown=there) if site.marks else made)
 
     def _number_at(self, emitter: Emitter, site: WireSite, level: ArrayLevel, wanted: Type, index: str) -> WireSite:
         """A number in an array that may not be there. The number is chosen, not the address: the address then moves
@@ -276,17 +276,18 @@ class WireBinding(WireRecord):
 
     # Elements
 
-    def _element_within(self, emitter: Emitter, site: WireSite, index: str) -> str:
-        """The address of an element, or of zeros where the record has fewer; `index` is one of the program's array."""
+    def _element_within(self, emitter: Emitter, site: WireSite, index: str) -> tuple[str, str]:
+        """The address of an element, or of zeros where the record has fewer, and the condition that it is there.
+        `index` is one of the program's array."""
         seen = site.extents or tuple(extent for level in site.levels for extent in level.extents)
         indices = unravelled(emitter, index, seen)
         address, there = site.address, site.there
         for number, level in enumerate(site.levels):
             if number:
-                type_ = site.levels[number - 1].element
+                type_, there = site.levels[number - 1].element, ""
                 while isinstance(type_, Pointer):
                     address, _ = self._follow(emitter, address, type_.target)
-                    type_, there = type_.target, ""
+                    type_ = type_.target
                 if level.is_dynamic:
                     address, there = self._behind(emitter, address, level)
                 address = emitter.temp(address)
@@ -299,8 +300,8 @@ class WireBinding(WireRecord):
             for d in order:
                 place = f"({place}) * {level.extents[d]} + {here[d]}" if place else here[d]
             there = " and ".join(filter(None, (there, unmarked(site, place))))
-            address, there = self._place(emitter, level, address, place, there), ""
-        return address
+            address = self._place(emitter, level, address, place, there)
+        return address, there
 
 
 def _ultimate(type_: Type | None) -> Type | None:

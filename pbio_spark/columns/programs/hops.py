@@ -1,20 +1,32 @@
 """The transforms of a route as they run: only the statements that some fields need, and the nulls that they pass on.
 
-E-code reads a null as zero. Where a transform only copies or scales a field, the result is null again to the programs
-after it and in the table (DESIGN decision 8).
+E-code reads a null as zero. A field that is copied from one, or computed from one that its transform does not expect,
+is null again to the programs after it and in the table (docs/decisions/nulls.md).
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from fractions import Fraction
 
 import ecode
-from ecode.in_a_row import Absences, InputField
+from ecode.in_a_row import Absences
 from ecode.typed import FieldOf, Parameter, walk
-from ecode.types import UINT8, Field, Notes, Pointer, Record, Ref, Struct, Type
-from morph.effects import origins, parameter_type, programs_to_effects, unwritten_paths
+from ecode.types import UINT8, Default, Field, Notes, Pointer, Record, Struct, Type
+from morph.comparison.convertible import DECIMAL
+from morph.effects import (
+    Effects,
+    Unwritten,
+    compose_effects,
+    list_changed,
+    parameter_type,
+    programs_to_effects,
+)
+from morph.shortform.numbers import notes_to_scale
+from morph.slots import list_fields
 from morph.units import Path
+from pbio_spark.columns.programs.absences import Arrival, NullPassage
 from pbio_spark.columns.programs.conform import conform
 from pbio_spark.columns.programs.renumbering import renumber
 from pbio_spark.columns.programs.route import RecordRoute
@@ -37,54 +49,66 @@ class Hop:
 
 def route_to_hops(record: Record, route: RecordRoute, fields: Collection[str]) -> list[Hop]:
     """The transforms of a route from a stored record type, as far as some outermost fields at its end need them."""
-    needed, sliced = frozenset(fields), list[tuple[ecode.Program, frozenset[str]]]()
-    for program in reversed(route.programs):
-        sliced.insert(0, (program.writing(needed), needed))
-        reads = program.slices.reads((name,) for name in needed)
-        inputs = parameter_type(program, ecode.Mode.IN).fields
-        needed = frozenset(field.name for field in inputs) if () in reads else frozenset(path[0] for path in reads)
+    return _make_hops(record, route, fields, fills_columns=True)
+
+
+def _make_hops(record: Record, route: RecordRoute, fields: Collection[str], *, fills_columns: bool) -> list[Hop]:
     hops: list[Hop] = []
-    nullable = [set(_nullable(record))]
-    for number, ((name, _), (program, names)) in enumerate(zip(route.transforms, sliced, strict=True)):
-        absences = _absences(route.programs[: number + 1], nullable, names)
-        nullable.append({*absences, *_nullable(parameter_type(program, ecode.Mode.OUT))})
-        hops.append(Hop(name, program, absences))
+    before: Effects = {}
+    arrival = Arrival(record)
+    running = _find_running(route.programs, fields)
+    for number, (name, program) in enumerate(route.transforms):
+        after = compose_effects(before, program) if number else programs_to_effects([program])
+        if number in running:
+            names = running[number]
+            passage = NullPassage(program, len(hops), names, arrival, before, after)
+            guarded = passage.guard(fills_columns=fills_columns and number == len(route.transforms) - 1)
+            hops.append(Hop(name, guarded, {path: causes for path, causes in passage.null_with.items() if causes}))
+            arrival = passage.departure
+        if number + 1 in running or number + 1 == len(route.transforms):
+            unwritten = _list_unwritten(parameter_type(program, ecode.Mode.OUT), after, names)
+            hops[-1] = replace(hops[-1], absences={**hops[-1].absences, **dict(unwritten)})
+        before = after
     return hops
 
 
-def _absences(programs: tuple[ecode.Program, ...], nullable: Sequence[set[Path]], names: Collection[str]) -> Absences:
-    """Of some outermost fields of the last program's output. `nullable` is what may be null in each program's input."""
-    output = parameter_type(programs[-1], ecode.Mode.OUT)
-    sources = {path: InputField(len(programs) - 1, source) for path, source in origins(programs[-1:]).items()}
-    sources |= {path: InputField(0, source) for path, source in origins(programs).items()}
-    absences: dict[Path, InputField | None] = {}
-    unwritten = set(unwritten_paths(programs_to_effects(programs), output))
-    for path, field in _outside_arrays(output):
-        source = sources.get(path)
-        if path[0] not in names or field.notes.hidden:
-            continue
-        if path in unwritten:
-            absences[path] = None
-        elif source and any(source.path[: depth + 1] in nullable[source.program] for depth in range(len(source.path))):
-            absences[path] = source
-    return absences
+def _find_running(programs: Sequence[ecode.Program], fields: Collection[str]) -> dict[int, frozenset[str]]:
+    """By its number, the outermost fields that each program must fill, unless it only passes them on.
+
+    The first and the last one always run: they meet other types than those of their neighbours.
+    """
+    running, needed = {}, frozenset(fields)
+    for number, program in reversed(list(enumerate(programs))):
+        output = parameter_type(program, ecode.Mode.OUT)
+        marks = {name for struct in output.structs for name in struct.null_marks}
+        needed = _with_counts(output.structs[0], needed)
+        changed = (path[0] for path in list_changed(program) if path[-1] not in marks)
+        if number in (0, len(programs) - 1) or not needed.isdisjoint(changed):
+            running[number] = needed
+            reads = program.slices.reads((name,) for name in needed)
+            top = parameter_type(program, ecode.Mode.IN).structs[0]
+            needed = frozenset([field.name for field in top.fields] if () in reads else [path[0] for path in reads])
+    return running
 
 
-def _outside_arrays(record: Record) -> Iterator[tuple[Path, Field]]:
-    """The fields of a record and of the structures in place in it."""
-    waiting: list[tuple[Path, Struct]] = [((), record.structs[0])]
-    for above, struct in waiting:  # grows while it is walked
-        for field in struct.fields:
-            yield (path := (*above, field.name)), field
-            if isinstance(field.type, Ref):
-                waiting.append((path, record.struct(field.type.name)))
+def _with_counts(struct: Struct, names: frozenset[str]) -> frozenset[str]:
+    return names | Struct("", tuple(filter(None, map(struct.find, names)))).controls
 
 
-def _nullable(record: Record) -> Iterator[Path]:
-    """The fields whose nulls a copy would lose; strings keep theirs."""
-    for path, field in _outside_arrays(record):
-        if field.notes.null_bit is not None or isinstance(field.type, Pointer):
-            yield path
+def _list_unwritten(record: Record, effects: Effects, names: Collection[str]) -> Iterator[tuple[Path, Default]]:
+    """What gets no value in some outermost fields, and what programs read instead."""
+    for path, field in list_fields(record):
+        if path[0] in names and isinstance(effect := effects[path], Unwritten) and not field.notes.hidden:
+            yield path, _default_to_stored(effect.default, field.notes)
+
+
+def _default_to_stored(default: Default, notes: Notes) -> Default:
+    """Programs see the number of a symbol, and the digits of a decimal."""
+    if isinstance(default, str):
+        return dict(notes.symbols).get(default, default)
+    if default is not None and (notes.logical or "").startswith(DECIMAL):
+        return round(Fraction(str(default)) * notes_to_scale(Notes(), notes).factor)
+    return default
 
 
 def hops_before(programs: Iterable[ecode.Program], record: Record, route: RecordRoute, names: Names) -> list[Hop]:
@@ -94,7 +118,7 @@ def hops_before(programs: Iterable[ecode.Program], record: Record, route: Record
     """
     fields = _fields_read_by(programs, route.reached or record, names)
     route = renumber(conform(route, [(name,) for name in fields]), record, fields)
-    return route_to_hops(record, route, fields) if route.transforms else []
+    return _make_hops(record, route, fields, fills_columns=False)
 
 
 def _fields_read_by(programs: Iterable[ecode.Program], reached: Record, names: Names) -> set[str]:
@@ -121,7 +145,7 @@ def with_presence(hops: Sequence[Hop], fields: Collection[str]) -> tuple[list[Ho
     that does nothing has these pointers in its input.
     """
     *earlier, last = hops
-    flags = {path: f"presence of {path!r}" for path, source in last.absences.items() if source is not None}
+    flags = {path: f"presence of {path!r}" for path, absence in last.absences.items() if isinstance(absence, frozenset)}
     if not flags:
         return list(hops), {}
     top, *inner = parameter_type(last.program, ecode.Mode.OUT).structs

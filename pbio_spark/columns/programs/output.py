@@ -70,7 +70,7 @@ class ProgramOutput:
         record: the type of the output.
         spec: the columns wanted.
         unwritten: the paths of fields that count as never written.
-        presence: by the path of a field outside arrays, an outermost pointer that is null where the field is.
+        presence: by the path of a field, an outermost pointer that is null where the field is.
 
     Attributes:
         unfilled: the paths of columns that the program never fills, known once there was a batch.
@@ -127,7 +127,7 @@ class ProgramOutput:
             return self._count(mapped, made, place)
         present = _both(place.present, self._unmasked(mapped.field, place))
         if path in self._presence and (there := place.top.children[self._presence[path]].present) is not None:
-            present = _both(present, there.view(np.bool_))
+            present = _both(present, (there if place.made is place.top else there[place.rows()]).view(np.bool_))
         return self._value(mapped, made, replace(place, present=present, path=path))
 
     def _count(self, mapped: Mapped, made: Column, place: _Place) -> pa.Array:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import logging
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 import numpy as np
 
@@ -63,11 +63,19 @@ def known_of(parts: Sequence[Groups], state: State, sequences: Mapping[tuple[int
 
 
 def next_transaction(
-    history: History, batch: Transaction, *, fail_on_loss: bool, is_gapless: bool, after: int | None
+    history: History,
+    batch: Transaction,
+    recount: Callable[[Groups], Contents],
+    *,
+    fail_on_loss: bool,
+    is_gapless: bool,
+    after: int | None,
 ) -> Transaction | None:
     """The transaction that commits a batch; None if the same batch has been published. Raises PBIO_OTHER_BATCH.
 
-    Args: as for `Publisher.publish`.
+    Args:
+        recount: gives the contents of the batch with the format IDs of published groups.
+        fail_on_loss, is_gapless, after: as for `Publisher.publish`.
     """
     application, number, contents = batch.application, batch.number, batch.contents or Contents()
     last, version = history.state.transactions.get(application, (-1, 0))
@@ -80,10 +88,12 @@ def next_transaction(
     if number > last:
         return Transaction(application, number, version, contents)
     # Old checkpoints of the log do not record where the last batch is.
-    published, _ = (
+    published, data = (
         _find_transaction(history, application, number, version) if version else (Transaction(application, last), None)
     )
     is_known = not is_gapless if published is None else published.contents in (None, contents)
+    if not is_known and published is not None and data is not None:
+        is_known = published.contents == recount(history.all_groups(data))
     if is_known:
         return None
     if not fail_on_loss:

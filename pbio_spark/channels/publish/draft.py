@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from pbio_spark.channels import times
 from pbio_spark.channels.commits.commit import Data, DataFile, Transaction
+from pbio_spark.channels.commits.contents import Contents
 from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.datafiles.prepared import Prepared, without
 from pbio_spark.channels.datafiles.writer import read_back, write_events
@@ -21,6 +22,7 @@ from pbio_spark.channels.log.state import State
 from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.deduplicate import known_of
 from pbio_spark.channels.publish.packed import Packed, pack, remove_files
+from pbio_spark.channels.publish.replays import contents_as_published
 from pbio_spark.errors import PbioError
 
 
@@ -86,7 +88,7 @@ class Draft:
             if part.packed is not None:
                 if part.known == own and part.packed.is_current(state):
                     continue
-                part.events = part.events or read_back(self._folder, self._formats, part.packed.file, part.groups)
+                part.events = self._load(part)
                 remove_files(self._folder, [part.packed.file])
                 part.packed = self._data = None
             if new := without(part.events, own):
@@ -97,9 +99,7 @@ class Draft:
     def _admit(self, part: _Part, state: State) -> None:
         """Check events again if their channel has evolved: it may have done so since they were prepared."""
         if any(state.channels[channel].earlier for channel in set(part.groups.rows["channel"].tolist())):
-            events = part.events
-            if not events and part.packed is not None:
-                events = read_back(self._folder, self._formats, part.packed.file, part.groups)
+            events = self._load(part)
             try:
                 self._admission.admit_evolved(events, state.channels)
             except PbioError:
@@ -120,6 +120,16 @@ class Draft:
         if version is not None and self._timer is not None:
             self._timer.set(self._ordered.due)
         return version
+
+    def recount(self, published: Groups) -> Contents:
+        """The contents of all submitted events, with the format IDs of published groups. Raises as `read_back` does."""
+        submitted = (events for part in self._parts for events in self._load(part))
+        return sum((contents_as_published(events, published, self._formats) for events in submitted), Contents())
+
+    def _load(self, part: _Part) -> Sequence[Prepared]:
+        if part.events or part.packed is None:
+            return part.events
+        return read_back(self._folder, self._formats, part.packed.file, part.groups)
 
     def discard(self) -> None:
         """Remove the data files, to which nothing refers."""

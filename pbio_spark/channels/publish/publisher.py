@@ -118,7 +118,12 @@ class Publisher:
             if numbered is not None and found is None:
                 try:
                     due = next_transaction(
-                        self.history, numbered, fail_on_loss=fail_on_loss, is_gapless=is_gapless, after=after
+                        self.history,
+                        numbered,
+                        draft.recount,
+                        fail_on_loss=fail_on_loss,
+                        is_gapless=is_gapless,
+                        after=after,
                     )
                 except PbioError as error:
                     if error.code == "PBIO_OTHER_BATCH":

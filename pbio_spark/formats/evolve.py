@@ -14,16 +14,26 @@ True
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from dataclasses import replace
 
 from morph import MorphError, compile_transform
+from morph.namesakes import means_same
 from morph.shortform.complete import complete_transform
 from morph.shortform.fills import Changes
 from morph.shortform.writer import hidden_structs
+from morph.versions import record_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import layouts_to_body
-from pbio_spark.formats.body.opt_info import EVOL, FormatTransform, transform_to_opt_info, upgrade_to_opt_info
-from pbio_spark.formats.format import Format
+from pbio_spark.formats.body.opt_info import (
+    EVOL,
+    FormatTransform,
+    transform_to_opt_info,
+    upgrade_to_opt_info,
+    with_versioned_notes,
+)
+from pbio_spark.formats.format import Format, OptInfo
+from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.layout import unused_name
 from pbio_spark.formats.spellings import RecordType, is_nameless, type_to_format
 
@@ -80,16 +90,41 @@ def evolve(
         raise PbioError("PBIO_BAD_OPT_INFO", reason, hint="leave the character out")
     transform = FormatTransform(old.id, *complete_transform(old.record, new.record, changes, ecode, upgrade))
     compile_transform(transform.ecode, new.record, old.record)
-    return replace(_attach(new, transform), history=history)
+    return with_transforms(new, [transform], history)
 
 
-def _attach(form: Format, transform: FormatTransform) -> Format:
-    top, *inner = form.structs
+def with_transforms(form: Format, transforms: Sequence[FormatTransform], history: tuple[Format, ...]) -> Format:
+    """The format with further transforms, which lead into `history`."""
+    blocks = form.structs[0].opt_info
     # FFS reports only the first block of a version-0 structure, so the blocks that FFS understands come first.
-    ffs = [block for block in top.opt_info if block.type == EVOL]
-    ours = [block for block in top.opt_info if block.type != EVOL]
-    blocks = (*ffs, transform_to_opt_info(transform), *ours, *upgrade_to_opt_info(transform))
+    blocks = (
+        *(block for block in blocks if block.type == EVOL),
+        *map(transform_to_opt_info, transforms),
+        *(block for block in blocks if block.type != EVOL),
+        *(block for transform in transforms for block in upgrade_to_opt_info(transform)),
+    )
+    form = _with_blocks(form, blocks)
+    if _redefines_ancestor(form, history):
+        form = _with_blocks(form, with_versioned_notes(blocks))
+    return replace(form, history=history)
+
+
+def _with_blocks(form: Format, blocks: tuple[OptInfo, ...]) -> Format:
+    top, *inner = form.structs
     return Format.from_body(layouts_to_body(replace(form.layouts, structs=(replace(top, opt_info=blocks), *inner))))
+
+
+def _redefines_ancestor(form: Format, ancestors: Sequence[Format]) -> bool:
+    """Whether a format has the type of an ancestor, but another meaning."""
+    shape = record_to_shape(form.record)
+    if all(record_to_shape(ancestor.record) != shape for ancestor in ancestors):
+        return False
+    history = formats_to_history((form, *ancestors))
+    routes = history.find_routes(form.id.hex())
+    try:
+        return not all(means_same(history.graph, route) for version, route in routes.items() if version.shape == shape)
+    except MorphError:  # a program on the way cannot be analysed, which its readers report
+        return False
 
 
 def _rename_structs(new: Format, old: Format) -> Format:

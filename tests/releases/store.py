@@ -23,6 +23,7 @@ from pbio_spark.wire import FileWriter
 
 IS_FIRST_RELEASE = find_spec("pbio_spark.kafka") is None
 IS_SINCE_1_0 = hasattr(ChannelSpace, "evolve_channel")
+IS_SINCE_1_2 = find_spec("morph.history") is not None
 ROOT = "@ROOT@"
 """Stands for the folder of the data in the offsets of streams."""
 
@@ -169,6 +170,14 @@ def store_evolution(root):
     sensors.submit(new_row)
 
 
+def store_swap(root):
+    """Since 1.2: notes of version 2, in a format with the type of an ancestor and another meaning."""
+    first = {"fix": {"lat": "float64", "lon": "float64"}}
+    second = evolve(first, {"fix": {"tmp": "float64", "lat": "float64"}}, changes={"lat": "tmp", "lon": "lat"})
+    with pbio_spark.open_writer(root / "swapped.ffs", evolve(second, first, changes={"tmp": "lon"})) as writer:
+        writer.write({"lat": 47.0, "lon": 8.0})
+
+
 def store_receipt(root):
     """Since 1.0: a stream that writes to a folder."""
     from pyspark.sql import SparkSession
@@ -204,5 +213,7 @@ if __name__ == "__main__":
         store(Path(sys.argv[1]))
     for store in (store_evolution, store_receipt) if IS_SINCE_1_0 else ():
         store(Path(sys.argv[1]))
+    if IS_SINCE_1_2:
+        store_swap(Path(sys.argv[1]))
     if not IS_FIRST_RELEASE:
         store_in_kafka(Path(sys.argv[1]), sys.argv[2])

@@ -14,7 +14,7 @@ from pbio_spark.versions import UPGRADE
 from pbio_spark.wire.hints.summary import bytes_to_segment
 from tests.kafka.test_relay import messages
 from tests.kafka.test_store import make, say
-from tests.releases.conftest import after_the_first, since_1_0
+from tests.releases.conftest import ARCHIVES, after_the_first, since_1_0
 from tests.releases.reading import numbers
 from tests.releases.store import (
     LATER,
@@ -29,6 +29,7 @@ from tests.releases.store import (
     feed,
     meters,
     store_evolution,
+    store_swap,
 )
 from tests.spark.local import load, plan
 
@@ -38,6 +39,11 @@ def test_files_keep_their_values_and_format_ids(root, release):
     assert list(pbio.read_formats(root / "large.ffs")) == [METER, LATER]
     append(root / "indexed.ffs", 2, indexed=True)
     assert list(pbio.read(root / "indexed.ffs")) == meters(0, 1, 2)
+
+
+@pytest.mark.parametrize("release", [*(n for n in ARCHIVES if not n.startswith(("0.", "1.0.", "1.1."))), store_swap])
+def test_a_type_that_returned_with_another_meaning_keeps_it(root):
+    assert list(pbio.read(root / "swapped.ffs", readerFormat="oldest")) == [{"lat": 8.0, "lon": 47.0}]
 
 
 def test_a_sidecar_gives_the_columns_and_splits_of_a_file_beyond_the_scan_limit(root):

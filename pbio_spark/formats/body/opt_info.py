@@ -120,6 +120,13 @@ def notes_to_opt_info(noted: Iterable[Field], stored_names: Mapping[str, str] | 
     return (OptInfo(NOTES, text.encode("ascii")),)
 
 
+def with_versioned_notes(blocks: Collection[OptInfo]) -> tuple[OptInfo, ...]:
+    """The blocks of a structure, with notes that state their version."""
+    notes: object = next((json.loads(block.data)["fields"] for block in blocks if block.type == NOTES), {})
+    text = json.dumps(FIELD_NOTES.marked({"fields": notes}), separators=(",", ":"))
+    return *(block for block in blocks if block.type != NOTES), OptInfo(NOTES, text.encode("ascii"))
+
+
 def _to_json(notes: Notes) -> dict[str, Any]:
     values = {key: getattr(notes, key) for key in _KEYS}
     default = notes.default

@@ -12,7 +12,7 @@ import typer
 
 from pbio_spark.cli.console import Files, TypeText, expand, printable, progress_bar, said_type
 from pbio_spark.cli.formats import Depth, Name
-from pbio_spark.cli.matching import one_format
+from pbio_spark.cli.matching import formats_beside, one_format
 from pbio_spark.cli.query import SkipBad, TableFlags, flags_of, scan_files, with_query
 from pbio_spark.cli.tables import FileKind, table_writer, target_of
 from pbio_spark.errors import PbioError
@@ -206,6 +206,7 @@ def _record_type(
     """The format for JSON lines."""
     from pbio_spark.cli.from_json import lines_of
     from pbio_spark.formats.arrow.written import columns_to_record
+    from pbio_spark.formats.known_versions import KnownVersions
     from pbio_spark.formats.layout import record_to_format
     from pbio_spark.values.inference import infer_columns
 
@@ -224,4 +225,6 @@ def _record_type(
             return record_to_format(columns_to_record(schema, stem, way))
         except PbioError as error:
             raise error.at(file=", ".join(paths)) from None
-    return one_format(like) if like is not None else record_to_format(said_type(type_ or ""))
+    if like is not None:
+        return KnownVersions(formats_beside(like)).with_ancestors(one_format(like))
+    return record_to_format(said_type(type_ or ""))

@@ -49,11 +49,18 @@ def oldest_first(form: Format) -> tuple[Format, ...]:
 def without_history(formats: Iterable[Format], with_records: Container[bytes] = ()) -> list[Format]:
     """Formats without those that are only there as a history: another leads to them, and they have no records.
 
+    Beside records, so are the twins without records that complete a history.
+
     Args:
         with_records: the IDs of the formats that have some.
     """
     formats = list(formats)
     priors = {prior_id for form in formats for prior_id in prior_ids(form)}
+    if priors and any(form.id in with_records for form in formats):
+        from morph.versions import record_to_shape  # which imports the parser of E-code
+
+        shapes = {record_to_shape(form.record) for form in formats if form.id in priors or form.id in with_records}
+        priors = {form.id for form in formats if record_to_shape(form.record) in shapes}
     return [form for form in formats if form.id not in priors or form.id in with_records] or formats
 
 

@@ -41,12 +41,16 @@ from pbio_spark.channels import (
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
-from pbio_spark.formats.arrow.written import with_schema
+from pbio_spark.formats.arrow.written import columns_to_record, with_schema
+from pbio_spark.formats.history import with_history
+from pbio_spark.formats.known_versions import KnownVersions
+from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.options.options import Options, machine_of, nulls_of, options_to_key
 from pbio_spark.spark.compat import DataSourceStreamArrowWriter
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.storage.locations import arguments_of
 from pbio_spark.tables.query.request import options_to_catalogue
+from pbio_spark.tables.write.parents import find_parent
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -251,10 +255,10 @@ def _task_writer(space: ChannelSpace, options: Options, schema: pa.Schema, infos
     """The writer for some options and columns, possibly from the cache."""
     key = space, schema_key(schema), options_to_key(replace(options, txn_version=None))
     if key not in _task_writers:
-        transforms = tuple(
-            (_find_target(text.target, options, list(_targets(text.target, space, infos))), text)
-            for text in options.transforms
+        columns = Columns(
+            options.channel_column, options.producer_column, options.sequence_column, options.event_time_column
         )
+        transforms = _find_parents(space, options, schema, columns, infos) if options.transforms else []
         nulls = None if options.nulls is None else nulls_of(options)
         preparer = Preparer(
             space.formats,
@@ -265,19 +269,23 @@ def _task_writer(space: ChannelSpace, options: Options, schema: pa.Schema, infos
         )
         deriver = Deriver(space.formats, Source(services=options.services))
         publisher = replace(space.publisher, deriver=deriver, has_timer=False)  # workers outlive their queries
-        columns = Columns(
-            options.channel_column, options.producer_column, options.sequence_column, options.event_time_column
-        )
         submission = Submission(options.channel, schema.empty_table(), producer=options.producer, columns=columns)
         _task_writers[key] = TaskWriter(publisher, preparer, submission)
     return _task_writers[key]
 
 
-def _targets(name: str, space: ChannelSpace, infos: Sequence[ChannelInfo]) -> Iterable[Format]:
-    """The formats in which a transform's type is searched: first those of the channels, then all."""
-    own = [stored_format(info.format, space.formats) for info in infos]
-    return own if any(name in (form.name, form.id.hex()) for form in own) else space.formats
+def _find_parents(
+    space: ChannelSpace, options: Options, schema: pa.Schema, columns: Columns, infos: Sequence[ChannelInfo]
+) -> list[tuple[Format, TransformText]]:
+    """The formats that the transforms lead to. A plain name is first that of a channel's own type."""
+    own = [with_history(stored_format(info.format, space.formats), space.formats.get) for info in infos]
+    beside = {*columns.names} - {field.name for form in own[:1] for field in form.record.fields}
+    fields = pa.schema([field for field in schema if field.name not in beside])
 
+    def find(text: TransformText) -> Format:
+        if not own or any(text.target in (form.name, form.id.hex()) for form in own):
+            return options_to_catalogue(options, own or space.formats).find(text.target, own)
+        known = KnownVersions(options_to_catalogue(options, space.formats).with_stored())
+        return find_parent(text, columns_to_record(fields, own[0].name), known, own)
 
-def _find_target(name: str, options: Options, formats: Sequence[Format]) -> Format:
-    return options_to_catalogue(options, formats).find(name, formats)
+    return [(find(text), text) for text in options.transforms]

@@ -149,12 +149,15 @@ def _to_walk(files: Iterable[ListedFile], options: Options, *, all_formats: bool
     return walked
 
 
-def index_heads(files: Sequence[ListedFile], options: Options) -> list[FileIndex]:
-    """What the heads or the sidecar indexes of files say of their formats. Damaged and missing files say nothing."""
+def index_heads(files: Sequence[ListedFile], options: Options, *, all_formats: bool = False) -> list[FileIndex]:
+    """What the heads or the sidecar indexes of files say of their formats. Damaged and missing files say nothing.
+
+    With `all_formats`, files without an index are walked beyond their heads, as in `index_files`.
+    """
     tolerant = Options(
         format_store=options.format_store, kafka=options.kafka, ignore_corrupt_files=True, ignore_missing_files=True
     )
-    return index_files(files, tolerant, all_formats=False)
+    return index_files(files, tolerant, all_formats=all_formats)
 
 
 def sample_files(files: Iterable[ListedFile]) -> list[ListedFile]:

@@ -26,7 +26,7 @@ from pbio_spark.tables.files.partitions import may_have_rows, partition_schema, 
 from pbio_spark.tables.files.raw import check_lengths, list_with_layouts
 from pbio_spark.tables.files.skipping import Pruner, Skip, counted_rows, joined, log_skips, with_skips
 from pbio_spark.tables.query.request import options_to_pushdown
-from pbio_spark.tables.query.schema import infer_schema, wanted_formats, with_special_columns
+from pbio_spark.tables.query.schema import claim_version, infer_schema, wanted_formats, with_special_columns
 from pbio_spark.tables.task_sizes import LEAST_BYTES, count_tasks, distribute, pack_in_order
 from pbio_spark.wire.hints.sidecar import ChecksumBlock, FileIndex, SplitPoint
 
@@ -247,6 +247,7 @@ def scan_to_schema(scan: FileScan) -> pa.Schema:
 
     Raises what `infer_schema` and `check_names` raise.
     """
-    options = scan.options
-    columns = [*infer_schema(scan.formats, options, scan.described), *partition_schema(scan.files)]
+    options, described = scan.options, scan.described
+    fields = claim_version(infer_schema(scan.formats, options, described), scan.formats, options, described)
+    columns = [*fields, *partition_schema(scan.files)]
     return with_special_columns(columns, options, METADATA_TYPE)

@@ -13,8 +13,10 @@ from ecode.suggest import did_you_mean
 from ecode.types import Record, Struct
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.claims import are_columns_of, with_claim
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.history import are_one_history, without_history
+from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.options.options import Options, declared_formats
 from pbio_spark.reading.names import is_mentioned, renamed
 from pbio_spark.reading.plan import CORRUPT_TYPE
@@ -130,6 +132,39 @@ def infer_schema(formats: Sequence[Format], options: Options, described: Sequenc
     if not options.reader_format and any(form.record != formats[0].record for form in formats):
         union = _without_defaults(union)
     return renamed(record_to_arrow(union, presentation_of(options)), options.field_aliases)
+
+
+def claim_version(
+    schema: pa.Schema, formats: Sequence[Format], options: Options, described: Sequence[Format]
+) -> pa.Schema:
+    """The columns of `infer_schema`, which claim their version if they are all of one, in a history with steps."""
+    catalogue = options_to_catalogue(options, (*described, *formats))
+    known = KnownVersions(catalogue.with_stored() if options.reader_format else catalogue.formats)
+    if not known.has_steps or len(options.reader_format) > 1 or options.transform or options.field_aliases:
+        return schema
+    if not options.reader_format:
+        form = _find_table_version(schema, formats, options, known)
+    elif isinstance(name := options.reader_format[0], str):
+        form = catalogue.find(name, formats)
+    else:
+        version = known.history.find_version(catalogue.find_types(options.reader_format, formats)[0])
+        form = None if version is None else known.by_id[bytes.fromhex(version.key)]
+    if form is None or known.version_of(form) not in known.history.linked:
+        return schema
+    return with_claim(schema, (*known.find_carriers(form), form)[0].id)
+
+
+def _find_table_version(
+    schema: pa.Schema, formats: Sequence[Format], options: Options, known: KnownVersions
+) -> Format | None:
+    """A format of the oldest version that is read, if it gives every column of the union its meaning."""
+    versions = {known.history.version_of(form.id.hex()): form for form in formats}
+    oldest, *later = sorted(versions, key=lambda version: len(version.ancestors))
+    if later and (
+        options.transforms or not options.merge_schema or not are_columns_of(schema, versions[oldest].record)
+    ):
+        return None
+    return versions[oldest] if all(oldest in version.ancestors for version in later) else None
 
 
 def _without_defaults(record: Record) -> Record:

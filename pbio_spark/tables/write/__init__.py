@@ -4,6 +4,8 @@ job           tasks -> one commit: complete files or none
 staging       the files that tasks wrote, and their move into the folder
 sink          the batches of a stream, each once
 write_format  the format to write: made from the columns, or an existing one
+placement     the version that the columns are, in the history of the target
+parents       the version that `to` names
 folders       columns -> `k=v` folders
 file          one file
 overwrite     what an overwrite replaces

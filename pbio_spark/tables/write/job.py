@@ -23,7 +23,7 @@ import pyarrow as pa
 from pbio_spark.columns import Encoder, RecordBuffer, format_to_encoder
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.options.options import Options
+from pbio_spark.options.options import Options, machine_of, nulls_of
 from pbio_spark.pushdown.predicates import TRUE, Predicate
 from pbio_spark.reading.ranges import RangeMaker, limited, ranges_kernel
 from pbio_spark.storage.atomic import past_conflicts
@@ -33,6 +33,9 @@ from pbio_spark.storage.files import make_folder, remove_files, remove_folder
 from pbio_spark.storage.listing import find_entry, space_above
 from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.storage.pool import REQUESTS, submit
+from pbio_spark.tables.files.indexing import indexes_to_formats
+from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.tables.query.schema import formats_with_records
 from pbio_spark.tables.write.file import OutputFile, WrittenFile
 from pbio_spark.tables.write.folders import FolderColumns
 from pbio_spark.tables.write.overwrite import (
@@ -42,11 +45,14 @@ from pbio_spark.tables.write.overwrite import (
     refuse_row_condition,
     replaced_files,
 )
+from pbio_spark.tables.write.placement import names_version, place_columns
 from pbio_spark.tables.write.staging import StagedFile, place_files
 from pbio_spark.tables.write.write_format import (
     files_there,
     format_to_write,
     formats_of,
+    index_target,
+    name_replaced,
     name_there,
     refuse_other_types,
     several_there,
@@ -111,13 +117,13 @@ class WriteJob:
         overwrite: bool,
         replaced: Predicate | None = None,
         *,
-        is_checked: bool = False,
+        earlier: Sequence[ListedFile] = (),
     ) -> None:
         """
         Args:
             replaced: on partition columns, selects the folders that an overwrite replaces, unless the option
                 `partitionOverwriteMode` is dynamic. With None, the session's setting counts too.
-            is_checked: whether such records are known to fit the folder, which is not looked at then.
+            earlier: files that the same write has added before, which stand in for a look at the folder.
 
         Raises:
             PbioError: PBIO_CHANNEL_SPACE; what `format_to_write`, `name_there` and both of `refuse_other_types` raise;
@@ -135,22 +141,35 @@ class WriteJob:
         self.replaced = replaced
         refuse_row_condition(replaced or TRUE, self.folders)
         self._is_new = False
-        there = () if is_checked else self._check_folder()
-        if not options.format_name and (own := name_there(path, there)):
-            options = replace(options, format_name=(own,))
-        self.format = format_to_write(options, self.folders.rest, path)
-        if not overwrite and not self.format.history:
-            refuse_other_types(path, self.format, there)
+        file_indexes = index_target(earlier or self._check_folder(), options, self.folders.rest)
+        held, self._placement = indexes_to_formats(file_indexes), None
+        if options.write_format is not None:
+            self.format = format_to_write(options, self.folders.rest, path, () if overwrite else held)
+        else:
+            there = list(formats_with_records(file_indexes))
+            self._placement = place_columns(self._with_name(there), self.folders.rest, held, is_append=not overwrite)
+            self.format = self._placement.to_format(nulls_of(options), machine_of(options))
+            if not overwrite and not self.format.history:
+                refuse_other_types(path, self.format, there)
         self.encoder = self._encoder(self.format)
-        is_open = (options.nulls, options.null_value, options.write_format) == (None, None, None)
-        self._for_masks = replace(options, nulls="mask") if is_open else None
         self.ranges = ranges_kernel() if options.index == "sidecar" else None
         self.id = uuid.uuid4().hex
         self.staging = f"_staging-{self.id}"
         self.prefix = "part"
 
-    def _check_folder(self) -> Sequence[Format]:
-        """Refuse a folder that cannot take the files; returns the formats that theirs must go with."""
+    @property
+    def _may_replace_all(self) -> bool:
+        return self.overwrite and self.options.partition_overwrite_mode != "dynamic" and self.replaced in (None, TRUE)
+
+    def _with_name(self, there: Sequence[Format]) -> Options:
+        """The options, with the name that the records take from those of the folder."""
+        if self.options.format_name:
+            return self.options
+        name = name_replaced(self.options, there) if self._may_replace_all else name_there(self.path, there)
+        return replace(self.options, format_name=(name,) if name else ())
+
+    def _check_folder(self) -> Sequence[ListedFile]:
+        """Refuse a folder that cannot take the files; returns those of its own that bear on their format."""
         path, options = self.path, self.options
         fs, root = locate(path)
         refuse_spaces(fs, root)
@@ -164,14 +183,14 @@ class WriteJob:
             raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=path, hint="choose another path, or remove the file")
         if place is None:
             return ()
-        if self.overwrite and options.partition_overwrite_mode != "dynamic" and self.replaced in (None, TRUE):
+        if self._may_replace_all:
             replaced_files(fs, root)
-            return ()
+            return files_there(path) if names_version(options, self.folders.rest) else ()
         refuse_other_columns(fs, root, self.folders.names)
         files = files_there(path)
         if not self.overwrite:
             self.folders.refuse_other_types(files, path)
-        return formats_of(files, options) if options.write_format is None else ()
+        return files
 
     def _encoder(self, form: Format) -> Encoder:
         return format_to_encoder(
@@ -184,9 +203,9 @@ class WriteJob:
 
     def masked_encoder(self) -> Encoder | None:
         """The encoder with which a task continues after a null; None if the options say what becomes of nulls."""
-        if self._for_masks is None:
+        if self._placement is None or (self.options.nulls, self.options.null_value) != (None, None):
             return None
-        return self._encoder(format_to_write(self._for_masks, self.folders.rest, self.path))
+        return self._encoder(self._placement.to_format("mask", machine_of(self.options)))
 
     def write(self, batches: Iterable[pa.RecordBatch], partition: int, attempt: int) -> tuple[StagedFile, ...]:
         """Write the rows of one attempt of a task to the staging folder."""
@@ -284,7 +303,7 @@ class WriteJob:
         staged = StagedFile(file.path, file.records, file.format != self.format)
         if self.options.index != "sidecar":
             return staged
-        formats, counts = (file.format, *self.format.history), (file.records, *(0 for _ in self.format.history))
+        formats, counts = (file.format, *file.format.history), (file.records, *(0 for _ in file.format.history))
         index = FileIndex(
             file.size, 0, formats, counts, file.points, True, file.samples, file.sums, self._ranges(file), file.frames
         )
@@ -295,14 +314,12 @@ class WriteJob:
         if file.ranges is None:
             return ()
         blocks = len(file.points) + 1
-        return limited([file.ranges, *(RangeMaker(form).made(blocks) for form in self.format.history)])
+        return limited([file.ranges, *(RangeMaker(form).made(blocks) for form in file.format.history)])
 
     def output(self, fs: AbstractFileSystem, folder: str, path: str, form: Format) -> OutputFile:
         """A new file for records of a format; it also describes the targets of its transforms."""
         indexed, summed = self.options.index == "ffs", self.options.checksums
-        return OutputFile(
-            fs, folder, path, (form, *self.format.history), indexed=indexed, summed=summed, ranged=self.ranges
-        )
+        return OutputFile(fs, folder, path, (form, *form.history), indexed=indexed, summed=summed, ranged=self.ranges)
 
 
 class _Task:

@@ -6,7 +6,7 @@ import logging
 import os
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from types import TracebackType
 from typing import Any, Self, TypeAlias
 
@@ -24,9 +24,13 @@ from pbio_spark.options.options import Options, Scope, machine_of, name_of, opti
 from pbio_spark.options.parse import locations_of
 from pbio_spark.storage.errors import into_what_is_there, translated
 from pbio_spark.storage.files import open_to_write
+from pbio_spark.storage.listing import find_file
 from pbio_spark.storage.locations import is_local, locate
+from pbio_spark.tables.files.indexing import indexes_to_formats
 from pbio_spark.tables.query.request import store_of
-from pbio_spark.tables.write.write_format import format_to_write
+from pbio_spark.tables.query.schema import formats_with_records
+from pbio_spark.tables.write.placement import names_version
+from pbio_spark.tables.write.write_format import files_there, format_to_write, index_target, name_replaced
 from pbio_spark.values.frames import as_batches
 from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.wire import FileWriter
@@ -88,7 +92,7 @@ def open_writer(
             raise PbioError(
                 "PBIO_BAD_OPTION", reason, file=os.fspath(path), hint=f"options that apply: {', '.join(allowed)}"
             )
-    form = format_to_write(parsed, type, None) if isinstance(type, pa.Schema) else _format_of(type, parsed, given)
+    form = _columns_to_format(type, parsed, path) if isinstance(type, pa.Schema) else _format_of(type, parsed, given)
     if (store := store_of(parsed)) is not None:
         store.put(form)
     formats = list(beside) if isinstance(beside, Iterable) else [beside]
@@ -226,6 +230,15 @@ def _copied(value: Any) -> Any:
     if type(value) is tuple:
         return tuple(map(_copied, value))
     return value.copy() if isinstance(value, np.ndarray | bytearray) else value
+
+
+def _columns_to_format(schema: pa.Schema, options: Options, path: str) -> Format:
+    """`to` and a claim may name the versions of the file that is continued or replaced."""
+    is_needed = names_version(options, schema) and find_file(*locate(path)) is not None
+    file_indexes = index_target(files_there(path), options, schema) if is_needed else []
+    if not options.format_name and (name := name_replaced(options, formats_with_records(file_indexes))):
+        options = replace(options, format_name=(name,))
+    return format_to_write(options, schema, None, indexes_to_formats(file_indexes))
 
 
 def _format_of(type_: RecordType, options: Options, given: Mapping[str, str]) -> Format:

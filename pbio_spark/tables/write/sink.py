@@ -23,14 +23,17 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from morph import MorphError
 from pbio_spark.errors import PbioError
+from pbio_spark.formats.arrow.claims import find_claim
 from pbio_spark.storage.atomic import create_file, may_create
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import make_folder, opened_in, remove_files, remove_folder
 from pbio_spark.storage.listing import FolderTree, PathEntry, find_file, map_requests
-from pbio_spark.storage.locations import full_path, is_local, locate
+from pbio_spark.storage.locations import full_path, is_local, like, locate
 from pbio_spark.tables.write.job import WriteJob, refuse_spaces, warn_of_masks
 from pbio_spark.tables.write.staging import StagedFile, place_files
+from pbio_spark.tables.write.write_format import files_there
 from pbio_spark.versions import RECEIPT
 from pbio_spark.wire.hints.sidecar import file_index_from_json, file_index_to_json
 
@@ -54,7 +57,7 @@ class BatchReceipt:
     Attributes:
         staging: the name of the folder from which its files are moved.
         name: of the format of its records.
-        shape: a digest of that format and of the partition columns.
+        shape: a digest of that format, of the versions that the write named, and of the partition columns.
     """
 
     staging: str
@@ -79,7 +82,7 @@ class StagedBatch:
 def plan_batch(path: str, options: Options, schema: pa.Schema) -> WriteJob:
     """The job for a batch of a stream. Raises what `WriteJob` raises, and PBIO_USE_A_CHANNEL.
 
-    A batch like the last one needs no look at the folder's files, whose number grows with each batch.
+    A batch like the last one needs a look at only one of the folder's files, whose number grows with each batch.
     """
     fs, root = locate(path)
     if not may_create(fs):
@@ -90,11 +93,11 @@ def plan_batch(path: str, options: Options, schema: pa.Schema) -> WriteJob:
     with suppress(FileNotFoundError):  # another query has gone on
         last = _read(fs, max(receipts, key=lambda entry: entry.version.modified).path) if receipts else None
         if last is not None and last.files and find_file(fs, f"{root}/{last.files[0].path}") is not None:
-            is_named = options.format_name or options.write_format is not None
-            named = options if is_named else replace(options, format_name=(last.name,))
-            job = WriteJob(path, named, schema, overwrite=False, is_checked=True)
-            if _shape(job) == last.shape:
-                return job
+            last_file = like(f"{path}/{last.files[0].path}", path)
+            with suppress(PbioError, MorphError):  # `to` may name a version of other files
+                job = WriteJob(path, options, schema, overwrite=False, earlier=files_there(last_file))
+                if _shape(job) == last.shape:
+                    return job
     return WriteJob(path, options, schema, overwrite=False)
 
 
@@ -147,7 +150,9 @@ def discard_batch(path: str, staged: StagedBatch) -> None:
 
 def _shape(job: WriteJob) -> str:
     columns = [(name, str(column.type)) for name, column in zip(job.folders.names, job.folders.columns, strict=True)]
-    return hashlib.sha256(job.format.id + json.dumps(columns).encode()).hexdigest()[:32]
+    named = [text.target for text in job.options.transforms]
+    claim = find_claim(job.folders.rest) or b""
+    return hashlib.sha256(job.format.id + claim + json.dumps([*columns, *named]).encode()).hexdigest()[:32]
 
 
 def _entries(fs: AbstractFileSystem, root: str) -> dict[str, PathEntry]:

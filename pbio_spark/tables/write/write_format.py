@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 from ecode.types import Record
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.claims import are_columns_of
 from pbio_spark.formats.arrow.schema import shown
-from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.chosen import chosen_format, split_choice
-from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.history import with_history
+from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.options.options import Options, machine_of, name_of, nulls_of, option_name
+from pbio_spark.options.options import Options, machine_of, nulls_of, option_name
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import AZURE, like, locate
 from pbio_spark.tables.files.indexing import (
@@ -28,6 +28,9 @@ from pbio_spark.tables.files.indexing import (
 from pbio_spark.tables.files.listing import ListedFile, list_files
 from pbio_spark.tables.query.request import options_to_catalogue, store_of
 from pbio_spark.tables.query.schema import check_names, formats_with_records, infer_schema
+from pbio_spark.tables.write.parents import is_spelled_out
+from pbio_spark.tables.write.placement import names_version, place_columns
+from pbio_spark.wire.hints.sidecar import FileIndex
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -35,26 +38,24 @@ if TYPE_CHECKING:
 _ID = re.compile(r"(?:[0-9a-fA-F]{2}){8,12}")
 
 
-def format_to_write(options: Options, schema: pa.Schema, target: str | None) -> Format:
-    """The format for columns, with its history as far as the store or the file that it comes from has it.
+def format_to_write(options: Options, schema: pa.Schema, target: str | None, held: Sequence[Format] = ()) -> Format:
+    """The format for columns, with its history as far as the target, the store or the file that it comes from has it.
 
     Args:
         target: the target folder; None if the target is not a folder.
+        held: the formats of the target from which it may inherit.
 
     Raises:
         PbioError: PBIO_UNSUPPORTED_TYPE, PBIO_BAD_LAYOUT for columns; PBIO_UNKNOWN_FORMAT and what `evolve` raises for
             transforms; PBIO_BAD_OPTION for options that an existing format decides;
             PBIO_PATH_NOT_FOUND, PBIO_UNKNOWN_FORMAT, PBIO_SEVERAL_FORMATS if it is not found.
     """
-    if options.write_format is not None:
-        form = _given(options, options.write_format, target)
-    else:
-        form = record_to_format(columns_to_record(schema, name_of(options), nulls_of(options)), machine_of(options))
-        for text in options.transforms:
-            prior = options_to_catalogue(options).find(text.target)
-            form = evolve(prior, form, text.ecode, changes=text.changes, upgrade=text.upgrade)
-    store = store_of(options)
-    return form if store is None else with_history(form, store.get)
+    if options.write_format is None:
+        placement = place_columns(options, schema, held, is_append=False)
+        return placement.to_format(nulls_of(options), machine_of(options))
+    form, store = _given(options, options.write_format, target), store_of(options)
+    stored = form if store is None else with_history(form, store.get)
+    return KnownVersions((*held, form, stored)).with_ancestors(form)
 
 
 def files_there(path: str, without: Collection[str] = ()) -> list[ListedFile]:
@@ -77,6 +78,26 @@ def files_there(path: str, without: Collection[str] = ()) -> list[ListedFile]:
 def formats_of(files: Iterable[ListedFile], options: Options) -> list[Format]:
     """The formats of the records in files; of many files, only some are read."""
     return list(formats_with_records(index_heads(sample_files(files), options)))
+
+
+def index_target(files: Sequence[ListedFile], options: Options, schema: pa.Schema) -> list[FileIndex]:
+    """The file indexes that a write of some columns needs, the oldest first.
+
+    A sample will do if it has their type, since each file carries its history. Only all files tell what a name means.
+    """
+    files, is_named = sorted(files, key=lambda file: file.modified), names_version(options, schema)
+    if not is_named:
+        sample = index_heads(sample_files(files), options)
+        has_type = (are_columns_of(schema, form.record) for form in indexes_to_formats(sample))
+        if len(sample) == len(files) or options.write_format is not None or any(has_type):
+            return sample
+    return index_heads(files, options, all_formats=is_named)
+
+
+def name_replaced(options: Options, there: Iterable[Format]) -> str | None:
+    """The name of records that replace all others, if the user gives none: theirs, if `to` continues their history."""
+    names = {form.name for form in there}
+    return names.pop() if len(names) == 1 and not all(map(is_spelled_out, options.transforms)) else None
 
 
 def name_there(path: str, there: Iterable[Format]) -> str | None:
@@ -146,7 +167,7 @@ def _given(options: Options, said: str | Record, target: str | None) -> Format:
     if isinstance(said, Record):
         return record_to_format(said, machine_of(options))
     form, known = _find(options, said, target)
-    return with_history(form, {other.id: other for other in known}.get)
+    return KnownVersions(known).with_ancestors(form)
 
 
 def _find(options: Options, said: str, target: str | None) -> tuple[Format, tuple[Format, ...]]:

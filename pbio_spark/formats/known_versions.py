@@ -1,0 +1,90 @@
+"""`KnownVersions`: the formats of a folder or a store as versions, from which a new format inherits.
+
+>>> v1, v2 = {"load": {"n": "int32"}}, {"load": {"m": "int32"}}
+>>> evolved, bare = evolve(v1, v2, changes={"n": "m"}), Format.of(v2, "sparc")
+>>> KnownVersions([evolved]).inherit(bare, evolved).history == evolved.history
+True
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from functools import cached_property
+
+from morph.history import History
+from morph.versions import Version
+
+from ecode.types import Record
+from morph import MorphError, compile_transform
+from morph.effects import Computed, programs_to_effects
+from morph.transforms import record_to_meaning
+from pbio_spark.formats.evolve import evolve, with_transforms
+from pbio_spark.formats.format import Format
+from pbio_spark.formats.formats_to_graph import formats_to_history
+from pbio_spark.formats.history import prior_ids
+
+
+class KnownVersions:
+    """Some formats with their histories. Where those of one version carry different programs, the last one counts."""
+
+    def __init__(self, formats: Iterable[Format]) -> None:
+        self.by_id = {form.id: form for newest in formats for form in (newest, *newest.history)}
+        self.formats = tuple(self.by_id.values())
+
+    @cached_property
+    def history(self) -> History:
+        return formats_to_history(self.formats)
+
+    @cached_property
+    def has_steps(self) -> bool:
+        return any(map(prior_ids, self.formats))
+
+    def version_of(self, form: Format) -> Version | None:
+        """The version of a known format, or else the earliest one of its type."""
+        is_known = form.id in self.by_id
+        return self.history.version_of(form.id.hex()) if is_known else self.history.find_version(form.record)
+
+    def find_carriers(self, form: Format) -> list[Format]:
+        """The formats of a format's version that carry its steps, beginning with the format itself."""
+        version = self.version_of(form) if self.has_steps else None
+        others = () if version is None else (self.by_id[bytes.fromhex(key)] for key in reversed(version.keys))
+        return list(filter(prior_ids, dict.fromkeys((form, *others))))
+
+    def with_ancestors(self, form: Format) -> Format:
+        """The format with its whole history. Where that ends in a bare type, a carrier of its version continues it."""
+        formats, met, by_id = [form], {form.id}, self.by_id | {older.id: older for older in form.history}
+        for newer in formats:  # grows during the loop
+            for older_id in prior_ids(newer) or [carrier.id for carrier in self.find_carriers(newer)[:1]]:
+                if older_id in by_id and older_id not in met:
+                    met.add(older_id)
+                    formats.append(by_id[older_id])
+        return replace(form, history=tuple(formats[1:]))
+
+    def inherit(self, bare: Format, model: Format) -> Format:
+        """A format without transforms as the version of another, which has the same type but for machine and nulls."""
+        carriers, meaning = self.find_carriers(model), record_to_meaning(bare.record)
+        fitting = [carrier for carrier in carriers if record_to_meaning(carrier.record) == meaning]
+        if not fitting and (not carriers or self._is_told_by(bare.record, self.version_of(model))):
+            return self.with_ancestors(bare)
+        if fitting := fitting or [carrier for carrier in carriers if self._keeps_nulls(carrier, bare.record)]:
+            return with_transforms(bare, fitting[0].transforms, self.with_ancestors(fitting[0]).history)
+        # Neither its type nor its programs can say which version it is, so it takes a step that changes nothing.
+        return evolve(self.with_ancestors(carriers[0]), bare, changes={})
+
+    def _is_told_by(self, record: Record, version: Version | None) -> bool:
+        """Whether a bare type means a version, in whichever order readers meet the files."""
+        if version is None or self.history.find_version(record) is not version:
+            return False
+        return all(other is version or version in other.ancestors for other in self.history.equals_of(version))
+
+    def _keeps_nulls(self, carrier: Format, twin: Record) -> bool:
+        """Whether a twin can carry the programs of a format: one that computes would take its nulls for zeros."""
+        if not self.by_id.keys() >= {*prior_ids(carrier)}:
+            return False
+        try:
+            programs = [compile_transform(t.ecode, twin, self.by_id[t.prior].record) for t in carrier.transforms]
+            effects = [effect for program in programs for effect in programs_to_effects([program]).values()]
+        except MorphError:
+            return False
+        return not any(isinstance(effect, Computed) and effect.sources for effect in effects)

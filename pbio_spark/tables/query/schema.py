@@ -144,11 +144,10 @@ def claim_version(
         return schema
     if not options.reader_format:
         form = _find_table_version(schema, formats, options, known)
-    elif isinstance(name := options.reader_format[0], str):
-        form = catalogue.find(name, formats)
     else:
-        version = known.history.find_version(catalogue.find_types(options.reader_format, formats)[0])
-        form = None if version is None else known.by_id[bytes.fromhex(version.key)]
+        (wanted,) = catalogue.find_types(options.reader_format, formats)
+        version = known.history.find_version(wanted.record)
+        form = wanted.format or (None if version is None else known.by_id[bytes.fromhex(version.key)])
     if form is None or known.version_of(form) not in known.history.linked:
         return schema
     return with_claim(schema, (*known.find_carriers(form), form)[0].id)

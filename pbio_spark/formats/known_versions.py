@@ -12,13 +12,12 @@ from collections.abc import Iterable
 from dataclasses import replace
 from functools import cached_property
 
-from morph.history import History
-from morph.versions import Version
-
 from ecode.types import Record
 from morph import MorphError, compile_transform
 from morph.effects import Computed, programs_to_effects
+from morph.history import History
 from morph.transforms import record_to_meaning
+from morph.versions import Version
 from pbio_spark.formats.evolve import evolve, with_transforms
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.formats_to_graph import formats_to_history

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -33,7 +34,7 @@ class Wishes:
         sees_all: whether a program of the reader sees these fields, too.
         units: that columns must have.
         read: the formats that have records; `earlier` are those that came before, in their order.
-        kept: for the columns of a stream, a format of the version that they have meant so far.
+        kept: for some columns, a format of the version that they have meant so far in a stream, or that they claim.
         channel: the type of the channel that the records come from.
         has_threshold: whether the user gave the mismatch threshold; the default rejects no relative.
         is_inferring: whether plans need only the columns whose type the format bears on: its own fields, and all that
@@ -56,7 +57,7 @@ class Wishes:
 
 
 @dataclass(frozen=True, slots=True)
-class Binding:
+class BoundColumns:
     """What a reader's columns mean in one family of versions.
 
     Attributes:
@@ -78,11 +79,11 @@ class Binder:
 
     def __init__(self, history: History, wishes: Wishes) -> None:
         self._history, self._wishes = history, wishes
-        self._bindings: dict[tuple[object, ...], Binding] = {}
+        self._bindings: dict[tuple[object, ...], BoundColumns] = {}
         self._entries: dict[Key, Route] = {}
         self.doubts: dict[str, None] = {}
 
-    def bind(self, wanted: Key | None, relatives: Collection[Version], key: Key) -> Binding:
+    def bind(self, wanted: Key | None, relatives: Collection[Version], key: Key) -> BoundColumns:
         """The columns of a wanted type, or with None those of the table, among the relatives of a format."""
         own = self._find_home(key)
         case = wanted, frozenset(relatives), own in self._read or own
@@ -137,25 +138,25 @@ class Binder:
     def _find_home(self, key: Key) -> Version:
         return self._history.version_of(entry[0].target if (entry := self.find_entry(key)) else key)
 
-    def _bind_table(self, read: Sequence[Version], versions: Sequence[Version]) -> Binding:
+    def _bind_table(self, read: Sequence[Version], versions: Sequence[Version]) -> BoundColumns:
         wishes = self._wishes
         if wishes.columns is None:
-            return Binding(self._bind_columns(read, wishes.units), read[0])
+            return BoundColumns(self._bind_columns(read, wishes.units), read[0])
         columns = record_to_folded(wishes.columns)
         has = {version: record_to_folded(self._record_of(version)).keys() for version in versions}
         known = {path for version in versions for path in has[version] if path in columns}
         if wishes.channel is None and {path for version in read for path in has[version]} != known:
             versions = sorted(versions, key=lambda version: (not known <= has[version], known != has[version]))
         references = self._bind_columns(versions, wishes.units, None if wishes.channel else wishes.columns)
-        return Binding(references if wishes.sees_all else self._select(references, wishes.columns), versions[0])
+        return BoundColumns(references if wishes.sees_all else self._select(references, wishes.columns), versions[0])
 
-    def _bind_type(self, wanted: Key, versions: Sequence[Version]) -> Binding:
+    def _bind_type(self, wanted: Key, versions: Sequence[Version]) -> BoundColumns:
         history, wishes = self._history, self._wishes
         record, named = dict(wishes.types)[wanted], dict(wishes.named).get(wanted)
         units = wishes.units.stated_by(record)
         exact = history.find_version(record) if named is None else history.version_of(named)
         if exact in versions:
-            return Binding(dict.fromkeys(record_to_fields(self._record_of(exact)), exact), exact)
+            return BoundColumns(dict.fromkeys(record_to_fields(self._record_of(exact)), exact), exact)
         pairs = self._compare(record, versions, wishes.policy, units)
         below = {version: number for number, version in enumerate(history.find_family(versions[:1], [False]))}
 
@@ -166,16 +167,18 @@ class Binder:
 
         def rank(version: Version) -> tuple[float, ...]:
             """Among equals, what the paper's MaxMatch chooses for the first records."""
-            return *misfit(version), version not in below, pairs[version].comparison.diff, below.get(version, 0)
+            return *misfit(version), *(
+                (pairs[version].comparison.diff, below[version]) if version in below else (math.inf,)
+            )
 
         if not (ranked := sorted(pairs, key=rank)):
-            return Binding({}, versions[0], is_related=False)
+            return BoundColumns({}, versions[0], is_related=False)
         nearest = ranked[0]
         references = self._select(self._bind_columns(ranked, units), record)
         if not wishes.kept and (doubt := self._find_doubt(record, [v for v in ranked if misfit(v) == misfit(nearest)])):
             remedy = "other files may change that, so name a version, or state the unit"
             self.doubts[f"the reader's type {doubt}. It is read as {history.label(nearest)}; {remedy}"] = None
-        return Binding(references, nearest, pairs[nearest].verdict is Verdict.ACCEPTED)
+        return BoundColumns(references, nearest, pairs[nearest].verdict is Verdict.ACCEPTED)
 
     def _bind_columns(
         self, versions: Sequence[Version], units: Units, kinds: Record | None = None
@@ -192,7 +195,7 @@ class Binder:
                 unit, column = stated.get(fold(path)), columns.get(fold(path))
                 misfit = (
                     unit is not None and field.notes.units not in (None, unit),
-                    kept.get(path, version) is not version,
+                    (kept.get(path) or kept.get(path[:1], version)) is not version,
                     column is not None and field_to_kind(field) != field_to_kind(column),
                 )
                 if path not in best or misfit < best[path][0]:

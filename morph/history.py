@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from functools import cached_property
+from itertools import permutations
 
 from ecode.types import Record
 from morph.transforms import Key, Route, Transform, TransformGraph
@@ -55,6 +56,11 @@ class History:
         """The versions that have the type of one, itself included: several after a rollback."""
         return self._equals[version]
 
+    def is_return(self, version: Version) -> bool:
+        """Whether a rollback has led to a version. A step that only makes room for nulls is none."""
+        is_twin = any(parent in self._equals[version] for parent in version.parents)
+        return not is_twin and not version.ancestors.isdisjoint(self._equals[version])
+
     @property
     def has_returns(self) -> bool:
         """Whether any two versions have one type."""
@@ -94,7 +100,10 @@ class History:
         if is_latest:
             parents = {parent for version in family for parent in version.parents}
             ends = sorted((version for version in family if version not in parents), key=self.age_of)
-            ends = [end for end in ends if parents.isdisjoint(self._equals[end])] or ends
+            overtaken = {
+                end for end, other in permutations(ends, 2) if not other.ancestors.isdisjoint(self._equals[end])
+            }
+            ends = [end for end in ends if end not in overtaken] or ends
         else:
             ends = [version for version in family if not version.parents]
         unordered = [version for version in family if not self._finder.unordered.isdisjoint(version.keys)]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ecode.types import Record
 from morph.effects import Computed, Effects, Linear, compose_effects, effect_to_assignment, programs_to_effects
@@ -21,7 +21,7 @@ class Passage:
     """A route with the record type at its end, and its effects; an empty route has none.
 
     Attributes:
-        is_detour: whether it turns, passes a type twice, or starts at an unlinked type.
+        is_detour: whether it turns, crosses a rollback, or starts at an unlinked type.
         can_run: if not, only its copies and linear functions count.
     """
 
@@ -76,17 +76,29 @@ class Passages:
     def to(self, version: Version) -> Passage:
         """Raises FlawedStepError, MORPH_TOO_COMPLEX."""
         if version not in self._by_version:
-            route = self.routes[version]
-            self._by_version[version] = self._follow(self._cut_loops(route) if self._history.has_returns else route)
+            history, route = self._history, self.routes[version]
+            if history.has_returns:
+                passage = self._follow(self._cut_loops(route, {Kinship.SAME, Kinship.INTERRUPTED}))
+                returns = any(history.is_return(history.version_of(_carrier(hop))) for hop in route)
+                self._by_version[version] = replace(passage, is_detour=passage.is_detour or returns)
+            else:
+                self._by_version[version] = self._follow(route)
         return self._by_version[version]
 
-    def between_equals(self, version: Version) -> Iterator[Passage]:
-        """The written routes that serve in place of one, since a rollback has returned to the type at either end."""
-        for start in self._find_equivalents(self._history.version_of(self._start)) if self._history.has_returns else ():
-            routes = self._history.find_routes(start.key, self._flaws)
-            for route in filter(None, map(routes.get, self._find_equivalents(version))):
-                if not any(hop.is_derived for hop in route):
-                    yield self._follow(route)
+    def between_equals(self, version: Version) -> Passage | None:
+        """The best route if versions of one type count as one, as far as no step redefines a field between them."""
+        if not self._history.has_returns:
+            return None
+        starts, ends = self._find_equivalents(self._history.version_of(self._start)), self._find_equivalents(version)
+        trees = (self._history.find_routes(start.key, self._flaws) for start in starts)
+        routes = (
+            self._cut_loops(tree[end], {*Kinship} - {Kinship.REDEFINED})
+            for tree in trees
+            for end in ends
+            if end in tree
+        )
+        best = min(routes, key=lambda route: (any(hop.is_derived for hop in route), len(route)), default=())
+        return self._follow(best) if best else None
 
     def find_disputes(self) -> Iterator[Problem]:
         """The steps taken whose formats carry programs of different meanings, of which nothing chose one."""
@@ -129,15 +141,15 @@ class Passages:
         equals = (equal for equal in self._history.equals_of(version) if equal in routes)
         return [equal for equal in equals if means_same(self._graph, self._check_route(routes[equal]))]
 
-    def _cut_loops(self, route: Route) -> Route:
-        """A route without the steps between two versions of one type that give every field back, or only lose it."""
+    def _cut_loops(self, route: Route, harmless: set[Kinship]) -> Route:
+        """A route without the steps between two versions of one type that do no harm to any field."""
         version_of = self._history.version_of
         for start, first in enumerate(route):
-            for end in range(len(route), start, -1):
+            for end in range(len(route), start + 1, -1):
                 if version_of(route[end - 1].target) in self._history.equals_of(version_of(first.source)):
                     kinships = find_kinships(self._graph, self._check_route(route[start:end]))
-                    if {*kinships.values()} <= {Kinship.SAME, Kinship.INTERRUPTED}:
-                        return route[:start] + self._cut_loops(route[end:])
+                    if {*kinships.values()} <= harmless:
+                        return route[:start] + self._cut_loops(route[end:], harmless)
         return route
 
     def _follow(self, route: Route) -> Passage:
@@ -148,14 +160,12 @@ class Passages:
 
     def _extend(self, passage: Passage, hop: Transform) -> Passage:
         self._check(hop)
-        history, program, route = self._history, self._graph.program(hop), (*passage.route, hop)
-        equals = history.equals_of(history.version_of(hop.target))
-        returns = len(equals) > 1 and any(history.version_of(earlier.source) in equals for earlier in route)
+        program, route = self._graph.program(hop), (*passage.route, hop)
         return Passage(
             route,
             self._graph.known(hop.target),
             compose_effects(passage.effects, program) if passage.route else programs_to_effects([program]),
-            passage.is_detour or returns or hop.is_derived != route[0].is_derived,
+            passage.is_detour or hop.is_derived != route[0].is_derived,
             passage.can_run and not (self._flaws and hop in self._flaws),
         )
 

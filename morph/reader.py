@@ -1,11 +1,11 @@
-"""`Reader`: the plan of each format for one reader. Records follow the declared steps to the version that each column
+"""`FormatPlanner`: the plan of each format for one reader. Records follow the declared steps to the version that each column
 is bound to, and MaxMatch chooses among the reader's types.
 
 >>> from ecode.types import FLOAT64, Field, record
 >>> from morph.transforms import TransformGraph
 >>> old, new = (record("way", [Field(name, FLOAT64)]) for name in ("m", "cm"))
 >>> history = History(TransformGraph({"v1": old, "v2": new}, [Transform("v2", "v1", "old.m = new.cm / 100;")]))
->>> for (name,), source in Reader(history, Wishes(read=("v2", "v1"))).plan("v1").plan.sources.items():
+>>> for (name,), source in FormatPlanner(history, Wishes(read=("v2", "v1"))).plan("v1").plan.sources.items():
 ...     print(f"{name}: {source.effect}")
 m: a copy of m
 cm: 100 * m
@@ -19,7 +19,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from ecode.types import Basic, Kind, Record
-from morph.binding import Binder, Binding, Wishes, record_to_folded
+from morph.binding import Binder, BoundColumns, Wishes, record_to_folded
 from morph.comparison.convertible import shape
 from morph.effects import unwritten_paths
 from morph.errors import Problem
@@ -36,7 +36,7 @@ from morph.units import Path, field_at, record_to_fields, struct_at
 from morph.written import without_fields
 
 
-class Reading(NamedTuple):
+class Decision(NamedTuple):
     """
     Attributes:
         plan: of a rejected format, for the nearest type.
@@ -44,7 +44,7 @@ class Reading(NamedTuple):
     """
 
     plan: FormatPlan
-    binding: Binding
+    binding: BoundColumns
     problems: tuple[Problem, ...]
     answer: Resolution | Rejection | None = None
 
@@ -54,12 +54,12 @@ class _Offer(NamedTuple):
 
     candidate: Candidate
     plan: FormatPlan
-    binding: Binding
+    binding: BoundColumns
     route: Route
     unwritten: tuple[Path, ...]
 
 
-class Reader:
+class FormatPlanner:
     """
     Args:
         fits: whether one column of a table can hold two fields.
@@ -72,22 +72,22 @@ class Reader:
         self.history, self.binder = history, Binder(history, wishes)
         self._graph, self._wishes, self._fits, self._table = history.graph, wishes, fits, table
         self._scorer = Scorer(dict(wishes.types), history.graph, wishes.policy, wishes.units, lambda: history.labels)
-        self._readings: dict[tuple[Key, frozenset[Transform]], Reading] = {}
+        self._decisions: dict[tuple[Key, frozenset[Transform]], Decision] = {}
 
-    def plan(self, key: Key, unrunnable: Mapping[Transform, Problem] = NO_PROBLEMS) -> Reading:
+    def plan(self, key: Key, unrunnable: Mapping[Transform, Problem] = NO_PROBLEMS) -> Decision:
         """Routes avoid flawed transforms, and those that the caller cannot run. Raises MORPH_TOO_COMPLEX."""
         case = key, frozenset(unrunnable)
         flaws = {hop: FlawedStepError(hop, problem, is_wrong=False) for hop, problem in unrunnable.items()}
-        while case not in self._readings:
+        while case not in self._decisions:
             entry = self.binder.find_entry(key)
             passages = Passages(self.history, key, entry, self._named, flaws, self._wishes.policy.max_cost)
             problems = tuple(flaw.problem for flaw in flaws.values())
             try:
                 plan = self._plan_types if self._wishes.types else self._plan_table
-                self._readings[case] = plan(key, passages, problems)
+                self._decisions[case] = plan(key, passages, problems)
             except FlawedStepError as flaw:
                 flaws[flaw.transform] = flaw
-        return self._readings[case]
+        return self._decisions[case]
 
     @cached_property
     def _named(self) -> set[Key]:
@@ -98,7 +98,7 @@ class Reader:
             keys += [hop.target for hop in self._graph.transforms_of(key) if hop.target not in keys]
         return set(keys)
 
-    def _plan_table(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Reading:
+    def _plan_table(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Decision:
         binding, asked = self.binder.bind(None, passages.routes, key), self._wishes.columns
         references = binding.references
         own = record_to_fields(passages.direct.record)
@@ -109,9 +109,9 @@ class Reader:
         plan = self._assemble(key, finder.find(references))
         if asked is not None or any(self.history.version_of(read) not in passages.routes for read in self._wishes.read):
             problems += self._find_problems(key, passages)
-        return Reading(plan, binding, (*problems, *passages.find_disputes()))
+        return Decision(plan, binding, (*problems, *passages.find_disputes()))
 
-    def _plan_types(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Reading:
+    def _plan_types(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Decision:
         scorer, direct = self._scorer, FormatPlan(passages.direct.record)
         offers = [offer for wanted, _ in self._wishes.types if (offer := self._make_offer(key, wanted, passages))]
         offers.sort(key=self._rank)
@@ -124,10 +124,10 @@ class Reader:
             problems = (*self._find_problems(key, passages), *problems)
         problems += tuple(passages.find_disputes())
         _, plan, binding, route, unwritten = (
-            offers[0] if offers else (None, direct, Binding({}, next(iter(passages.routes))), (), ())
+            offers[0] if offers else (None, direct, BoundColumns({}, next(iter(passages.routes))), (), ())
         )
         answer = scorer.answer(key, considered[:SHOWN], len(considered[SHOWN:]), problems, route, unwritten)
-        return Reading(plan, binding, problems, scorer.with_versions(answer))
+        return Decision(plan, binding, problems, scorer.with_versions(answer))
 
     def _rank(self, offer: _Offer) -> tuple[object, ...]:
         """Written steps compete by the type that they reach, and win over derived ones that fill no more."""
@@ -158,7 +158,7 @@ class Reader:
         return offer
 
     def _follow(
-        self, key: Key, wanted: Key, passages: Passages, binding: Binding, *, prefers_own: bool
+        self, key: Key, wanted: Key, passages: Passages, binding: BoundColumns, *, prefers_own: bool
     ) -> _Offer | None:
         passage, record = passages.to(binding.nearest), self._scorer.matcher.wanted[wanted]
         sources = SourceFinder(self._graph, passages, _fills_exactly, record, prefers_own).find(binding.references)

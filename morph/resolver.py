@@ -25,7 +25,7 @@ from morph.effects import unwritten_paths
 from morph.errors import MorphError, Problem
 from morph.history import History
 from morph.policy import PAPER, Criterion, Policy, Rule
-from morph.reader import Reader
+from morph.reader import FormatPlanner
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
 from morph.scoring import NO_PROBLEMS, SHOWN, Scorer, is_accepted
 from morph.transforms import Key, Route, Transform, TransformGraph, nominal_cost
@@ -130,7 +130,7 @@ class Resolver:
         if history.version_of(answer.incoming) not in history.linked:
             return answer
         is_strict = isinstance(answer, Rejection) or not self.policy.mismatch_threshold
-        plan, binding, problems, by_steps = Reader(history, replace(self._wishes, has_threshold=is_strict)).plan(
+        plan, binding, problems, by_steps = FormatPlanner(history, replace(self._wishes, has_threshold=is_strict)).plan(
             answer.incoming, unusable
         )
         assert by_steps is not None

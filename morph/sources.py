@@ -67,10 +67,10 @@ class SourceFinder:
             return ColumnSource(effect, passage.route if passage.can_run else ())
         if own is not None and self._passes_by_name(path, passage, effect, own, given):
             return ColumnSource(Copy(path), ())
-        for other in self.passages.between_equals(version) if isinstance(effect, Unwritten) else ():
-            if not isinstance(_find_effect(other, path), Unwritten):
-                passage, effect = other, _find_effect(other, path)
-                break
+        if not effect.sources and (other := self.passages.between_equals(version)):
+            better = _find_effect(other, path)
+            if better.sources or (isinstance(effect, Unwritten) and isinstance(better, Computed)):
+                passage, effect = other, better
         is_optional = isinstance(effect, Computed) and self.asked is not None and fold(path) not in self.asked
         is_optional = is_optional and (own is None or self.fits(self._record, passage.record, path))
         source = ColumnSource(effect, passage.route if passage.can_run else None, passage.record, None, is_optional)
@@ -79,11 +79,13 @@ class SourceFinder:
     def _passes_by_name(self, path: Path, passage: Passage, effect: Effect, own: Field, given: Field) -> bool:
         if not (self.prefers_own or passage.is_detour):
             return False
-        kinship, is_empty = find_kinship(self.graph, passage.route, path), isinstance(effect, Unwritten)
+        kinship, is_empty = find_kinship(self.graph, passage.route, path), not effect.sources
         if not self.fits(self._record, passage.record, path):
             # Where no step converts it, the conflict of units or shapes stays, and is an error.
             is_unconverted = effect == Copy(path) and len({own.notes.units, given.notes.units} - {None}) > 1
-            is_kept = is_empty and all(path in record_to_fields(self.graph.known(hop.target)) for hop in passage.route)
+            is_kept = isinstance(effect, Unwritten) and all(
+                path in record_to_fields(self.graph.known(hop.target)) for hop in passage.route
+            )
             return self.asked is not None and (is_unconverted or is_kept)
         if kinship is Kinship.REBUILT:
             return is_empty and record_to_shape(self._record) == record_to_shape(passage.record)

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 
 from ecode.types import Record, Struct
+from morph.errors import MorphError
+from morph.namesakes import means_same
 from morph.transforms import Key, TransformGraph, record_to_meaning, record_to_version
 
 
@@ -126,10 +129,25 @@ class VersionFinder:
             root = next(key for key in (*bare, *waiting) if key in circle)
         return root
 
+    def _only_adds_masks(self, key: Key) -> bool:
+        """A bare type cannot mean a version that returns to it, so a writer's twin says which by an idle step."""
+        steps = self._graph.transforms_of(key)
+        parent = self.by_key.get(steps[0].target) if len(steps) == len(self._parents[key]) == 1 else None
+        if parent is None or parent.shape != self._shapes[key] or parent is self.find(self._graph.known(key)):
+            return False
+        with suppress(MorphError):
+            return any(struct.null_marks for struct in self._graph.known(key).structs) and means_same(
+                self._graph, steps
+            )
+        return False
+
     def _place(self, key: Key) -> None:
         shape, spelling = self._shapes[key], self._spellings[key]
         parents = dict.fromkeys(self.by_key[parent] for parent in self._parents[key] if parent in self.by_key)
         ancestors = frozenset(parents).union(*(parent.ancestors for parent in parents))
+        if self._only_adds_masks(key):
+            self.by_key[key] = next(iter(parents))
+            return
         if spelling in self._linked_twins and not parents:
             version = self._by_spelling.get(spelling) or Version(shape, ancestors)
         else:

@@ -23,7 +23,7 @@ from morph.evolution.renames import known_renames
 from morph.history import History
 from morph.linear import narrowest
 from morph.plans import ColumnSource, FormatPlan
-from morph.reader import Reader, Reading
+from morph.reader import Decision, FormatPlanner
 from morph.resolution import Rejection, Resolution
 from morph.shortform.refusals import CANNOT_HOLD, NOT_NULLABLE, list_refusals
 from morph.transforms import Key, Route, TransformGraph
@@ -56,12 +56,12 @@ def compatibility(old: Key, new: Key, graph: TransformGraph) -> Compatibility:
 def compatibilities(old: Key, news: Iterable[Key], history: History) -> Iterator[Compatibility]:
     """`compatibility` for each of many formats; no comparison is made twice."""
     wishes = Wishes(((old, history.graph.known(old)),), ((old, old),), chosen=(old,))
-    reader = Reader(history, wishes)
-    return (_compatibility(old, reader.plan(new), history.graph) for new in news)
+    planner = FormatPlanner(history, wishes)
+    return (_compatibility(old, planner.plan(new), history.graph) for new in news)
 
 
-def _compatibility(old: Key, reading: Reading, graph: TransformGraph) -> Compatibility:
-    plan, _, problems, answer = reading
+def _compatibility(old: Key, decision: Decision, graph: TransformGraph) -> Compatibility:
+    plan, _, problems, answer = decision
     assert answer is not None
     wanted, last = graph.known(old), plan.route[-1].target if plan.route else answer.incoming
     renames = NO_RENAMES if plan.route else known_renames(graph, old, last)

@@ -18,14 +18,14 @@ import typer
 
 from ecode.json_text import parse_json
 from ecode.types import NO_NOTES, Record, references
-from morph import FFS, Policy, Resolution, Resolver, compare, edit_script
+from morph import FFS, Policy, Rejection, Resolution, Resolver, compare, edit_script
 from morph import lineage as graph_to_lineage
 from morph.binding import Wishes
 from morph.evolution.edits import Edit, Move, Remove
 from morph.evolution.renames import suspected_renames
 from morph.explain import describe
 from morph.history import History
-from morph.reader import Reader
+from morph.reader import FormatPlanner
 from morph.transforms import record_to_meaning
 from pbio_spark.c_parser.declarations import CPP_SUFFIXES
 from pbio_spark.cli.console import Files, each_file, printable, printable_lines, said_text, said_type, table
@@ -101,13 +101,13 @@ def match(
     policy = Policy(diff_threshold, mismatch_threshold, same_name=not any_name)
     keys, history = tuple(f.id.hex() for f in chosen_in_file(incoming)), History(graph)
     named = tuple((key, key) for key in types)
-    reader = Reader(
+    planner = FormatPlanner(
         history,
         Wishes(tuple(types.items()), named, read=keys, policy=policy, has_threshold=True, chosen=tuple(types)),
     )
     ffs = Resolver(types, graph, FFS)
     labels = history.labels
-    answers = [as_read(answer, graph, types) for key in keys if (answer := reader.plan(key).answer)]
+    answers = [as_read(answer, graph, types) for key in keys if (answer := planner.plan(key).answer)]
     if explain:
         for answer in answers:
             by_ffs = ffs.resolve(answer.incoming)
@@ -130,14 +130,16 @@ def match(
             answer.with_versions(problem) for answer in answers for problem in answer.problems
         ):
             print(printable_lines(problem))
-    for answer in answers:
-        if answer.considered:
-            best = answer.considered[0]
-            for new, old in suspected_renames(graph.known(best.reached), types[best.wanted]).items():
-                perhaps = f"{labels[answer.incoming]}: {new} may be called {old} there"
-                print(printable(f"{perhaps}; {RENAMED}"))
+    _print_renames(answers, types, history)
     if not all(isinstance(answer, Resolution) for answer in answers):
         raise typer.Exit(1)
+
+
+def _print_renames(answers: list[Resolution | Rejection], types: dict[str, Record], history: History) -> None:
+    for answer in answers:
+        for best in answer.considered[:1]:
+            for new, old in suspected_renames(history.graph.known(best.reached), types[best.wanted]).items():
+                print(printable(f"{history.labels[answer.incoming]}: {new} may be called {old} there; {RENAMED}"))
 
 
 def lineage(
@@ -237,8 +239,8 @@ def chosen_among(formats: tuple[Format, ...], spec: str) -> list[Format]:
     types = versions(formats)
     if not chosen:
         with suppress(PbioError):
-            version, _ = find_numbered(which, formats_to_history(formats))
-            chosen = [f for f in formats if f.id.hex() == version.key]
+            key, _ = find_numbered(which, formats_to_history(formats))
+            chosen = [f for f in formats if f.id.hex() == key]
     if not chosen:
         names = list(dict.fromkeys(text for one in types for text in (one.name, one.label)))
         raise unknown_choice(which, names, path)

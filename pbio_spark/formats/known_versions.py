@@ -68,7 +68,7 @@ class KnownVersions:
             return self.with_ancestors(bare)
         if fitting := fitting or [carrier for carrier in carriers if self._keeps_nulls(carrier, bare.record)]:
             return with_transforms(bare, fitting[0].transforms, self.with_ancestors(fitting[0]).history)
-        # Neither its type nor its programs can say which version it is, so it takes a step that changes nothing.
+        # Neither its type nor its programs can say which version it is, so an idle step says it.
         return evolve(self.with_ancestors(carriers[0]), bare, changes={})
 
     def _is_told_by(self, record: Record, version: Version | None) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -19,6 +19,7 @@ from morph.units import Path
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
+from pbio_spark.formats.arrow.claims import find_claim
 from pbio_spark.formats.arrow.metadata import has_notes
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.transform_text import TransformText
@@ -51,13 +52,9 @@ def bind_request(
     """
     columns = request.selection.data_schema if request.is_projection else None
     has_program = request.filter is not None or request.transform is not None
-    wanted = catalogue.find_types(request.reader_types, formats)
+    wanted = _find_wanted(request, catalogue, formats, channel)
     if request.transform is not None and request.context.output is None:
-        _check_types_of_transform(columns, bool(wanted) or channel is not None or not request.is_stream)
-    if channel is not None:
-        own = ReaderType(channel.record, channel, is_exact=True)
-        wanted = [own if type_ == ReaderType(channel.record) else type_ for type_ in wanted]
-        wanted = wanted or [own] * (columns is None or has_program)
+        _check_types_of_transform(columns, bool(wanted) or not request.is_stream)
     targets = records_to_targets(type_.record for type_ in wanted)
     versions = {name: type_.format for (name, _), type_ in zip(targets, wanted, strict=True) if type_.format}
     types = [record for _, record in targets]
@@ -71,7 +68,6 @@ def bind_request(
     if columns is not None:
         # A program can fill a structure in place, but cannot make a pointer to one.
         output = arrow_to_record(columns if request.transform is None else _in_place(columns), "columns")
-    sees_union = has_program and not targets and formats and not request.is_stream
     transforms, named = _bind_transforms(request, catalogue, formats, types) if request.transforms else ((), ())
     bound = BoundRequest(
         targets=targets,
@@ -83,24 +79,35 @@ def bind_request(
         context=request.context,
         on_reject=request.on_reject,
         has_threshold=request.has_threshold,
-        described=(
-            *named,
-            *catalogue.find_stored(types),
-            *(form for new in versions.values() for form in (new, *new.history)),
-        ),
+        described=(*named, *catalogue.find_stored(types), *Catalogue(versions.values()).formats),
         table=_find_table_type(request) if columns is None and not targets else None,
         named=tuple((name, form.id.hex()) for name, form in versions.items()),
         chosen=tuple(type_.format.id.hex() for type_ in wanted if type_.format and type_.is_exact),
         read=tuple(form for form in formats if form not in earlier) if len(versions) < max(len(targets), 1) else (),
         earlier=tuple(earlier),
-        kept=kept,
+        kept=(*_find_claims(columns or ()), *kept),
         channel=channel,
     )
-    if sees_union:
-        text = f"{request.filter} {request.transform}"
-        union = merge_formats(bound, formats, catalogue.formats, catalogue.store, partial(is_mentioned, text))
-        return replace(bound, input_type=union)
-    return bound
+    if not has_program or targets or not formats or request.is_stream:
+        return bound
+    is_needed = partial(is_mentioned, f"{request.filter} {request.transform}")
+    return replace(bound, input_type=merge_formats(bound, formats, catalogue.formats, catalogue.store, is_needed))
+
+
+def _find_wanted(
+    request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format], channel: Format | None
+) -> list[ReaderType]:
+    wanted = catalogue.find_types(request.reader_types, formats)
+    if channel is None:
+        return wanted
+    own = ReaderType(channel.record, channel, is_exact=True)
+    if not wanted and (not request.is_projection or request.filter is not None or request.transform is not None):
+        return [own]
+    return [own if type_ == ReaderType(channel.record) else type_ for type_ in wanted]
+
+
+def _find_claims(columns: Iterable[pa.Field]) -> list[tuple[Path, str]]:
+    return [((column.name,), claim.hex()) for column in columns if (claim := find_claim([column]))]
 
 
 def _find_table_type(request: ReadRequest) -> Record | None:

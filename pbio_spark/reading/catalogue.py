@@ -156,20 +156,20 @@ class Catalogue:
         by_key = {form.id.hex(): form for form in known}
         history, read = formats_to_history(tuple(by_key.values())), list(read)
         if name.lower() in (LATEST, OLDEST) and not any(form.name == name for form in known):
-            matches = [find_end(name.lower(), history, [form.id.hex() for form in read])]
-        elif not (matches := find_called(name, history)):
-            version, warning = find_numbered(name, history)
-            matches = [version]
-            self.warnings.update({name: warning} if warning else {})
-        if len(matches) > 1:
-            deciding = {form.id.hex() for form in (*self._declared, *read, *(self.store or ()), *wanted)}
-            matches = [match for match in matches if not deciding.isdisjoint(match.keys)] or matches
-        formats = [by_key[key] for match in matches for key in match.keys]
-        if alike and len({_seen(by_key[match.key].record) for match in matches}) == 1:
-            return list({record_to_meaning(form.record): form for form in reversed(formats)}.values())[::-1]
-        if len({record_to_meaning(by_key[match.key].record) for match in matches}) == 1:
-            twins = (by_key[key] for key in matches[0].keys)
+            twins = (by_key[key] for key in find_end(name.lower(), history, [form.id.hex() for form in read]).keys)
             return [max(twins, key=lambda form: (count_nullable(form.record), carries_transforms(form)))]
+        if not (matches := find_called(name, history)):
+            key, warning = find_numbered(name, history)
+            self.warnings |= {name: warning} if warning else {}
+            return [by_key[key]]
+        deciding = {form.id.hex() for form in (*self._declared, *read, *(self.store or ()), *wanted)}
+        keys = [key for match in matches for key in match.keys]
+        keys = [key for key in keys if key in deciding] or keys
+        matches = list(dict.fromkeys(map(history.version_of, keys)))
+        types = list(dict.fromkeys(map(history.graph.type_of, keys)))
+        formats = [by_key[next(key for key in keys if history.graph.type_of(key) == type_)] for type_ in types]
+        if 1 in (len(matches), len(types)) or (alike and len({_seen(form.record) for form in formats}) == 1):
+            return formats
         raise PbioError(
             "PBIO_SEVERAL_FORMATS",
             f"{len(matches)} record types are called {name!r}",

@@ -14,7 +14,7 @@ from morph.effects import Unwritten
 from morph.grafts import Donor, graft
 from morph.history import History
 from morph.plans import FormatPlan
-from morph.reader import Reader
+from morph.reader import FormatPlanner
 from morph.scoring import NO_PROBLEMS
 from morph.units import Path, field_at, record_to_fields, struct_at
 from morph.written import without_fields
@@ -56,18 +56,18 @@ def find_route(
         PbioError: PBIO_BAD_PROGRAM if `filter` or `transform` is wrong, or a program keeps state between records.
     """
     route, wanted = RecordRoute(), request.columns
-    if (reader := find_reader(request, (*known, form), store)) is not None:
-        plan, _, problems, answer = reader.plan(form.id.hex(), unusable)
+    if (planner := find_planner(request, (*known, form), store)) is not None:
+        plan, _, problems, answer = planner.plan(form.id.hex(), unusable)
         if isinstance(answer, Rejection):
             return answer
-        route = _plan_to_route(plan, reader.history)
+        route = _plan_to_route(plan, planner.history)
         if answer is None:
             warnings = [f"{form.name} {form.id.hex()}: {problem}" for problem in problems]
             warnings += _warn_of_hidden(form, plan)
         else:
             route, wanted = replace(route, target=answer.wanted), dict(request.targets)[answer.wanted]
             warnings = [f"{answer.with_versions(answer.incoming)}: {answer.with_versions(p)}" for p in problems]
-        route = replace(route, warnings=(*warnings, *reader.binder.doubts))
+        route = replace(route, warnings=(*warnings, *planner.binder.doubts))
     inherited = () if route.plan is None else tuple(_find_defaults(route.plan, wanted))
     own = compile_reader_programs(request, wanted, aliases, defaults, inherited)
     own.check_state(form, request)
@@ -115,12 +115,12 @@ def find_references(
     request: BoundRequest, formats: Sequence[Format], known: Iterable[Format], store: FormatStore | None
 ) -> dict[Path, Key]:
     """For each column that some formats bind, a format of its version; the first format decides."""
-    reader, keys = find_reader(request, known, store), dict[Path, Key]()
+    planner, keys = find_planner(request, known, store), dict[Path, Key]()
     for form in reversed(formats):
-        if reader is None:
+        if planner is None:
             keys |= dict.fromkeys(record_to_fields(form.record), form.id.hex())
         else:
-            keys |= {path: version.key for path, version in reader.plan(form.id.hex()).binding.references.items()}
+            keys |= {path: version.key for path, version in planner.plan(form.id.hex()).binding.references.items()}
     return keys
 
 
@@ -142,13 +142,13 @@ def merge_formats(
     if (
         len(set(records)) > 1
         and (
-            reader := find_reader(
+            planner := find_planner(
                 replace(request, columns=None, table=None), (*known, *formats), store, is_inferring=True
             )
         )
         is not None
     ):
-        plans = [reader.plan(form.id.hex()).plan for form in formats]
+        plans = [planner.plan(form.id.hex()).plan for form in formats]
         records = [_select_own(plan).reached for plan in plans]  # which give the order of the columns
         records += [plan.reached for plan in plans if plan.foreign.keys() - record_to_fields(plan.record).keys()]
     while True:
@@ -180,10 +180,10 @@ def _can_merge(record: Record, reference: Record, path: Path) -> bool:
     return True
 
 
-def find_reader(
+def find_planner(
     request: BoundRequest, known: Iterable[Format], store: FormatStore | None, *, is_inferring: bool = False
-) -> Reader | None:
-    """The reader of a request, one for all formats that are known at once; None if fields simply fill the columns."""
+) -> FormatPlanner | None:
+    """The planner of a request, one for all formats that are known at once; None if fields simply fill the columns."""
     formats = tuple(dict.fromkeys((*known, *request.described, *request.earlier, *request.read)))
     has_steps = bool(request.transforms) or any(map(carries_transforms, formats))
     if not (request.targets or has_steps):
@@ -208,7 +208,7 @@ def find_reader(
         request.chosen,
         is_inferring,
     )
-    return _build_reader(history, wishes, wishes.columns or request.input_type or request.table)
+    return _build_planner(history, wishes, wishes.columns or request.input_type or request.table)
 
 
 def _keys(formats: Iterable[Format]) -> tuple[Key, ...]:
@@ -216,8 +216,8 @@ def _keys(formats: Iterable[Format]) -> tuple[Key, ...]:
 
 
 @lru_cache(maxsize=8)
-def _build_reader(history: History, wishes: Wishes, table: Record | None) -> Reader:
-    return Reader(history, wishes, _can_merge, table)
+def _build_planner(history: History, wishes: Wishes, table: Record | None) -> FormatPlanner:
+    return FormatPlanner(history, wishes, _can_merge, table)
 
 
 @lru_cache(maxsize=8)

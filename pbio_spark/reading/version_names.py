@@ -8,6 +8,7 @@ from ecode.errors import valid_text
 from ecode.suggest import did_you_mean
 from morph import Key
 from morph.history import History
+from morph.twins import count_nullable
 from morph.versions import Version
 from pbio_spark.errors import PbioError
 
@@ -39,23 +40,26 @@ def find_called(name: str, history: History) -> list[Version]:
     return [version for version in history.versions if name in (version.name, valid_text(version.name))]
 
 
-def find_numbered(label: str, history: History) -> tuple[Version, str]:
-    """The version with a label, and a warning if the label may have meant another. Raises PBIO_UNKNOWN_FORMAT."""
+def find_numbered(label: str, history: History) -> tuple[Key, str]:
+    """A format of a labelled version, and a warning if the label may have meant another. Raises PBIO_UNKNOWN_FORMAT."""
     labelled = {valid_text(history.label(version)): version for version in history.versions}
     positions = {valid_text(f"{name}@{number}"): key for (name, number), key in history.positions.items()}
     label = valid_text(label)
     version, before = labelled.get(label), positions.get(label)
     if version is not None and version in history.fixed_numbers:
+        if before in version.keys:
+            return before, ""
+        key = min(version.keys, key=lambda twin: count_nullable(history.graph.known(twin)))
         if before is None or history.graph.type_of(before) in map(history.graph.type_of, version.keys):
-            return version, ""
-        return version, (
-            f"{label} means the format {version.key}. For these files, releases up to 1.1.0 meant the format {before} "
-            "by it; to read as they did, name that ID"
+            return key, ""
+        return key, (
+            f"{label} means the format {key}. For these files, releases up to 1.1.0 meant the format {before} by it; "
+            "to read as they did, name that ID"
         )
-    if version := version or (None if before is None else history.version_of(before)):
-        return version, (
+    if unfixed := before or (version and version.key):
+        return unfixed, (
             f"no history fixes the number of {label}, so other files may change what it means; to keep its meaning, "
-            f"name the ID {before or version.key}"
+            f"name the ID {unfixed}"
         )
     near = did_you_mean(label, [*(version.name for version in history.versions), *labelled, LATEST, OLDEST])
     raise PbioError(

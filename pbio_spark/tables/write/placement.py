@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
-from functools import partial
+from dataclasses import dataclass
 
 import pyarrow as pa
 
 from ecode.types import STRING, Pointer, Record
 from morph import MorphError
-from morph.shortform.refusals import NOT_NULLABLE
 from morph.twins import is_nullable, with_null_bit, with_null_elements
 from morph.units import field_at, record_to_fields
 from morph.versions import record_to_shape
@@ -21,14 +19,13 @@ from pbio_spark.formats.arrow.claims import are_columns_of, find_claim
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.evolve import evolve
-from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.options.options import Options, name_of, nulls_of
 from pbio_spark.reading.version_names import LATEST
 from pbio_spark.tables.query.request import options_to_catalogue
-from pbio_spark.tables.write.parents import find_parent, find_taken, takes_any_twin
+from pbio_spark.tables.write.parents import find_parent, find_taken
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -56,7 +53,7 @@ class Placement:
         if self.model is None:
             form = record_to_format(record, machine)
             for parent, text in self.steps:
-                form = _take_step(parent, form, text)
+                form = evolve(parent, form, text.ecode, changes=text.changes, upgrade=text.upgrade)
             return form
         if not _has_type(self.model, record):  # columns do not show unsigned numbers, fixed arrays and the like
             record = _with_masks(self.model.record) if nulls == "mask" else self.model.record
@@ -141,18 +138,6 @@ def _find_claimed(options: Options, schema: pa.Schema, known: KnownVersions) -> 
 
 def _has_type(form: Format, record: Record) -> bool:
     return record_to_shape(form.record) == record_to_shape(record)
-
-
-def _take_step(parent: Format, form: Format, text: TransformText) -> Format:
-    """A named version has room for the nulls that the changes compute: the step then leads to its twin with masks."""
-    evolve_from = partial(evolve, new=form, ecode=text.ecode, changes=text.changes, upgrade=text.upgrade)
-    evolved = evolve_from(parent)
-    if not takes_any_twin(text) or NOT_NULLABLE not in evolved.transforms[-1].ecode:
-        return evolved
-    masked = record_to_format(_with_masks(parent.record), parent.machine)
-    twin = KnownVersions([parent]).inherit(masked, parent)
-    is_same_version = parent.id not in prior_ids(twin)
-    return evolve_from(replace(twin, history=(parent, *parent.history))) if is_same_version else evolved
 
 
 def _with_masks(record: Record) -> Record:

@@ -7,7 +7,7 @@ refuses it for lack of a place, gives no value for it either.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ecode import Mode
 from ecode.in_a_row import EACH
@@ -27,12 +27,14 @@ class Dependence:
         read, tested: slots of the input.
         strict: the slots whose null leaves the field without a value, where what is around them is present.
         statements: those that it needs, by their places in the text.
+        is_moved: whether it comes in a whole structure or behind a pointer, and so with its marks of nulls.
     """
 
     read: frozenset[Slot]
     tested: frozenset[Slot]
     strict: frozenset[Slot]
     statements: frozenset[int]
+    is_moved: bool = False
 
 
 class Dependences:
@@ -71,9 +73,9 @@ class Dependences:
         entered = {slot[:-1] for slot in _select(facts, How.READ)} if is_part else set()
         stays_null = type_ == STRING and not any(EACH in cell.slot[-1:] for cell in cells)
         guards = self._find_guards(cells)
-        return self._sum_up(
-            facts, null_with | (guards if stays_null else guards & (entered | _select(facts, How.NULLS)))
-        )
+        null_with |= guards if stays_null else guards & (entered | _select(facts, How.NULLS))
+        is_moved = all(cell.owner is Mode.IN or cell in flow.copied for cell in cells)
+        return replace(self._sum_up(facts, null_with), is_moved=is_moved)
 
     def _find_guards(self, cells: Iterable[Cell]) -> frozenset[Slot]:
         guards = [self._flow.guards.get(cell, frozenset()) for cell in cells]

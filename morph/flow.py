@@ -91,12 +91,14 @@ class Flow:
 
     Attributes:
         guards: for each cell that gets a value, the slots of the input that are known to be present whenever it does.
+        copied: the cells that get their values as parts of a whole structure.
         operands: for each statement, what flows into it.
     """
 
     def __init__(self, program: TypedProgram, inputs: Collection[Slot]) -> None:
         self._structs, self._text, self._inputs = program.structs, program.source, inputs
         self.guards: dict[Cell, frozenset[Slot]] = {}
+        self.copied: set[Cell] = set()
         self.operands: dict[int, Facts] = {}
         self._control = _NONE
         self._present = self._absent = frozenset[Slot]()
@@ -332,6 +334,7 @@ class Flow:
                 parts += [((*slot, field.name), field.type) for field in self._structs[type_.name].fields]
         values = {slot: self.read(self.enter(sources, *slot), type_) for slot, type_ in parts}
         for slot, facts in values.items():
+            self.copied |= self.enter(targets, *slot)
             self._store(node.place, self.enter(targets, *slot), facts | reading | writing)
         return reading | writing
 

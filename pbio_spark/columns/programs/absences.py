@@ -18,7 +18,6 @@ from morph.effects import (
     Linear,
     Unwritten,
     effect_at,
-    effect_to_assignment,
     find_exact_source,
     parameter_type,
     program_to_dependences,
@@ -133,11 +132,10 @@ class NullPassage:
 
     def _keeps_null(self, path: Path, slot: Slot) -> bool:
         """Whether the program itself gives the nulls of a slot in an array to a field."""
-        effect, outputs = effect_to_assignment(self._effects[path]), record_to_slots(self._output)
+        dependence, outputs = program_to_dependences(self._program).fields[path], record_to_slots(self._output)
         places = list_prefixes(locate_values(self._output)[path])
         has_room = any(outputs[place] for place in places if EACH in place or EACH not in places[-1])
-        is_verbatim = isinstance(effect, Copy) and not effect.operations and record_to_slots(self._input)[slot]
-        return has_room and (is_verbatim or slot in program_to_dependences(self._program).fields[path].tested)
+        return has_room and (slot in dependence.tested or (dependence.is_moved and record_to_slots(self._input)[slot]))
 
     @cached_property
     def _dependants(self) -> dict[int, list[Path]]:

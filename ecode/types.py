@@ -29,6 +29,7 @@ import math
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
+from functools import cached_property
 from typing import TypeAlias
 
 
@@ -172,16 +173,31 @@ class Field:
         return _in_one_line(f"{self.name}: {self.type}")
 
 
+class _Caching:
+    """Gives a frozen dataclass with slots a place for cached properties, which are neither compared nor pickled."""
+
+
 @dataclass(frozen=True, slots=True)
-class Struct:
+class Struct(_Caching):
     """A structure: its name and its fields in order."""
 
     name: str
     fields: tuple[Field, ...]
 
+    def __hash__(self) -> int:
+        return self._hash
+
+    @cached_property
+    def _hash(self) -> int:
+        return hash((self.name, self.fields))
+
+    @cached_property
+    def _by_name(self) -> dict[str, Field]:
+        return {f.name: f for f in reversed(self.fields)}
+
     def find(self, name: str) -> Field | None:
         """The field of exactly that name, or None."""
-        return next((f for f in self.fields if f.name == name), None)
+        return self._by_name.get(name)
 
     def like(self, name: str) -> tuple[Field, ...]:
         """The fields that a name may mean: the one with exactly that name, or else those that differ only in case.
@@ -194,18 +210,18 @@ class Struct:
         lower = name.lower()
         return tuple(f for f in self.fields if f.name.lower() == lower and not f.notes.hidden)
 
-    @property
+    @cached_property
     def null_bits(self) -> Field | None:
         """The hidden field of bits that say which other fields are null, if any."""
         return next((f for f in self.fields if f.notes.logical == NULL_BITS), None)
 
-    @property
+    @cached_property
     def null_marks(self) -> frozenset[str]:
         """The names of the hidden fields that only mark the nulls of other fields: bits, and arrays of marks."""
         bits = {f.name for f in self.fields if f.notes.logical == NULL_BITS}
         return frozenset(bits | {f.notes.null_items for f in self.fields if f.notes.null_items is not None})
 
-    @property
+    @cached_property
     def controls(self) -> frozenset[str]:
         """The names of the fields that hold array extents."""
         return frozenset(dim for field in self.fields for dim in _controls(field.type))
@@ -259,6 +275,8 @@ class Record:
 
     def flattened(self) -> Record:
         """The record type as programs see it (`flat`)."""
+        if all(isinstance(f.type, Basic | Ref) for s in self.structs for f in s.fields):
+            return self
         return Record(
             tuple(Struct(s.name, tuple(replace(f, type=flat(f.type)) for f in s.fields)) for s in self.structs)
         )

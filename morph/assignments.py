@@ -51,6 +51,7 @@ from ecode.typed import (
     Variable,
     pointed_variables,
     root,
+    static_path,
     walk,
 )
 from ecode.types import STRING, Array, Basic, Kind, Pointer
@@ -97,10 +98,25 @@ def program_to_writes(checked: TypedProgram, *, by_bits: bool = False) -> list[W
     Args:
         by_bits: see `find_tested`. What counts as a copy without it decides the text of stored transforms.
     """
+    statements = checked.body.statements if isinstance(checked.body, Block) else (checked.body,)
+    copies = list(filter(None, map(_find_plain_copy, statements)))
+    if len(copies) == len(statements):  # as most steps of a long history are
+        return copies
     program = fold_constants(checked)
     program = replace(program, body=without_pointees(program.body))
-    has_jumps = any(isinstance(node, Goto) for node in walk(program.body))
+    has_jumps = "goto" in program.source and any(isinstance(node, Goto) for node in walk(program.body))
     return list(_Writes(program, by_bits=by_bits).of_statement(program.body, _Scope(is_certain=not has_jumps)))
+
+
+def _find_plain_copy(statement: Statement) -> Write | None:
+    """The write of `old.a = new.b;` between basic fields of one type, where it always runs."""
+    node = statement.expression if isinstance(statement, Evaluate) else None
+    if not (isinstance(node, Assign) and isinstance(node.value, Read)) or node.resizes:
+        return None
+    to, source, type_ = static_path(node.place), static_path(node.value.place), node.place.type
+    if not (to and source and isinstance(type_, Basic) and type_ == node.value.place.type and to[0] != source[0]):
+        return None
+    return Write(to[1:], source[1:], () if type_ == STRING else (Operation("as", type_),) * 2, is_whole=True)
 
 
 @dataclass(slots=True)
@@ -158,7 +174,7 @@ class _Writes:
                 yield from (Write(field_path(place), null_with=_names(key)) for key in scope.present)
             case _:
                 yield from self._doubtful(statement)
-        if any(isinstance(node, Return) for node in walk(statement)):
+        if not isinstance(statement, Evaluate) and any(isinstance(node, Return) for node in walk(statement)):
             scope.is_certain = False
 
     def _doubtful(self, tree: Typed) -> Iterator[Write]:

@@ -28,6 +28,7 @@ from ecode.typed import (
     Typed,
     Variable,
     place_text,
+    pointed_variables,
     rewritten,
     root,
     walk,
@@ -43,6 +44,8 @@ class Pointing(Typed):
 
 def without_pointees(body: Statement) -> Statement:
     """A program in which such variables are replaced by the fields that point to them."""
+    if not pointed_variables(body):
+        return body
     pointers = _pointers(body)
 
     def change(node: Typed) -> Typed:

@@ -9,6 +9,8 @@ from ecode.typed import Block, Declare, Goto, If, Label, Loop, Statement, TypedP
 
 def check_jumps(program: TypedProgram) -> list[Diagnostic]:
     """All mistakes about labels."""
+    if "goto" not in program.source:
+        return []
     gotos = [node for node in walk(program.body) if isinstance(node, Goto)]
     labels: dict[str, list[Label]] = {}
     for node in walk(program.body):

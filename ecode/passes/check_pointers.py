@@ -43,16 +43,12 @@ Holder: TypeAlias = int | tuple[str, str] | None
 
 def check_pointers(program: TypedProgram) -> list[Diagnostic]:
     """Writes through pointers that may be read-only."""
-    holders = read_only_holders(program)
-    found = []
-    for node in walk(program.body):
-        if isinstance(node, Assign | CompoundAssign | CopyRecord):
-            base = root(node.place)
-            if isinstance(base, Target) and is_read_only(base.pointer, holders):
-                message = "the pointer may point to read-only data"
-                hint = "use a separate pointer variable for writing"
-                found.append(diagnostic(program.source, node.at, Category.TYPE, message, hint))
-    return found
+    writes = (node for node in walk(program.body) if isinstance(node, Assign | CompoundAssign | CopyRecord))
+    pointers = [(node.at, base.pointer) for node in writes if isinstance(base := root(node.place), Target)]
+    holders = read_only_holders(program) if pointers else set()
+    message, hint = "the pointer may point to read-only data", "use a separate pointer variable for writing"
+    wrong = (at for at, pointer in pointers if is_read_only(pointer, holders))
+    return [diagnostic(program.source, at, Category.TYPE, message, hint) for at in wrong]
 
 
 def read_only_holders(program: TypedProgram) -> set[Holder]:

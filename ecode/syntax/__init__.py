@@ -3,6 +3,7 @@
 lexer           text -> tokens
 builder         lark's reductions -> nodes, one method for each rule of `ecode.lark`
 text_to_syntax  the lexer, the builder, and the errors with their carets
+copies          the same, quickly, for programs that only copy fields
 tree            the nodes
 mentions        the fields of a parameter that a program names
 """

@@ -17,6 +17,7 @@ from ecode.limits import Limits
 from ecode.suggest import did_you_mean
 from ecode.syntax import tree as syntax
 from ecode.syntax.builder import Builder, Refused
+from ecode.syntax.copies import parse_copies
 from ecode.syntax.lexer import KEYWORDS, Lexeme, Lexer, Unreadable
 
 _BAD = "bad"
@@ -77,6 +78,9 @@ def text_to_syntax(source: str, type_names: Iterable[str] = (), limits: Limits |
         message = f"the program has {len(source):,} characters, more than {limits.source:,}"
         hint = "split it into several transforms, or allow more with Limits(source=...)"
         raise CompileError([diagnostic(source[:200], 0, Category.PARSE, message, hint)])
+    type_names = set(type_names)
+    if (copies := parse_copies(source, type_names)) and copies.depth <= limits.nesting:
+        return syntax.Tree(source, (), copies)
     return _Parse(source, Lexer(source, type_names, 2 * limits.nesting), limits).run()
 
 

@@ -254,7 +254,7 @@ def _is_read_only(where: Place) -> bool:
 
 def _resized(context: Context, where: Place) -> tuple[str, ...]:
     """The arrays whose extent is stored at a place."""
-    if not isinstance(where, FieldOf):
+    if not isinstance(where, FieldOf) or where.name not in context.structs[where.struct].controls:
         return ()
     fields = context.structs[where.struct].fields
     return tuple(f.name for f in fields if isinstance(f.type, Array) and where.name in f.type.dims)

@@ -11,14 +11,22 @@ from ecode.typed.expressions import AddressOf, Expression, Read
 from ecode.typed.places import Element, FieldOf, Local, Parameter, Place, Target, Typed, Variable
 
 
+_PLAIN = frozenset({"at", "type", "op", "name", "struct", "param", "variable", "resizes"})
+"""Frequent attributes that never hold nodes."""
+
+_BRANCHES: dict[type, tuple[str, ...]] = {}
+
+
+def _list_branches(node: Typed) -> tuple[str, ...]:
+    """The names of the attributes that may hold nodes."""
+    if (names := _BRANCHES.get(type(node))) is None:
+        names = _BRANCHES[type(node)] = tuple(field.name for field in fields(node) if field.name not in _PLAIN)
+    return names
+
+
 def children(node: Typed) -> Iterator[Typed]:
     """The direct children of a node, in order of evaluation."""
-    for field in fields(node):
-        value = getattr(node, field.name)
-        if isinstance(value, Typed):
-            yield value
-        elif isinstance(value, tuple):
-            yield from _typed_in(value)
+    return _typed_in(tuple(getattr(node, name) for name in _list_branches(node)))
 
 
 def _typed_in(values: tuple[object, ...]) -> Iterator[Typed]:
@@ -35,7 +43,11 @@ def walk(node: Typed) -> Iterator[Typed]:
     while waiting:
         node = waiting.pop()
         yield node
-        waiting += reversed(list(children(node)))
+        for name in _list_branches(node)[::-1]:
+            if isinstance(value := getattr(node, name), Typed):
+                waiting.append(value)
+            elif isinstance(value, tuple):
+                waiting += reversed(list(_typed_in(value)))
 
 
 _N = TypeVar("_N", bound=Typed)
@@ -45,11 +57,11 @@ def rewritten(node: _N, change: Callable[[Typed], Typed]) -> _N:
     """The tree with `change` applied to every node, from the inside out. `change` must keep the kind of a node (place,
     expression, statement)."""
     changes: dict[str, Any] = {}
-    for field in fields(node):
-        value = getattr(node, field.name)
+    for name in _list_branches(node):
+        value = getattr(node, name)
         new = _rewritten(value, change)
         if new is not value:
-            changes[field.name] = new
+            changes[name] = new
     result = change(replace(node, **changes) if changes else node)
     return cast(_N, result)
 

@@ -26,7 +26,7 @@ class Dependence:
     Attributes:
         read, tested: slots of the input.
         strict: the slots whose null leaves the field without a value, where what is around them is present.
-        statements: those that it needs, by their places in the text.
+        statements: those that it needs and that may trap, by their places in the text.
         is_moved: whether it comes in a whole structure or behind a pointer, and so with its marks of nulls.
     """
 

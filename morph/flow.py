@@ -13,6 +13,7 @@ from typing import NamedTuple, TypeAlias
 
 from ecode import Mode
 from ecode.in_a_row import EACH
+from ecode.passes.guard_statements import needs_guard
 from ecode.typed import (
     AddressOf,
     Assign,
@@ -48,7 +49,7 @@ from ecode.typed import (
 )
 from ecode.types import Array, Pointer, Ref
 from morph.assignments import is_refusal
-from morph.errors import check_paths
+from morph.errors import MorphError, check_paths
 from morph.marks import find_marked, find_nulled, find_tested, list_masked
 from morph.shortform.refusals import NOT_NULLABLE, find_refusal_at
 from morph.slots import Slot, list_prefixes
@@ -76,7 +77,11 @@ class Use(NamedTuple):
 
 
 Facts: TypeAlias = frozenset[Use | Cell | int]
-"""A number is a statement, by its place in the text."""
+"""A number is a statement that may trap or that jumps, by its place in the text."""
+
+_MOST_WORK = 50_000_000
+"""How many facts may be handled; a visit to a node counts as `_VISIT` of them."""
+_VISIT = 50
 
 _NONE: Facts = frozenset()
 _LIBRARY = Cell(Mode.STATE)
@@ -93,6 +98,8 @@ class Flow:
         guards: for each cell that gets a value, the slots of the input that are known to be present whenever it does.
         copied: the cells that get their values as parts of a whole structure.
         operands: for each statement, what flows into it.
+
+    Raises MORPH_TOO_COMPLEX.
     """
 
     def __init__(self, program: TypedProgram, inputs: Collection[Slot]) -> None:
@@ -100,7 +107,7 @@ class Flow:
         self.guards: dict[Cell, frozenset[Slot]] = {}
         self.copied: set[Cell] = set()
         self.operands: dict[int, Facts] = {}
-        self._control = _NONE
+        self._control, self._work = _NONE, 0
         self._present = self._absent = frozenset[Slot]()
         self._rounds: dict[object, dict[Cell, Facts]] = {}
         """What each loop has written in earlier rounds."""
@@ -131,13 +138,21 @@ class Flow:
                 facts.update((Use(How.READ, slot) for slot in list_prefixes(cell.slot)), [cell])
             else:
                 facts.update(*(self._cells.get(Cell(cell.owner, slot), ()) for slot in ((), *list_prefixes(cell.slot))))
+        self._spend(facts)
         return frozenset(facts) if isinstance(type_, Pointer) else _without_targets(facts)
+
+    def _spend(self, facts: Collection[object] = ()) -> None:
+        self._work += _VISIT + len(facts)
+        if self._work > _MOST_WORK:
+            reason = "the statements of a transform depend on each other in too many ways"
+            raise MorphError("MORPH_TOO_COMPLEX", reason, hint="use loops in place of repeated statements")
 
     # Statements
 
     def _run(self, statement: Typed) -> None:
         outer = self._control
-        if not isinstance(statement, Block):
+        self._spend(outer)
+        if needs_guard(statement) or isinstance(statement, Break | Continue | Goto | Return):
             self._control |= {statement.at}
         match statement:
             case Block():
@@ -235,6 +250,7 @@ class Flow:
     # Expressions
 
     def _evaluate(self, node: Typed) -> Facts:
+        self._spend()
         if (nulled := find_nulled(node, self._structs)) is not None:
             cells, facts = self._locate(nulled)
             absent = () if isinstance(nulled, Element) else self._absent
@@ -346,6 +362,7 @@ class Flow:
     def _write(self, cells: Iterable[Cell], facts: Facts, *, replaces: bool = False) -> None:
         facts |= self._control | self._leaving | self._returning
         for cell in cells:
+            self._spend(facts)
             may_be_skipped = self._leaving or (self._returning and cell.owner not in self._private)
             is_replaced = replaces and self._may_replace and not may_be_skipped and EACH not in cell.slot
             self._cells[cell] = facts if is_replaced else facts | self._cells.get(cell, _NONE)

@@ -29,6 +29,8 @@ from ecode.types import (
     Type,
     references,
 )
+from morph.in_place import in_place
+from morph.slots import list_fields
 from morph.units import Path, field_at
 
 
@@ -100,6 +102,16 @@ def with_null_elements(record: Record) -> Record:
 
 def _is_number(type_: Type) -> bool:
     return isinstance(type_, Basic) and type_ not in (CHAR, STRING)
+
+
+def with_masks(record: Record) -> Record:
+    """The twin of a record type with bits in place of fields that point to numbers; elements are simply in place."""
+    masked = in_place(record)
+    for path, field in list_fields(record):
+        own = field_at(masked, path)
+        if own and isinstance(field.type, Pointer) and isinstance(own.type, Basic) and own.notes.null_bit is None:
+            masked = with_null_bit(masked, path)
+    return masked
 
 
 def with_null_bit(record: Record, path: Path) -> Record:

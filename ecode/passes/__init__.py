@@ -10,7 +10,10 @@ count_loops.py     loops whose number of rounds is known before they begin
 fills.py           loops that set every element of an output's array
 weigh.py           the cost of loops, backward jumps and the program
 
-guard_statements.py is for transforms in a row: statements that do not run for nulls.
+For transforms in a row:
+
+guard_statements.py  statements that do not run for nulls
+narrow_output.py     an output without the fields that the program never names
 """
 
 from collections.abc import Callable

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from typing import TypeGuard
 
 from ecode.analysis.slices import can_trap
 from ecode.environment import Mode, Param
 from ecode.in_a_row import Inputs
+from ecode.passes.fold_constants import fold_constants
 from ecode.typed import (
     Arithmetic,
     Block,
@@ -27,6 +29,12 @@ from ecode.typed import (
 from ecode.types import INT32
 
 
+def needs_guard(node: Typed) -> TypeGuard[Evaluate | Declare | If | Loop]:
+    """Whether a node is a statement that may end the event by itself, once constants are folded."""
+    own = node.condition if isinstance(node, If) else node
+    return isinstance(node, Evaluate | Declare | If | Loop) and any(map(can_trap, walk(own)))
+
+
 def guard_statements(
     program: TypedProgram, find_needed: Callable[[int], Inputs | None], required: Mapping[str, Inputs]
 ) -> TypedProgram:
@@ -43,15 +51,13 @@ def guard_statements(
         return Read(at, INT32, Parameter(at, INT32, flag))
 
     def guard(node: Typed) -> Typed:
-        if not isinstance(node, Evaluate | Declare | If | Loop):
-            return node
-        at, own = node.at, node.condition if isinstance(node, If) else node
-        if not any(map(can_trap, walk(own))) or (needed := find_needed(at)) == frozenset():
+        at = node.at
+        if not needs_guard(node) or (needed := find_needed(at)) == frozenset():
             return node
         condition = Constant(at, INT32, 0) if needed is None else ask(at, needed)
         return If(at, condition, node, replace(node, values=()) if isinstance(node, Declare) else None)
 
-    source, body = program.source, rewritten(program.body, guard)
+    source, body = program.source, rewritten(fold_constants(program).body, guard)
     for line, inputs in required.items():
         at, source = len(source) + 1, f"{source}\n{line}"
         trap = Evaluate(at, Arithmetic(at, INT32, "/", Constant(at, INT32, 1), Constant(at, INT32, 0)))

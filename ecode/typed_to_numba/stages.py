@@ -183,6 +183,9 @@ class _Made:
             theirs = struct.find(dim) if dim is not None else None
         their_path = (*site.theirs, field.name if theirs is None else theirs.name)
         absence = self._absences.get(their_path, frozenset())
+        counts = () if theirs is None else Struct("", (theirs,)).controls
+        if not all(isinstance(self._absences.get((*site.theirs, name), frozenset()), frozenset) for name in counts):
+            absence = None  # the default of a count makes no elements
         around = _all(site.shown, site.there)
         if not isinstance(absence, frozenset):
             default = field.notes.default if absence is None else absence

@@ -143,6 +143,21 @@ def test_a_null_element_is_never_a_zero(tmp_path, nulls):
         as_oldest(tmp_path)
 
 
+def test_a_wide_type_passes_many_conversions(tmp_path):
+    others = {f"other{number}": "int" for number in range(300)}
+    steps = [(typed(**others, **{f"b{n + 1}": "int"}), f"old.b{n} = new.b{n + 1} % 99 + 1;") for n in range(40)]
+    write(tmp_path / "1.ffs", history(typed(b0="int"), *steps), {**dict.fromkeys(others, 0), "b40": 2})
+    assert as_oldest(tmp_path) == [{"b0": 42}]
+
+
+def test_a_null_beside_a_linked_list(tmp_path):
+    node = {"node": {"x": "int", "next": "*node"}}
+    text = "old.x = new.first->next->x * new.first->x; old.y = new.first->x / new.k;"
+    steps = (typed(node, first="*node", k="int"), text), (typed(node, first="*node"), "old.first = new.first;")
+    write(tmp_path / "1.ffs", history(typed(x="int", y="int"), *steps), {"first": None})
+    assert as_oldest(tmp_path, columns=["y"]) == [{"y": None}]
+
+
 def far_null():
     """A null passes two types that have no place for it, and a default."""
     return (

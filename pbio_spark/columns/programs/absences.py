@@ -9,6 +9,7 @@ from functools import cached_property
 import ecode
 from ecode.in_a_row import EACH, InputField, Inputs
 from ecode.passes.guard_statements import guard_statements
+from ecode.passes.narrow_output import narrow_output
 from ecode.program import replace_tree
 from ecode.types import STRING, Record
 from morph.effects import (
@@ -97,6 +98,7 @@ class NullPassage:
         reason = f"gets a null in an array, where it {NOT_NULLABLE}"
         required = {f"{TRAP};{remark(path, reason)}": causes for path, causes in refused.items()}
         sliced = self._program.slices.sliced(self._names)
+        sliced = sliced if fills_columns else narrow_output(sliced)
         return replace_tree(self._program, guard_statements(sliced, self._find_needed, required))
 
     def _trace(self, path: Path, *, is_structure: bool) -> Inputs:

@@ -1,8 +1,11 @@
 """The records of a history in files, from every kind of writer."""
 
+import json
+
 import pyarrow as pa
 
 import pbio_spark as pbio
+from pbio_spark.formats.arrow.metadata import SPARK_KEY
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from tests.evolution.histories import spell_step
 from tests.spark.by_hand import save
@@ -105,7 +108,7 @@ def to_schema(fields, has_units=False):
     places = {"": [], "gps": [], "items": []}
     for path, member in sorted(fields.items()):
         (outer, _, name), type_ = path.rpartition("."), pa.type_for_alias(member.type)
-        metadata = {"units": member.unit} if has_units and member.unit else None
+        metadata = {SPARK_KEY: json.dumps({"units": member.unit})} if has_units and member.unit else None
         type_ = pa.list_(type_) if member.is_array else type_
         places[outer].append(pa.field(name, type_, metadata=metadata))
     nested = {"gps": pa.struct(places["gps"]), "items": pa.list_(pa.struct(places["items"]))}

@@ -142,11 +142,15 @@ def apply_rule(rule, values, have, want):
 
 def take_step(record, source, target):
     rules, stepped = find_rules(source, target), {}
+    parts = [outcomes for path, outcomes in record.items() if path.startswith("gps.")]
+    may_lack_gps = any(None in part for part in parts) and all(None in part or EMPTY in part for part in parts)
     for path, want in target.fields.items():
         outcomes = [EMPTY]
         if rule := rules.get(path):
             choices = product(*(record[name] for name in rule.inputs))
             outcomes = unite(apply_rule(rule, values, source.fields[rule.inputs[0]], want) for values in choices)
+        if may_lack_gps and path.startswith("gps."):  # a null structure may stay null, whatever moves into it
+            outcomes.append(None)
         stepped[path] = [want.default if value == EMPTY and want.default else value for value in outcomes]
     return stepped
 
@@ -243,17 +247,19 @@ def passes_by_name(path, route):
 def follow_route(record, route):
     loops = find_loops(route)
     idle = [(i, j) for i, j in loops if all(passes_by_name(path, route[i : j + 1]) for path in route[i].fields)]
-    arrived, place = record, 0
+    arrived, place, rest = record, 0, route[:1]
     while place < len(route) - 1:
         end = next((end for start, end in idle if start == place), None)
         if end is None or end == place + 1:
             arrived = take_step(arrived, route[place], route[place + 1])
         place = end or place + 1
+        rest += [] if end else [route[place]]
     if loops or turns(route):
+        is_open = len(rest) > 1 and idle and not find_loops(rest)  # without its idle loops, it may be no detour
         for path, want in route[-1].fields.items():
             if passes_by_name(path, route):
                 own = unite(apply_rule(Rule((path,)), [value], want, want) for value in record[path])
-                arrived = arrived | {path: own}
+                arrived = arrived | {path: unite([own, arrived[path]]) if is_open else own}
     return arrived
 
 
@@ -284,7 +290,8 @@ def read_column(values, writer, reference, path, known, column):
     outcomes = read_field(values, writer, reference, path, known)
     routes, want = find_routes(writer, reference, known), reference.fields[path]
     has_other_unit = writer.fields.get(path, want).unit != want.unit
-    if has_other_unit and (FAILS in outcomes or not all(is_filled(path, route) for route in routes)):
+    is_converted = all(is_filled(path, route) and (not turns(route) or comes_back(path, route)) for route in routes)
+    if has_other_unit and (FAILS in outcomes or not is_converted):
         return [*outcomes, FAILS]
     if FAILS not in outcomes:
         return outcomes

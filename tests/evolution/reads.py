@@ -148,9 +148,13 @@ def read_oldest(folder, _chance):
 
 
 def read_latest(folder, _chance):
-    """Of several branches, none need be the latest."""
+    """Of several branches, none need be the latest. After a rollback, a bare parent makes no branch."""
     folder.fill()
     ends = model.keep_latest(folder.list_known())
+    if len(ends) == 2 and ends[1] in folder.history.with_bare_parent:
+        rollback, (parent, *others) = ends[0], ends[1].steps
+        if not others and parent in rollback.lineage and parent.fields == rollback.fields:
+            del ends[0]
     if len(ends) == 1:
         yield read_version(folder, ends[0], "latest", "latest")
     else:

@@ -91,8 +91,9 @@ class Folder:
         elif writer == "comment":
             form = self._make_format(version, "edited")
         if writer.startswith("spark"):
-            save(self.path, pa.RecordBatch.from_pylist(rows, schema), **options)
-            (part,) = self.path.glob("part-*.ffs")
+            task = self.path.with_name(path.stem)  # an append refuses a name that has come back with another unit
+            save(task, pa.RecordBatch.from_pylist(rows, schema), **options)
+            (part,) = task.glob("part-*.ffs")
             return part.rename(path)
         with pbio.open_writer(path, form, **options) as opened:
             opened.write(rows)

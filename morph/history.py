@@ -144,6 +144,12 @@ class History:
 
         return hops[0] if len(hops) == 1 else min(hops, key=rank)
 
+    def find_circles(self, key: Key) -> list[Route]:
+        """The written routes from a format back to its version, where bare parents hide the beginning of a history."""
+        hops = self.graph.transforms_of(key) if key in self._finder.unordered else ()
+        steps = (hop for hop in hops if hop.target in self._finder.unordered)
+        return [(hop, *self.find_routes(hop.target)[self.version_of(key)]) for hop in steps]
+
     def find_rivals(self, hop: Transform) -> list[Transform]:
         """The transforms of other formats for the same step."""
         hops = self._steps[self.version_of(hop.source)][hop.is_derived, self.version_of(hop.target)]

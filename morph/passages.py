@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from ecode.types import Record
@@ -101,7 +102,15 @@ class Passages:
         return self._follow(best) if best else None
 
     def find_disputes(self) -> Iterator[Problem]:
-        """The steps taken whose formats carry programs of different meanings, of which nothing chose one."""
+        """Where formats give one version different meanings, of which nothing chose one."""
+        for circle in self._history.find_circles(self._start):
+            with suppress(MorphError):  # a route that needs the program reports it
+                if not means_same(self._graph, circle):
+                    reason = (
+                        "its transforms lead back to its own type with another meaning, and do not show which of the "
+                    )
+                    reason += "two came first. Evolve each format from the one before it, not from a bare type"
+                    yield Problem("MORPH_TRANSFORMS_DISAGREE", reason, self._start)
         waiting = [(self.direct, self._start)]
         for passage, key in waiting:  # grows while it is walked
             for longer in passage.longer.values():

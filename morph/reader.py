@@ -1,5 +1,6 @@
-"""`FormatPlanner`: the plan of each format for one reader. Records follow the declared steps to the version that each column
-is bound to, and MaxMatch chooses among the reader's types.
+"""`FormatPlanner`: the plan of each format for one reader.
+
+Records follow the declared steps to the version that each column is bound to. MaxMatch chooses among the wanted types.
 
 >>> from ecode.types import FLOAT64, Field, record
 >>> from morph.transforms import TransformGraph

@@ -67,7 +67,7 @@ class VersionFinder:
 
     Attributes:
         by_key: the version of each format; ancestors come first.
-        unordered: the formats in circles that do not show where they begin; the first one added was taken.
+        unordered: the formats in circles that do not show where they begin. There, each type is one version.
     """
 
     def __init__(self, graph: TransformGraph) -> None:
@@ -147,6 +147,9 @@ class VersionFinder:
         ancestors = frozenset(parents).union(*(parent.ancestors for parent in parents))
         if self._only_adds_masks(key):
             self.by_key[key] = next(iter(parents))
+            return
+        if key in self.unordered and (equal := self.find(self._graph.known(key))) is not None:
+            self.by_key[key] = equal
             return
         if spelling in self._linked_twins and not parents:
             version = self._by_spelling.get(spelling) or Version(shape, ancestors)

@@ -10,7 +10,6 @@ from ecode.environment import Mode
 from ecode.typed.expressions import AddressOf, Expression, Read
 from ecode.typed.places import Element, FieldOf, Local, Parameter, Place, Target, Typed, Variable
 
-
 _PLAIN = frozenset({"at", "type", "op", "name", "struct", "param", "variable", "resizes"})
 """Frequent attributes that never hold nodes."""
 

@@ -383,8 +383,8 @@ class Options:
         doc="How records of one type become those of another. `changes` gives, for a field of `to`, an expression over "
         "the fields of `from`, or null; other fields are copied by name. `ecode` fills `old` from `new`; in a reader's "
         "transform without `changes` also `to` from `from`, or `output` from `input`. For reading, these take "
-        "precedence over the transforms that formats carry. For writing, the format carries them; the formats "
-        "that they lead to are in `formatStore` or, for a channel, in the space.",
+        "precedence over the transforms that formats carry. For writing, the format carries them, and `to` names a "
+        "version of the target, of `formatStore`, or of a channel's space.",
     )
     on_reject: Literal["fail", "drop", "corrupt"] = option(
         values.one_of("fail", "drop", "corrupt"),

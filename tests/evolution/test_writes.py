@@ -204,14 +204,14 @@ def test_a_compaction_keeps_types_that_columns_do_not_show(tmp_path):
     assert (column(tmp_path, "m"), labels(tmp_path)) == ([1, 2], ["trip@1", "trip@2"])
 
 
-@pytest.mark.parametrize(("lon", "count"), [("lon", 3), ("lon + id - id", 4)], ids=["copied", "computed"])
-def test_a_claim_tells_versions_of_one_type_apart_also_after_a_null(tmp_path, lon, count):
+@pytest.mark.parametrize("lon", ["lon", "lon + id - id"], ids=["copied", "computed"])
+def test_a_claim_tells_versions_of_one_type_apart_also_after_a_null(tmp_path, lon):
     write(tmp_path / "3.ffs", swap(lon), {"id": 1, "lat": 47.0, "lon": 8.0})
     schema = frame(tmp_path).schema
     for id_, value in ((2, 9.0), (3, None), (4, None)):
         save(tmp_path, pa.RecordBatch.from_arrays(row(id_, lat=48.0, lon=value).columns, schema=schema))
     assert all(VERSIONED_NOTES in pbio.read_formats(path)[0].body for path in tmp_path.glob("*.ffs"))
-    assert len(labels(tmp_path)) == count
+    assert len(labels(tmp_path)) == 3
     assert (column(tmp_path, "lat"), column(tmp_path, "lon")) == ([8, 9, None, None], [47, 48, 48, 48])
 
 

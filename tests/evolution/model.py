@@ -282,6 +282,8 @@ def read_field(values, writer, reader, path, known):
     if not is_own and not all(is_filled(path, route) for route in routes):
         journeys += [[writer, *pair, reader] for pair in permutations(known, 2) if pair[0].fields == pair[1].fields]
     outcomes = unite(travel(record, stops, known)[path] for stops in journeys)
+    if any(passes_by_name(path, route) and comes_back(path, route) for route in routes):
+        outcomes.append(values[path])  # a field that returns to its unit need not be rounded on the way
     return unite([None if value == EMPTY else value] for value in outcomes)
 
 

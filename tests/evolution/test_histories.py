@@ -12,7 +12,8 @@ QUICK_SEEDS = range(12)
 
 
 @pytest.mark.parametrize("seed", range(2000) if LONG else QUICK_SEEDS)
-def test_reads_agree_with_the_model(tmp_path, seed):
+def test_reads_agree_with_the_model(tmp_path, caplog, seed):
+    caplog.set_level("ERROR", "pbio_spark")  # warnings would bury the report
     report = []
     for kind in KINDS if seed in QUICK_SEEDS else Random(f"kinds {seed}").sample(list(KINDS), 2):
         folder, reads = run_reads(tmp_path, seed, kind)

@@ -305,7 +305,7 @@ class _Step:
             return original
         if _is_null(earlier):
             return Unwritten()
-        assigned = earlier and effect_to_assignment(earlier)
+        assigned = None if earlier is None else effect_to_assignment(earlier)
         if assigned is not None and last is not None:
             assigned = _assignment(assigned.source, linear.join(assigned.operations, last.operations))
             if not isinstance(earlier, Computed) and not isinstance(effect, Computed):
@@ -317,7 +317,7 @@ class _Step:
                 return Unwritten()
             strict |= _effect_to_strict(operand) - _effect_to_strict(around)
         sources = frozenset(path for own in effect.sources for path in self._before(first, own).sources)
-        return Computed(sources, assigned, frozenset(strict), original and find_exact_source(original))
+        return Computed(sources, assigned, frozenset(strict), find_exact_source(original or Unwritten()))
 
 
 def _is_null(effect: Effect | None) -> bool:

@@ -44,7 +44,7 @@ def find_tested(condition: Typed, structs: Structs, *, by_bits: bool = True) -> 
             marked = find_marked(mark, structs)
         case Arithmetic(op="&", left=Convert(value=Read(place=byte)), right=Constant(value=mask)) if by_bits:
             marked = _find_masked(byte, mask, structs)
-    return marked and (marked, False)
+    return None if marked is None else (marked, False)
 
 
 def find_nulled(node: Typed, structs: Structs) -> Place | None:

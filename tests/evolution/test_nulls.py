@@ -150,12 +150,12 @@ def test_a_wide_type_passes_many_conversions(tmp_path):
     assert as_oldest(tmp_path) == [{"b0": 42}]
 
 
-def test_a_null_beside_a_linked_list(tmp_path):
-    node = {"node": {"x": "int", "next": "*node"}}
-    text = "old.x = new.first->next->x * new.first->x; old.y = new.first->x / new.k;"
-    steps = (typed(node, first="*node", k="int"), text), (typed(node, first="*node"), "old.first = new.first;")
-    write(tmp_path / "1.ffs", history(typed(x="int", y="int"), *steps), {"first": None})
-    assert as_oldest(tmp_path, columns=["y"]) == [{"y": None}]
+@pytest.mark.parametrize(("added", "result"), [("int", "int"), ("*int", "int"), ("*int", "*int")])
+def test_an_upgrade_makes_nothing_of_a_field_that_old_records_lack(tmp_path, added, result):
+    second = history(typed(a="int"), (typed(a="int", b=added), {}))
+    third = pbio.evolve(second, typed(a="int", b=added, x=result), changes={}, upgrade={"x": "a / b"})
+    write(tmp_path / "1.ffs", typed(a="int"), {"a": 6})
+    assert read(tmp_path, readerFormat=third, onUnfilled="ignore") == [{"a": 6, "b": None, "x": None}]
 
 
 def far_null():

@@ -9,6 +9,7 @@ from morph import Transform, TransformGraph, compile_transform
 from morph.effects import Computed, Copy, Linear, Unwritten, find_exact_source, programs_to_effects
 from morph.evolution.changes import ChangeKind, field_changes
 from morph.shortform.complete import complete_transform
+from morph.twins import with_masks
 
 FIELDS = {
     "a": "int",
@@ -199,6 +200,19 @@ def test_the_earliest_default_is_copied_and_computed_with():
     effects = effects_along({"a": "int"}, dropped, oldest)
     assert [effects[name,].default for name in ("b", "c", "sum")] == [5, 6, None]
     assert str(effects["twice",]) == "computed from constants"
+
+
+def test_a_walk_along_a_linked_list_has_an_end():
+    new = pbio.parse_record({"r": {"first": "*node", "k": "int"}, "node": {"x": "int", "next": "*node"}})
+    text = "node *at; for (at = new.first; at; at = at->next) old.sum += at->x;"
+    program = compile_transform(text, new, pbio.parse_record({"r": {"sum": "int"}}))
+    assert str(programs_to_effects([program])["sum",]) == "computed from first.next, first.x"
+
+
+def test_a_program_for_masks_expects_the_nulls_of_pointers():
+    new, old = pbio.parse_record({"r": {"a": "*int", "b": "int"}}), pbio.parse_record({"r": {"x": "int"}})
+    program = compile_transform("old.x = new.a + new.b;", with_masks(new), old)
+    assert programs_to_effects([program])["x",].strict == {("b",)}
 
 
 def form(**fields: str) -> pbio.Format:

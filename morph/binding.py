@@ -163,7 +163,12 @@ class Binder:
         def misfit(version: Version) -> tuple[float, ...]:
             comparison = pairs[version].comparison
             retyped = self._count_retyped(record, version) if comparison.is_perfect else 0
-            return pairs[version].verdict is not Verdict.ACCEPTED, comparison.missing, comparison.diff > 0, retyped
+            fields = record_to_fields(self._record_of(version))
+            unstated = sum(
+                path in fields and not fields[path].notes.units for path, _ in NO_UNITS.stated_by(record).wanted
+            )
+            is_refused = pairs[version].verdict is not Verdict.ACCEPTED
+            return is_refused, comparison.missing, unstated, comparison.diff > 0, retyped
 
         def rank(version: Version) -> tuple[float, ...]:
             """Among equals, what the paper's MaxMatch chooses for the first records."""
@@ -196,6 +201,7 @@ class Binder:
                 misfit = (
                     unit is not None and field.notes.units not in (None, unit),
                     (kept.get(path) or kept.get(path[:1], version)) is not version,
+                    unit is not None and field.notes.units is None,
                     column is not None and field_to_kind(field) != field_to_kind(column),
                 )
                 if path not in best or misfit < best[path][0]:

@@ -87,9 +87,23 @@ class History:
                     family.append(other)
         return family
 
-    def age_of(self, version: Version) -> tuple[int, int]:
+    def find_priors(self, keys: Iterable[Key]) -> list[Key]:
+        """Some formats, and those that their own transforms name, directly or in turn."""
+        priors = list(met := dict.fromkeys(keys))
+        for key in priors:  # grows while it is walked
+            older = {hop.target: None for hop in self.graph.transforms_of(key) if hop.target not in met}
+            met |= older
+            priors += older
+        return priors
+
+    def age_of(self, version: Version) -> tuple[int, ...]:
         """Sorts versions from old to new. A reader's own steps order only what stored steps leave unordered."""
-        return len(self.find_family([version], [False])), len(version.ancestors)
+        stored = len(version.ancestors) if self._finder.unordered.isdisjoint(version.keys) else 0
+        return (
+            len(self.find_family([version], [False])),
+            stored,
+            max(len(self.find_priors([key])) for key in version.keys),
+        )
 
     def find_ends(self, versions: Iterable[Version], *, is_latest: bool) -> list[Version]:
         """The latest or the oldest among the relatives of some versions; several if no stored steps order them.

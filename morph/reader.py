@@ -94,10 +94,7 @@ class FormatPlanner:
     def _named(self) -> set[Key]:
         """The formats that the reader names or whose channel it reads, and those that they evolved from."""
         parents = (hop.target for _, key in self._wishes.named for hop in self._graph.transforms_of(key))
-        keys = [*self._wishes.chosen, *parents, *filter(None, [self._wishes.channel])]
-        for key in keys:  # grows while it is walked
-            keys += [hop.target for hop in self._graph.transforms_of(key) if hop.target not in keys]
-        return set(keys)
+        return set(self.history.find_priors([*self._wishes.chosen, *parents, *filter(None, [self._wishes.channel])]))
 
     def _plan_table(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Decision:
         binding, asked = self.binder.bind(None, passages.routes, key), self._wishes.columns
@@ -165,6 +162,7 @@ class FormatPlanner:
         sources = SourceFinder(self._graph, passages, _fills_exactly, record, prefers_own).find(binding.references)
         plan, route = self._assemble(key, sources), passage.route
         is_idle = plan.is_direct and (prefers_own or passage.is_detour) and plan.record.name == passage.record.name
+        is_idle = is_idle and (not plan.unwritten or self._scorer.counts_unwritten(route))
         if route and not is_idle and all(source.route is route for source in sources.values()):
             plan = FormatPlan(plan.record, sources, route, (passage.record, passage.effects))
             unwritten = unwritten_paths(passage.effects, passage.record)

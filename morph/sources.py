@@ -83,13 +83,15 @@ class SourceFinder:
         if not self.fits(self._record, passage.record, path):
             # Where no step converts it, the conflict of units or shapes stays, and is an error.
             is_unconverted = effect == Copy(path) and len({own.notes.units, given.notes.units} - {None}) > 1
-            is_kept = isinstance(effect, Unwritten) and all(
-                path in record_to_fields(self.graph.known(hop.target)) for hop in passage.route
-            )
-            return self.asked is not None and (is_unconverted or is_kept)
+            steps = (self.graph.effects((hop,)) for hop in passage.route if not hop.is_derived)
+            is_left_out = any(isinstance(effects.get(path), Unwritten) for effects in steps)
+            is_kept = all(path in record_to_fields(self.graph.known(hop.target)) for hop in passage.route)
+            return self.asked is not None and (is_unconverted or (is_left_out and is_kept))
         if kinship is Kinship.REBUILT:
             return is_empty and record_to_shape(self._record) == record_to_shape(passage.record)
-        return kinship is Kinship.SAME or (kinship is Kinship.INTERRUPTED and passage.is_detour)
+        if kinship is Kinship.INTERRUPTED:
+            return passage.is_detour and (is_empty or own.notes.units == given.notes.units)
+        return kinship is Kinship.SAME
 
     def _straighten(self, path: Path, source: ColumnSource, given: Field) -> ColumnSource:
         """A copy goes straight into the column's type, never through a narrower one."""

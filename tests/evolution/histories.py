@@ -61,8 +61,14 @@ class History:
         self.with_bare_parent = [
             version
             for version in self.versions[1:]
-            if chance.random() < 0.2 and all(map(self.owns_type, version.steps))
+            if chance.random() < 0.2 and all(map(self.owns_type, version.steps)) and not self._hides_root(version)
         ]
+
+    def _hides_root(self, version):
+        """Whether bare parents would close a circle, of which no format says where it begins."""
+        root = self.versions[0]
+        returns = [other for other in self.versions if other.fields == root.fields and version in other.lineage]
+        return bool(returns) and list(version.steps) != [root]
 
     def owns_type(self, version):
         """Whether its bare type means this version."""
@@ -82,7 +88,7 @@ class History:
                 return
         parents = [parent, chance.choice(ancestors)] if ancestors and chance.random() < 0.15 else [parent]
         steps = {old: self._link(old.fields, fields) for old in parents}
-        is_known = any(other.fields == fields and other.steps.keys() == steps.keys() for other in self.versions)
+        is_known = any(other.fields == fields and other.lineage - {other} == parent.lineage for other in self.versions)
         if all(steps.values()) and not is_known:
             self.versions.append(Version(f"v{len(self.versions) + 1}", fields, steps))
 

@@ -345,6 +345,9 @@ def bind_type(fields, written, known):
     def has_field(version, path):
         return path in version.fields and len({version.fields[path].unit, fields[path].unit} - {None}) < 2
 
+    def count_unstated(version):
+        return sum(bool(fields[path].unit and not version.fields[path].unit) for path in fields)
+
     def find_nearest(oldest):
         ancestors = [version for version in fitting if version in oldest.lineage]
         return keep_least(ancestors, lambda version: (len(version.fields), len(find_routes(oldest, version, known)[0])))
@@ -352,4 +355,5 @@ def bind_type(fields, written, known):
     if equal := [version for version in known if version.fields == fields]:
         return keep_oldest(equal)
     fitting = [version for version in known if all(has_field(version, path) for path in fields)]
+    fitting = keep_least(fitting, lambda version: (count_unstated(version), len(version.fields) > len(fields)))
     return unite(find_nearest(oldest) or prefer_written(fitting, written) for oldest in keep_oldest(written))

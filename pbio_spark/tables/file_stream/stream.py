@@ -192,8 +192,9 @@ class FileStream(Follower):
             bodies=tuple(kept | dict.fromkeys(new)),
             reader_types=tuple((name, form.id.hex()) for name, form in fixed.items()),
         )
-        has_news = (latest.formats, latest.bodies) != (before.formats, before.bodies)
-        latest = replace(latest, references=self._find_references(before) if has_news else before.references)
+        latest = replace(latest, references=before.references or self._find_references(before))
+        if self._latest is None or (latest.formats, latest.bodies) != (before.formats, before.bodies):
+            latest = replace(latest, references=self._find_references(latest))
         if not summary.formats:
             return latest
         self._catalogue.add(fixed.values())
@@ -207,15 +208,15 @@ class FileStream(Follower):
                 log.warning(message, ".".join(path), had[path], unit)
         return replace(latest, units=units)
 
-    def _find_references(self, before: Progress) -> tuple[tuple[Path, str], ...]:
-        """What the columns have meant up to an offset, which a new version must not change."""
+    def _find_references(self, progress: Progress) -> tuple[tuple[Path, str], ...]:
+        """What the columns mean at an offset, which no later version may change; nothing while there are no steps."""
         has_steps = self._options.transforms or any(map(carries_transforms, self._catalogue.formats))
-        read = [form for form in self._formats_read(before) if is_wanted(form, self._options)]
+        read = [form for form in self._formats_read(progress) if is_wanted(form, self._options)]
         if self._types.names or not (has_steps and read):
             return ()
-        planner = ReadPlanner(self._planner_for((), before).request, options_to_catalogue(self._options, before.bodies))
-        summary = InputSummary(read, units=before.units, earlier=read, kept=before.references)
-        return tuple(planner.find_references(summary).items())
+        catalogue = options_to_catalogue(self._options, progress.bodies)
+        summary = InputSummary(read, units=progress.units, earlier=read, kept=progress.references)
+        return tuple(ReadPlanner(self._planner_for((), progress).request, catalogue).find_references(summary).items())
 
     def _look_ahead(self) -> list[Format]:
         """The formats that a sample of today's files begins with."""

@@ -195,6 +195,13 @@ class Struct(_Caching):
     def _by_name(self) -> dict[str, Field]:
         return {f.name: f for f in reversed(self.fields)}
 
+    @cached_property
+    def _by_lower_name(self) -> dict[str, tuple[Field, ...]]:
+        fields: dict[str, tuple[Field, ...]] = {}
+        for f in (f for f in self.fields if not f.notes.hidden):
+            fields[f.name.lower()] = (*fields.get(f.name.lower(), ()), f)
+        return fields
+
     def find(self, name: str) -> Field | None:
         """The field of exactly that name, or None."""
         return self._by_name.get(name)
@@ -205,10 +212,7 @@ class Struct(_Caching):
         Names are compared in lower case, as in Spark: `strasse` is not `straße`. Hidden fields match only exactly.
         """
         exact = self.find(name)
-        if exact is not None:
-            return (exact,)
-        lower = name.lower()
-        return tuple(f for f in self.fields if f.name.lower() == lower and not f.notes.hidden)
+        return self._by_lower_name.get(name.lower(), ()) if exact is None else (exact,)
 
     @cached_property
     def null_bits(self) -> Field | None:

@@ -372,6 +372,18 @@ def _assigned(node: Typed) -> tuple[Place, Operations] | None:
     return None
 
 
+def _rounds(term: Expression, dividend: Expression, divisor: int) -> bool:
+    """Whether a term is `x % k * 2 / k`, by which a generated conversion rounds `x / k` in 64 bits."""
+    match term:
+        case Arithmetic(op="/", left=Arithmetic(op="*", left=Arithmetic(op="%") as rest, right=Constant(value=2))):
+            divisors = [side.value if isinstance(side, Constant) else None for side in (term.right, rest.right)]
+            first, second = _linear(dividend), _linear(rest.left)
+            if first and second and divisors == [divisor] * 2 and 1 < divisor < 1 << 62 and term.type.size == 8:
+                key, is_one_type = _key(first[0], Mode.IN), term.type == rest.type == dividend.type
+                return is_one_type and key is not None and (key, first[1]) == (_key(second[0], Mode.IN), second[1])
+    return False
+
+
 def _linear(value: Expression) -> tuple[Place, Operations] | None:
     """The one place that an expression reads, if the expression is a linear function of it."""
     match value:
@@ -379,6 +391,10 @@ def _linear(value: Expression) -> tuple[Place, Operations] | None:
             return place, (Operation("as", place.type),)
         case Convert(value=inner):
             operation = Operation("as", value.type)
+        case Arithmetic(op="+", left=Arithmetic(op="/", left=inner, right=Constant(value=int(by)))) if _rounds(
+            value.right, inner, by
+        ):
+            operation = Operation("nearest", value.type, by)
         case Negate(value=inner):
             operation = Operation("*", value.type, -1.0) if is_floating(value.type) else Operation("from", value.type)
         case Arithmetic(op="+" | "-" | "*" | "/" as op, left=inner, right=Constant(value=int(by) | float(by))):

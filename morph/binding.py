@@ -89,9 +89,7 @@ class Binder:
         case = wanted, frozenset(relatives), own in self._read or own
         if case not in self._bindings:
             read = [version for version in dict.fromkeys((*self._read, own)) if version in relatives]
-            others = sorted(
-                (version for version in self._history.linked if version in relatives), key=self._history.age_of
-            )
+            others = (version for version in self._oldest_first if version in relatives)
             versions = list(dict.fromkeys((*read, *others)))
             self._bindings[case] = (
                 self._bind_table(read, versions) if wanted is None else self._bind_type(wanted, versions)
@@ -134,6 +132,10 @@ class Binder:
         """The versions with records, in the order in which columns are bound to them."""
         earlier, read = (map(self._find_home, keys) for keys in (self._wishes.earlier, self._wishes.read))
         return dict.fromkeys((*earlier, *sorted(read, key=self._history.age_of)))
+
+    @cached_property
+    def _oldest_first(self) -> list[Version]:
+        return sorted(self._history.linked, key=self._history.age_of)
 
     def _find_home(self, key: Key) -> Version:
         return self._history.version_of(entry[0].target if (entry := self.find_entry(key)) else key)

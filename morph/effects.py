@@ -19,7 +19,7 @@ field is null where its source is. Wherever control flow, variables or pointers 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property, lru_cache, reduce
 from typing import TypeAlias, cast
 from weakref import WeakKeyDictionary
@@ -94,12 +94,14 @@ class Computed:
         strict: the inputs whose nulls the programs do not expect. The field is null if one of them is, although the
             structure around that one is not.
         exact: see `find_exact_source`.
+        is_checked: whether `assigned` always runs, unless a generated check of its range ends the record.
     """
 
     sources: frozenset[Path]
     assigned: Copy | Linear | None = field(default=None, compare=False)
     strict: frozenset[Path] = field(default=frozenset(), compare=False)
     exact: Path | None = field(default=None, compare=False)
+    is_checked: bool = field(default=False, compare=False)
     may_lose = True
 
     def __str__(self) -> str:
@@ -317,7 +319,8 @@ class _Step:
                 return Unwritten()
             strict |= _effect_to_strict(operand) - _effect_to_strict(around)
         sources = frozenset(path for own in effect.sources for path in self._before(first, own).sources)
-        return Computed(sources, assigned, frozenset(strict), find_exact_source(original or Unwritten()))
+        is_checked = all(step.is_checked for step in (earlier, effect) if isinstance(step, Computed))
+        return Computed(sources, assigned, frozenset(strict), find_exact_source(original or Unwritten()), is_checked)
 
 
 def _is_null(effect: Effect | None) -> bool:
@@ -405,8 +408,9 @@ class _Analysis:
         if len(values) > 1 or write.source is None:
             return self._computed(path)
         assigned = _assignment(write.source + path[len(write.path) :], write.operations)
-        is_whole = write.is_whole and self._keeps_shape(write, writes, assigned.source)
-        return assigned if is_whole else self._computed(path, assigned)
+        if not ((write.is_whole or write.is_checked) and self._keeps_shape(write, writes, assigned.source)):
+            return self._computed(path, assigned)
+        return assigned if write.is_whole else replace(self._computed(path, assigned), is_checked=True)
 
     def _keeps_shape(self, write: Write, writes: Collection[Write], source: Path) -> bool:
         """Whether the other writes around a field leave it the lengths and the nulls of its source."""

@@ -13,6 +13,7 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 from fractions import Fraction
+from functools import lru_cache
 from itertools import takewhile
 from typing import Literal, TypeAlias
 
@@ -26,9 +27,10 @@ _BITS = {Kind.CHAR, Kind.ENUMERATION, Kind.UNSIGNED}
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """`value op constant` in a type; `as` converts to the type, and `from` subtracts the value from the constant."""
+    """`value op constant` in a type; `as` converts to the type, and `from` subtracts the value from the constant.
+    `nearest` divides whole numbers, and rounds halves away from zero."""
 
-    op: Literal["as", "+", "-", "from", "*", "/"]
+    op: Literal["as", "+", "-", "from", "*", "/", "nearest"]
     type: Basic
     constant: Number = 0
 
@@ -51,7 +53,7 @@ def factor_and_offset(operations: Operations) -> tuple[float, float]:
                 factor, offset = -factor, constant - offset
             case "*":
                 factor, offset = factor * constant, offset * constant
-            case "/":
+            case "/" | "nearest":
                 factor, offset = factor / constant, offset / constant
     try:
         return float(factor), float(offset)
@@ -61,10 +63,13 @@ def factor_and_offset(operations: Operations) -> tuple[float, float]:
 
 def may_lose(operations: Operations) -> bool:
     """Whether a value may be narrowed, truncated or wrapped. Floating-point rounding does not count."""
-    divides = any(step.op == "/" and not is_floating(step.type) and abs(step.constant) != 1 for step in operations)
+    divides = any(
+        step.op in ("/", "nearest") and not is_floating(step.type) and abs(step.constant) != 1 for step in operations
+    )
     return divides or bool(_too_narrow(operations))
 
 
+@lru_cache(maxsize=1 << 10)
 def is_exact(operations: Operations) -> bool:
     """Whether a value is only converted, and stays the same but for the digits that a narrower float lacks."""
     steps = list(operations[:1])
@@ -122,6 +127,8 @@ def _whole_numbers(type_: Basic) -> tuple[int, int]:
 def _exactly(step: Operation, value: int) -> int:
     """An operation on whole numbers, without a limit of width."""
     constant = int(step.constant)
+    if step.op == "nearest":
+        return math.trunc(Fraction(value, constant) + Fraction(-1 if value < 0 else 1, 2))
     if step.op == "/":
         return math.trunc(Fraction(value, constant))
     results = {"+": value + constant, "-": value - constant, "from": constant - value, "*": value * constant}

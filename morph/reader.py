@@ -19,7 +19,7 @@ from dataclasses import replace
 from functools import cached_property
 from typing import NamedTuple
 
-from ecode.types import Basic, Kind, Record
+from ecode.types import FLOAT32, FLOAT64, Record
 from morph.binding import Binder, BoundColumns, Wishes, record_to_folded
 from morph.comparison.convertible import shape
 from morph.effects import unwritten_paths
@@ -30,6 +30,7 @@ from morph.passages import FlawedStepError, Passages
 from morph.plans import ColumnSource, FormatPlan
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
 from morph.scoring import NO_PROBLEMS, SHOWN, Scorer
+from morph.shortform.numbers import count_decimals
 from morph.sources import Fits, SourceFinder
 from morph.transforms import Key, Route, Transform
 from morph.twins import has_null_elements
@@ -151,7 +152,8 @@ class FormatPlanner:
             if own and (own.plan.is_direct or (is_sparse and len(own.plan.unwritten) < len(offer.plan.unwritten))):
                 offer = own
         is_relative = binding.is_related and not passages.direct.is_detour and passages.to(binding.nearest).can_run
-        if offer.candidate.verdict is Verdict.MISMATCH_RATIO and is_relative and not self._wishes.has_threshold:
+        is_partial = offer.candidate.verdict is Verdict.MISMATCH_RATIO and offer.candidate.comparison.mismatch_ratio < 1
+        if is_partial and is_relative and not self._wishes.has_threshold:
             return offer._replace(candidate=replace(offer.candidate, verdict=Verdict.ACCEPTED))
         return offer
 
@@ -189,12 +191,12 @@ class FormatPlanner:
 
 
 def _fills_exactly(record: Record, reference: Record, path: Path) -> bool:
-    """A match by name refuses what a narrower float cannot hold, where a step gives the nearest value."""
-    own, given = (shape(record_to_fields(type_)[path].type).core for type_ in (record, reference))
-    is_rounded = (
-        isinstance(own, Basic) and isinstance(given, Basic) and own.kind is Kind.FLOAT and given.size < own.size
-    )
-    return not is_rounded and fills_by_name(record, reference, path)
+    """A match by name refuses a float or a decimal that the column cannot hold, where a step gives the nearest."""
+    if not fills_by_name(record, reference, path):
+        return False
+    own, given = (record_to_fields(type_)[path] for type_ in (record, reference))
+    is_narrowed = (shape(own.type).core, shape(given.type).core) == (FLOAT64, FLOAT32)
+    return not is_narrowed and count_decimals(own.notes) <= count_decimals(given.notes)
 
 
 def _has_place(record: Record, path: Path) -> bool:

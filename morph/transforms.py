@@ -35,7 +35,7 @@ from morph.errors import MorphError, Problem
 from morph.in_place import in_place
 from morph.policy import NOMINAL_SIZE, PAPER
 from morph.shortform.inverse import invert_transform
-from morph.twins import count_nullable, without_nulls
+from morph.twins import count_nullable, with_masks, without_nulls
 from morph.units import Path
 
 Key: TypeAlias = str
@@ -151,7 +151,7 @@ def compile_transform(text: str, new: Record, old: Record, *, is_own: bool = Fal
         text = f"{{{text}\n}}"
     first: tuple[ecode.EcodeError, tuple[str, str]] | None = None
     for source, target in _likely(text) if is_own else (FFS_NAMES,):
-        for record in dict.fromkeys((new, in_place(new)) if is_own else (new,)):
+        for record in dict.fromkeys((new, with_masks(new), in_place(new)) if is_own else (new,)):
             try:
                 return _compile(text, {source: record, target: old})
             except ecode.EcodeError as error:

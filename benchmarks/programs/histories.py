@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import io
 import os
 import subprocess
 import sys
 from collections.abc import Iterator
+from contextlib import redirect_stdout
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -16,6 +18,7 @@ import pyarrow as pa
 
 import pbio_spark as pbio
 from benchmarks import Row, clock, side_by_side
+from pbio_spark.cli.index import index
 
 SECONDS = {50: 2.0, 200: 10.0}
 """The goals for planning so many versions."""
@@ -27,6 +30,7 @@ QUERIES: dict[str, dict[str, Any]] = {
     "a range on a renamed column": {"columns": ["id", "rh"], "predicate": "rh < 0.01"},
     "a range on a converted column": {"columns": ["id", "temp"], "predicate": "temp BETWEEN 50 AND 52"},
     "the same, with all columns": {"predicate": "temp BETWEEN 50 AND 52"},
+    "a range on a converted, sorted integer": {"predicate": "time BETWEEN 1000 AND 21000"},
 }
 
 
@@ -57,7 +61,7 @@ def write_history(folder: Path, count: int, *, is_renamed: bool) -> None:
 
 
 def compare_queries() -> Iterator[Row]:
-    """The same readings in three versions, which rename a field and change a unit, and in one."""
+    """The same readings in three versions, which rename a field and change two units, and in one."""
     with TemporaryDirectory() as three, TemporaryDirectory() as single:
         _write_readings(Path(three), [("rh", "degF"), ("humidity", "degC"), ("humidity", "K")])
         _write_readings(Path(single), [("rh", "degF")] * 3)
@@ -69,22 +73,26 @@ def compare_queries() -> Iterator[Row]:
 
 
 def _count_rows(folder: str, options: dict[str, Any]) -> int:
-    return sum(map(len, pbio.read_batches(folder, **({"columns": ["id", "rh", "temp", "load"]} | options))))
+    return sum(map(len, pbio.read_batches(folder, **({"columns": ["id", "rh", "temp", "load", "time"]} | options))))
 
 
 def _write_readings(folder: Path, versions: list[tuple[str, str]]) -> None:
     form, chance = None, np.random.default_rng(1)
     for number, (name, unit) in enumerate(versions):
         fields = {"id": "int64", name: "float64", "temp": {"type": "float64", "units": unit}, "load": "float64"}
+        fields["time"] = {"type": "int64", "units": "us" if unit == "K" else "ms"}
         bare = pbio.Format.of(pbio.parse_record({"sensor": fields}))
         form = (
             bare if form in (None, bare) else pbio.evolve(form or bare, bare, changes={versions[number - 1][0]: name})
         )
         celsius = chance.uniform(-20, 80, RECORDS)
         temp = {"degF": celsius * 1.8 + 32, "degC": celsius, "K": celsius + 273.15}[unit]
-        columns = np.arange(RECORDS), chance.random(RECORDS), temp, chance.random(RECORDS)
+        time = np.arange(RECORDS) * (1000 if unit == "K" else 1)
+        columns = np.arange(RECORDS), chance.random(RECORDS), temp, chance.random(RECORDS), time
         with pbio.open_writer(folder / f"{number}.ffs", form) as writer:
             writer.write(pa.table(dict(zip(fields, columns, strict=True))))
+    with redirect_stdout(io.StringIO()):
+        index([str(folder)])
 
 
 if __name__ == "__main__":

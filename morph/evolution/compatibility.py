@@ -25,7 +25,7 @@ from morph.linear import narrowest
 from morph.plans import ColumnSource, FormatPlan
 from morph.reader import Decision, FormatPlanner
 from morph.resolution import Rejection, Resolution
-from morph.shortform.refusals import CANNOT_HOLD, NOT_NULLABLE, list_refusals
+from morph.shortform.refusals import MISFIT, NOT_NULLABLE, list_refusals
 from morph.transforms import Key, Route, TransformGraph
 from morph.units import Path, field_at, record_to_fields
 
@@ -110,7 +110,7 @@ def _of_refusals(
     for hop in reversed(source.route or ()):
         for reason in (reason for own in sorted(needed) for reason in list_refusals(graph.program(hop).source, own)):
             # Nulls pass outside arrays, and the ranges of a copy and the names of an enumeration are known.
-            is_known = reason.endswith(CANNOT_HOLD) and (find_exact_source(source.effect) or _has_symbols(old, new))
+            is_known = reason.endswith(MISFIT) and (find_exact_source(source.effect) or _has_symbols(old, new))
             if is_in_array if reason.endswith(NOT_NULLABLE) else not is_known:
                 yield FieldChange(ChangeKind.RETYPED, path, old, new, f"{TOO_WIDE}: {reason}")
                 return

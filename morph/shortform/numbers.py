@@ -46,6 +46,11 @@ def type_to_c(type_: Basic) -> str:
     return "unsigned " * (number.kind is Kind.UNSIGNED) + _WORDS[number.size]
 
 
+def count_decimals(notes: Notes) -> int:
+    """The digits of a decimal after its point; none for other values."""
+    return int(digits[1]) if (digits := _DIGITS.fullmatch(notes.logical or "")) else 0
+
+
 def notes_to_scale(source: Notes, target: Notes) -> Scale:
     """What units and the digits of decimals ask for. Raises NotExpressibleError if the values mean other things."""
     meanings = [None if (notes.logical or "").startswith(DECIMAL) else notes.logical for notes in (source, target)]
@@ -54,7 +59,7 @@ def notes_to_scale(source: Notes, target: Notes) -> Scale:
     scale = SAME
     if source.units and target.units and source.units != target.units:
         scale = units_to_scale(source.units, target.units)
-    before, after = (10 ** int(m[1]) if (m := _DIGITS.fullmatch(n.logical or "")) else 1 for n in (source, target))
+    before, after = (10 ** count_decimals(notes) for notes in (source, target))
     return Scale(scale.factor * after / before, scale.offset * after)
 
 

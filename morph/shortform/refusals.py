@@ -17,7 +17,6 @@ from morph.units import Path
 TRAP = "1 / 0"
 NOT_NULLABLE = "cannot be null"
 MISFIT = "cannot hold the value"
-CANNOT_HOLD = "cannot hold the value"
 
 _MARK = ";  // bad record: "
 

@@ -21,7 +21,7 @@ from typing import TypeAlias
 from ecode import Program
 from ecode.types import CHAR, STRING, Array, Basic, Field, Pointer, Record, Ref, Struct, references
 from morph.comparison.convertible import shape
-from morph.effects import Computed, effect_at, programs_to_effects
+from morph.effects import Computed, Effect, Linear, effect_at, programs_to_effects
 from morph.errors import check_paths
 from morph.shortform.expressions import Formula, Mention, NotExpressibleError
 from morph.shortform.factors import SAME, Scale
@@ -115,7 +115,7 @@ class ProgramDraft:
         """The numbers in which a null would become zero, given the compiled draft. Readers keep the nulls of copies and
         of linear functions outside arrays, also in fields that cannot be null."""
         effects = programs_to_effects([program])
-        return {path for path in self._without_null if isinstance(effect_at(effects, path), Computed)}
+        return {path for path in self._without_null if _loses_null(effect_at(effects, path))}
 
     def _fill_struct(self, target: Spot, partner: Spot | None, scope: _Scope) -> list[str]:
         self._visited += len(target.struct.fields)
@@ -342,6 +342,12 @@ class ProgramDraft:
         while name in self._type_names:
             name += "_"
         return name
+
+
+def _loses_null(effect: Effect) -> bool:
+    """In releases up to 1.1.0, which must be able to run the program."""
+    is_rounded = isinstance(effect, Linear) and any(operation.op == "nearest" for operation in effect.operations)
+    return is_rounded or isinstance(effect, Computed)
 
 
 def hidden_structs(source: Record, target: Record) -> frozenset[str]:

@@ -398,9 +398,9 @@ def _row(tag: str, *cells: object) -> str:
     return "<tr>" + "".join(f"<{tag}>{html.escape(str(cell))}</{tag}>" for cell in cells) + "</tr>"
 
 
-@lru_cache(maxsize=128)
+@lru_cache(maxsize=1024)
 def _recent(body: bytes, format_id: bytes | None) -> Format:
-    """Thousands of files describe the same formats."""
+    """Thousands of files describe the same formats, and each describes its whole history."""
     return Format._parsed(body, format_id)
 
 

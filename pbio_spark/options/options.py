@@ -367,7 +367,7 @@ class Options:
         Unstated(0.5),
         *DECODES,
         doc="The largest share of the fields of a reader schema that may stay empty. For `readerFormat` and channels. "
-        "The default rejects no version that transforms link to the reader's.",
+        "The default rejects no linked version that fills any field.",
     )
     field_weights: Mapping[str, float] = option(
         values.weights,

@@ -64,14 +64,10 @@ def bind_request(
         return None
     if not request.is_stream:
         _check_weights(request.policy, [*types, *(form.record for form in formats)])
-    output = request.context.output
-    if columns is not None:
-        # A program can fill a structure in place, but cannot make a pointer to one.
-        output = arrow_to_record(columns if request.transform is None else _in_place(columns), "columns")
     transforms, named = _bind_transforms(request, catalogue, formats, types) if request.transforms else ((), ())
     bound = BoundRequest(
         targets=targets,
-        columns=output,
+        columns=request.context.output if columns is None else _columns_to_type(columns, request),
         policy=request.policy if channel is None else _on_channel(request.policy, types, channel),
         transforms=transforms,
         filter=request.filter,
@@ -104,6 +100,11 @@ def _find_wanted(
     if not wanted and (not request.is_projection or request.filter is not None or request.transform is not None):
         return [own]
     return [own if type_ == ReaderType(channel.record) else type_ for type_ in wanted]
+
+
+def _columns_to_type(columns: pa.Schema, request: ReadRequest) -> Record:
+    """A program can fill a structure in place, but cannot make a pointer to one."""
+    return arrow_to_record(columns if request.transform is None else _in_place(columns), "columns")
 
 
 def _find_claims(columns: Iterable[pa.Field]) -> list[tuple[Path, str]]:

@@ -42,7 +42,9 @@ MISFITS = ("PBIO_INCOMPATIBLE_TYPE", "PBIO_AMBIGUOUS_NAME")
 log = logging.getLogger("pbio_spark.columns")
 
 
-def with_converters(plan: ReadPlan, coming: Iterable[Format], *, fused: bool, is_strict: bool = False) -> ReadPlan:
+def with_converters(
+    plan: ReadPlan, coming: Iterable[Format], *, fused: bool, is_strict: bool = False, shared: SharedPlans | None = None
+) -> ReadPlan:
     """A plan with the converters of more formats.
 
     Args:
@@ -52,7 +54,7 @@ def with_converters(plan: ReadPlan, coming: Iterable[Format], *, fused: bool, is
     """
     coming = list(coming)
     plan = with_units(plan, coming)
-    converters, shared = dict(plan.converters), plan_to_shared(plan)
+    converters, shared = dict(plan.converters), shared or plan_to_shared(plan)
     for form in coming:
         if form.id not in converters:
             converters[form.id] = found = compile_converter(plan, form, shared, fused=fused)
@@ -80,8 +82,8 @@ def with_pushdown(plan: ReadPlan, pushdown: Pushdown, *, fused: bool) -> ReadPla
     )
     rejected = {id_: one for id_, one in plan.converters.items() if isinstance(one, Rejection)}
     formats = [one.format for one in plan.converters.values() if not isinstance(one, Rejection)]
-    plan = replace(plan, selection=selection, pushdown=pushdown, converters=rejected)
-    plan = with_converters(plan, formats, fused=fused)
+    pruned_plan = replace(plan, selection=selection, pushdown=pushdown, converters=rejected)
+    plan = with_converters(pruned_plan, formats, fused=fused, shared=plan_to_shared(plan))
     predicate = rewritten(pushdown.predicate, lambda one: one if one.path[0] in data.names else TRUE)
     nulls = {one.path: pa.scalar(None) for one in conditions(predicate)}
     if predicate == TRUE or (mode == "PERMISSIVE" and assuming(predicate, nulls) != FALSE):

@@ -219,11 +219,10 @@ def test_a_perfect_match_by_name_gives_no_namesake_of_another_meaning(tmp_path) 
     assert read_as_new(tmp_path, filled, row, readerFormat="latest") == [{"id": 1, "x": 5000}]
 
 
-def test_a_record_of_which_nothing_keeps_its_meaning_is_rejected_only_by_a_given_threshold(tmp_path) -> None:
+def test_a_record_of_which_nothing_keeps_its_meaning_is_rejected(tmp_path) -> None:
     form = pbio.evolve(typed(x="int"), typed(x="long"), changes={"x": "x / 1000"})
-    assert read_as_new(tmp_path, form, {"x": 5}, readerFormat="latest") == [{"x": None}]
     with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_REJECTED.*another meaning"):
-        read_as_new(tmp_path, form, {"x": 5}, readerFormat="latest", mismatchThreshold=0.5)
+        read_as_new(tmp_path, form, {"x": 5}, readerFormat="latest")
 
 
 def test_a_channel_says_which_fields_an_older_writer_leaves_empty(tmp_path) -> None:

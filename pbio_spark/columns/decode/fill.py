@@ -43,6 +43,10 @@ def _scaled(loaded: str, operations: Operations) -> str:
         constant = numbers.constant(operation.constant, type_)
         if operation.op == "from":
             text = numbers.combined("-", constant, text, type_)
+        elif operation.op == "nearest":
+            doubled = f"(2 * {numbers.combined('%', text, constant, type_)})"
+            quotient, half = (numbers.combined("/", part, constant, type_) for part in (text, doubled))
+            text = numbers.combined("+", quotient, half, type_)
         elif operation.op != "as":
             text = numbers.combined(operation.op, text, constant, type_)
     return text

@@ -85,17 +85,19 @@ def _to_fill(source: ColumnSource, prefix: str) -> Fill:
     if isinstance(effect, Copy) and not effect.may_lose:
         return Take(origin, SAME)
     # The same operations in the same types, so that the result is that of the transforms to the last bit.
-    before, after = "", ""
+    parts: tuple[str | Mention, ...] = (Mention(origin),)
     for operation in effect.operations[1:]:
         cast = f"({type_to_c(operation.type)})"
         number = f"({float(operation.constant)!r})" if operation.type.kind is Kind.FLOAT else f"({operation.constant})"
         if operation.op == "as":
-            before, after = f"{cast}({before}", f"{after})"
+            parts = (f"{cast}(", *parts, ")")
         elif operation.op == "from":
-            before, after = f"({cast}{number} - {before}", f"{after})"
+            parts = (f"({cast}{number} - ", *parts, ")")
+        elif operation.op == "nearest":
+            parts = ("(", *parts, f" / {cast}{number} + ", *parts, f" % {cast}{number} * 2 / {cast}{number})")
         else:
-            before, after = f"({before}", f"{after} {operation.op} {cast}{number})"
-    return Formula((before, Mention(origin), after))
+            parts = ("(", *parts, f" {operation.op} {cast}{number})")
+    return Formula(parts)
 
 
 def _add_structures(fills: dict[Path, Fill], record: Record, source: Record, table: Record) -> None:

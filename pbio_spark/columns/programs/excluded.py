@@ -20,7 +20,7 @@ from ecode.analysis.bounds import Bound, program_to_bounds
 from ecode.semantics.arithmetic import limits
 from ecode.typed import FieldOf, Read, TypedProgram, static_path, walk
 from ecode.types import FLOAT32, Array, Basic, Kind, Record
-from morph.effects import Copy, Effect, Linear
+from morph.effects import Computed, Copy, Effect, Linear
 from morph.linear import Operations
 from morph.plans import FormatPlan
 from pbio_spark.columns.defaults import default_of
@@ -173,6 +173,8 @@ def stored_predicate(predicate: Predicate, form: Format, route: RecordRoute, spe
 
 def _through(effect: Effect, condition: Condition) -> Predicate:
     """A condition on a field that transforms write, as one on the stored field."""
+    if isinstance(effect, Computed) and effect.is_checked:
+        effect = effect.assigned or effect
     if isinstance(effect, Copy) and len({operation.type for operation in effect.operations}) <= 1:
         return replace(condition, path=effect.source)
     if isinstance(effect, Copy | Linear) and can_scale(effect.operations):

@@ -10,6 +10,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from itertools import pairwise
 
 import numpy as np
@@ -72,4 +73,9 @@ def _applied(operation: Operation, numbers: Numbers) -> Numbers:
             results = numbers / constant
         case "/":  # towards zero
             results = (numbers - np.fmod(numbers, constant)) // constant
+        case "nearest":
+            division = replace(operation, op="/")
+            results = _applied(division, numbers) + _applied(
+                division, np.fmod(numbers, constant) * numbers.dtype.type(2)
+            )
     return results

@@ -132,7 +132,8 @@ def dims_of(type_: Type) -> tuple[int | str, ...]:
 
 
 def _called(struct: Struct, name: str) -> tuple[Field, ...]:
-    return struct.like(name) or tuple(f for f in struct.fields if shown(f.name) == name)
+    escaped = (f for f in struct.fields if shown(f.name) == name) if "\\" in name else ()
+    return struct.like(name) or tuple(escaped)
 
 
 def ambiguous_name(name: str, near: Sequence[Field], where: str) -> PbioError:

@@ -11,23 +11,25 @@
 
 From the smallest question to the largest:
 
-    comparison  how well one record type can replace another: Algorithm 1
-    policy      thresholds, weights, limits; those of the paper and of FFS
-    matcher     MaxMatch: the best pair of two sets of record types
-    transforms  E-code between formats, as a graph
-    effects     what transforms do to each field; from `assignments`, `pointees` and `linear`
-    dependences what each field depends on, and which nulls empty it; from `flow`, `marks` and `slots`
-    shortform   a complete transform from what changes
-    grafts      a record type with fields of another
-    in_place    numbers in place of pointers to them, for programs
-    twins       record types that differ only in how they store nulls
-    field_map   which field fills which, defaults, dropped fields
-    resolver    Algorithm 2: the route from a format to a wanted type
-    resolution  the answer, as a value
-    explain     an answer in a few lines
-    evolution   how record types change: edits, renames, lineages, scores
-    errors      errors and problems
-    deprecated  what only programs for earlier releases use
+    errors         errors and problems
+    policy         thresholds, weights, limits; those of the paper and of FFS
+    comparison     how well one record type can replace another: Algorithm 1
+    field_map      which field fills which, defaults, dropped fields
+    grafts         a record type with fields of others
+    twins          record types that differ only in how they store nulls; `in_place` is how programs see them
+    refusals       how a generated program ends a record; `places` is the text of its fields
+    effects        what transforms do to each field; from `analysis` and `linear`
+    shortform      a program from what changes, and its inverse
+    transforms     E-code between formats, as a graph
+    namesakes      whether a field keeps its meaning along a route
+    history        the versions in a graph (`versions`), their numbers and their steps
+    resolution     an answer, as a value; `explain` shows it
+    matcher        MaxMatch: the best pair of two sets of record types
+    evolution      how record types change: edits, renames, lineages, scores
+    planning       how each format fills a reader's columns
+    compatibility  what old readers lose by that plan
+    resolver       Algorithm 2: the route from a format to a wanted type
+    deprecated     what only programs for earlier releases use, with `deprecation`
 
 The package knows record types and E-code, but no bytes, no Arrow and no Spark. This module imports its exports at first
 use, and networkx only for a graph, so that policies and answers stay light.

@@ -1,5 +1,6 @@
 """The deprecated home of `morph.field_fits`."""
 
-from morph.comparison.convertible import CONVERTIBLE, SAME_KIND, field_fits
+from morph.comparison.convertible import field_fits
+from morph.policy import CONVERTIBLE, SAME_KIND
 
 __all__ = ["field_fits", "CONVERTIBLE", "SAME_KIND"]

@@ -28,11 +28,11 @@ import ecode
 from ecode.in_a_row import EACH
 from ecode.types import Default, Field, Record
 from morph import linear
-from morph.assignments import Write, program_to_writes
+from morph.analysis.assignments import Write, program_to_writes
+from morph.analysis.dependences import Dependences, slots_to_sources
+from morph.analysis.slots import list_fields, list_prefixes, slot_to_path
 from morph.comparison.convertible import shape
-from morph.dependences import Dependences, slots_to_sources
 from morph.linear import Operations
-from morph.slots import list_fields, list_prefixes, slot_to_path
 from morph.units import Path
 
 

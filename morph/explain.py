@@ -1,14 +1,14 @@
-"""`explain`: an answer of MaxMatch in a few lines, as text and as HTML for notebooks."""
+"""`Explanation`: an answer of MaxMatch in a few lines, as text and as HTML for notebooks."""
 
 from __future__ import annotations
 
 import html
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from ecode.errors import printable
 from morph.comparison.differences import Comparison
 from morph.field_map import StructMap
-from morph.resolution import Candidate, Rejection, Resolution, Verdict
 
 FIELDS_SHOWN = 8
 """Names of fields on one line."""
@@ -16,45 +16,28 @@ FIELDS_SHOWN = 8
 HEADERS = (" ", "wanted", "from", "transforms", "diff", "Mr", "")
 
 
-def explain(answer: Resolution | Rejection) -> str:
+class Explanation(NamedTuple):
     """The headline, a table of candidates (a star marks the winner), and where the fields come from and go."""
-    lines = [_headline(answer)]
-    if answer.considered:
-        rows = [HEADERS, *(_row(answer, candidate) for candidate in answer.considered)]
+
+    headline: str
+    rows: list[tuple[str, ...]]
+    remarks: list[str]
+    problems: list[str]
+
+    def to_text(self) -> str:
+        rows = [HEADERS, *self.rows] if self.rows else []
         widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-        lines += [
-            ("  " + "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True))).rstrip()
-            for row in rows
-        ]
-    lines += (f"  {remark}" for remark in _remarks(answer))
-    return "\n".join([*map(printable, lines), *(f"  {problem}" for problem in _problems(answer))])
+        table = ("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
+        return "\n  ".join([*map(printable, (self.headline, *table, *self.remarks)), *self.problems])
 
-
-def explain_html(answer: Resolution | Rejection) -> str:
-    """`explain`, as an HTML table."""
-    parts = [f"<p>{html.escape(_headline(answer))}</p>"]
-    if answer.considered:
-        rows = [
-            _html_row("th", HEADERS),
-            *(_html_row("td", _row(answer, candidate)) for candidate in answer.considered),
-        ]
-        parts.append(f"<table>{''.join(rows)}</table>")
-    parts += [f"<p>{html.escape(remark)}</p>" for remark in (*_remarks(answer), *_problems(answer))]
-    return "".join(parts)
+    def to_html(self) -> str:
+        rows = "".join(_html_row("td", row) for row in self.rows)
+        headline, *remarks = (f"<p>{html.escape(line)}</p>" for line in (self.headline, *self.remarks, *self.problems))
+        return "".join((headline, rows and f"<table>{_html_row('th', HEADERS)}{rows}</table>", *remarks))
 
 
 def _html_row(tag: str, cells: tuple[str, ...]) -> str:
     return "<tr>" + "".join(f"<{tag}>{html.escape(cell)}</{tag}>" for cell in cells) + "</tr>"
-
-
-def _headline(answer: Resolution | Rejection) -> str:
-    who = dict(answer.versions).get(answer.incoming) or f"{answer.name} {answer.incoming}".strip()
-    if isinstance(answer, Rejection):
-        return f"{who} is rejected: {answer.reason}"
-    way = (
-        f" through {' -> '.join(t.target + ' (derived)' * t.is_derived for t in answer.route)}" if answer.route else ""
-    )
-    return f"{who} reaches {answer.with_versions(answer.wanted + way)}: {describe(answer.comparison)}"
 
 
 def describe(comparison: Comparison) -> str:
@@ -69,38 +52,7 @@ def describe(comparison: Comparison) -> str:
     return f"diff {comparison.diff:g}, {ratio}"
 
 
-def _row(answer: Resolution | Rejection, candidate: Candidate) -> tuple[str, ...]:
-    comparison = candidate.comparison
-    is_winner = isinstance(answer, Resolution) and (answer.reached, answer.wanted) == (
-        candidate.reached,
-        candidate.wanted,
-    )
-    return (
-        "*" if is_winner else " ",
-        answer.with_versions(candidate.wanted),
-        answer.with_versions(candidate.reached),
-        str(candidate.hops),
-        f"{comparison.diff:g}",
-        f"{comparison.mismatch_ratio:.2f}",
-        candidate.verdict if candidate.verdict is not Verdict.ACCEPTED else "perfect" if comparison.is_perfect else "",
-    )
-
-
-def _remarks(answer: Resolution | Rejection) -> Iterator[str]:
-    if answer.passed_over:
-        yield f"and {answer.passed_over} more, none of them better"
-    if isinstance(answer, Rejection):
-        if answer.hint:
-            yield f"hint: {answer.hint}"
-    else:
-        yield from _remarks_on_fields(answer.fields, answer.unwritten)
-
-
-def _problems(answer: Resolution | Rejection) -> Iterator[str]:
-    yield from (f"problem: {answer.with_versions(problem)}" for problem in answer.problems)
-
-
-def _remarks_on_fields(maps: tuple[StructMap, ...], unwritten: tuple[str, ...]) -> Iterator[str]:
+def describe_fields(maps: tuple[StructMap, ...], unwritten: tuple[str, ...]) -> Iterator[str]:
     absent = [
         (_path(maps, number, source.name), source.default)
         for number, map_ in enumerate(maps)

@@ -17,8 +17,9 @@ from dataclasses import dataclass
 from functools import lru_cache
 
 from ecode.types import Basic, Default, Field, Record
-from morph.comparison.convertible import CONVERTIBLE, Conversions, extents_fit, field_fits, shape
+from morph.comparison.convertible import extents_fit, field_fits, shape
 from morph.errors import check_pairs
+from morph.policy import CONVERTIBLE, Conversions
 from morph.units import Path, field_at
 
 

@@ -12,7 +12,7 @@ r {
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -50,6 +50,7 @@ class _Grafter:
         self._adopted: dict[tuple[Record, str], str] = {}
 
     def graft_struct(self, struct: Struct, donors: Mapping[Path, Donor], depth: int) -> Struct:
+        struct = _free_counts(struct, {path[depth] for path in donors})
         fields = {field.name: [field] for field in struct.fields}
         by_name: dict[str, dict[Path, Donor]] = {}
         for path, donor in donors.items():
@@ -91,6 +92,21 @@ class _Grafter:
         return name
 
 
+def _free_counts(struct: Struct, names: set[str]) -> Struct:
+    """A structure whose arrays have hidden counts in place of the fields that are about to be replaced."""
+    hidden = {name: f"stored {name}" for name in sorted(struct.controls & names)}
+    fields = (replace(f, type=_rename_counts(f.type, lambda count: hidden.get(count, count))) for f in struct.fields)
+    counts = (Field(name, INT64, Notes(hidden=True)) for name in hidden.values())
+    return Struct(struct.name, (*counts, *fields)) if hidden else struct
+
+
+def _rename_counts(type_: Type, rename: Callable[[str], str]) -> Type:
+    if isinstance(type_, Array):
+        dims = tuple(rename(dim) if isinstance(dim, str) else dim for dim in type_.dims)
+        return Array(_rename_counts(type_.element, rename), dims)
+    return Pointer(_rename_counts(type_.target, rename)) if isinstance(type_, Pointer) else type_
+
+
 def _with_core(type_: Type, core: Type) -> Type:
     if isinstance(type_, Array):
         return Array(_with_core(type_.element, core), type_.dims)
@@ -104,12 +120,7 @@ def _with_own_counts(field: Field, holder: Struct, name: str) -> list[Field]:
     counts: dict[str, str] = {}
 
     def recount(type_: Type) -> Type:
-        if isinstance(type_, Pointer):
-            return Pointer(recount(type_.target))
-        if not isinstance(type_, Array):
-            return type_
-        dims = (counts.setdefault(dim, f"{dim} of {name}") if isinstance(dim, str) else dim for dim in type_.dims)
-        return Array(recount(type_.element), tuple(dims))
+        return _rename_counts(type_, lambda count: counts.setdefault(count, f"{count} of {name}"))
 
     marks = holder.find(field.notes.null_items or "")
     own_marks = [] if marks is None else [Field(f"nulls of {name}", recount(marks.type), marks.notes)]

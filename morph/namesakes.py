@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import ecode
 from ecode.types import Field, Notes, Record
-from morph.effects import Effect, Linear, Unwritten, effect_to_assignment, parameter_type, programs_to_effects
+from morph.effects import Computed, Effect, Linear, Unwritten, effect_to_assignment, parameter_type, programs_to_effects
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.numbers import notes_to_scale
 from morph.transforms import Route, Transform, TransformGraph, Upgrade
@@ -125,7 +125,8 @@ def _link(path: Path, effect: Effect, new: Field, old: Field, *, is_listed: bool
     with suppress(NotExpressibleError):
         # Columns have the names of enumerated values and whole decimals, whatever numbers stand for them.
         digits = notes_to_scale(Notes(new.notes.logical), Notes(old.notes.logical)).factor
-        if (assigned := effect_to_assignment(effect)) is None:
+        is_doubtful = isinstance(effect, Computed) and not (effect.is_checked or effect.exact)
+        if is_doubtful or (assigned := effect_to_assignment(effect)) is None:
             return _Link(path) if is_listed or digits != 1 or (new.notes.symbols and old.notes.symbols) else None
         factor, offset = (assigned.factor, assigned.offset) if isinstance(assigned, Linear) else (1.0, 0.0)
         return _Link(path, factor / digits, offset) if factor else None

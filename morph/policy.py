@@ -5,9 +5,31 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 from enum import StrEnum
+from typing import TypeAlias
 
-from morph.comparison.convertible import CONVERTIBLE, SAME_KIND, Conversions
+from ecode.types import Kind
 from morph.errors import MorphError
+
+Conversions: TypeAlias = frozenset[tuple[Kind, Kind]]
+
+SAME_KIND: Conversions = frozenset((kind, kind) for kind in Kind)
+"""Values keep their kind: FFS's rule (ffs-wire-format 8.1)."""
+
+CONVERTIBLE: Conversions = SAME_KIND | {
+    (source, wanted)
+    for source, becomes in {
+        Kind.INTEGER: (Kind.UNSIGNED, Kind.FLOAT),
+        Kind.UNSIGNED: (Kind.INTEGER, Kind.FLOAT),
+        Kind.CHAR: (Kind.INTEGER, Kind.UNSIGNED),
+        Kind.BOOLEAN: (Kind.INTEGER, Kind.UNSIGNED),
+        Kind.ENUMERATION: (Kind.INTEGER, Kind.UNSIGNED),
+    }.items()
+    for wanted in becomes
+}
+"""(from, to) pairs of kinds. A float never becomes an integer, nor a number a string, a name or a truth value.
+
+Decimals count as integers: they convert to floats and to each other, and integers convert to decimals.
+"""
 
 NOMINAL_SIZE = 100
 """The assumed size of arrays, and rounds of uncountable loops, when a cost is compared with a limit."""

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import cast
 
 from morph.comparison.differences import Comparison
-from morph.deprecated import JsonMethods
+from morph.deprecation import JsonMethods
 from morph.errors import Problem
+from morph.explain import Explanation, describe, describe_fields
 from morph.field_map import StructMap
 from morph.transforms import Key, Route
 
@@ -69,14 +71,10 @@ class _Answer(JsonMethods):
 
     def explain(self) -> str:
         """A few lines: the winner or the reason, the candidates and why they lost, where fields come from and go."""
-        from morph.explain import explain  # it imports this module
-
-        return explain(cast(Resolution | Rejection, self))
+        return _explain(cast(Resolution | Rejection, self)).to_text()
 
     def _repr_html_(self) -> str:
-        from morph.explain import explain_html
-
-        return explain_html(cast(Resolution | Rejection, self))
+        return _explain(cast(Resolution | Rejection, self)).to_html()
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,3 +112,46 @@ class Rejection(_Answer):
 
     reason: str
     hint: str = ""
+
+
+def _explain(answer: Resolution | Rejection) -> Explanation:
+    rows = [_row(answer, candidate) for candidate in answer.considered]
+    problems = [f"problem: {answer.with_versions(problem)}" for problem in answer.problems]
+    return Explanation(_headline(answer), rows, list(_remarks(answer)), problems)
+
+
+def _headline(answer: Resolution | Rejection) -> str:
+    who = dict(answer.versions).get(answer.incoming) or f"{answer.name} {answer.incoming}".strip()
+    if isinstance(answer, Rejection):
+        return f"{who} is rejected: {answer.reason}"
+    way = (
+        f" through {' -> '.join(t.target + ' (derived)' * t.is_derived for t in answer.route)}" if answer.route else ""
+    )
+    return f"{who} reaches {answer.with_versions(answer.wanted + way)}: {describe(answer.comparison)}"
+
+
+def _row(answer: Resolution | Rejection, candidate: Candidate) -> tuple[str, ...]:
+    comparison = candidate.comparison
+    is_winner = isinstance(answer, Resolution) and (answer.reached, answer.wanted) == (
+        candidate.reached,
+        candidate.wanted,
+    )
+    return (
+        "*" if is_winner else " ",
+        answer.with_versions(candidate.wanted),
+        answer.with_versions(candidate.reached),
+        str(candidate.hops),
+        f"{comparison.diff:g}",
+        f"{comparison.mismatch_ratio:.2f}",
+        candidate.verdict if candidate.verdict is not Verdict.ACCEPTED else "perfect" if comparison.is_perfect else "",
+    )
+
+
+def _remarks(answer: Resolution | Rejection) -> Iterator[str]:
+    if answer.passed_over:
+        yield f"and {answer.passed_over} more, none of them better"
+    if isinstance(answer, Rejection):
+        if answer.hint:
+            yield f"hint: {answer.hint}"
+    else:
+        yield from describe_fields(answer.fields, answer.unwritten)

@@ -14,22 +14,25 @@ load v2 reaches mine through v1: a perfect match
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from dataclasses import replace
 from heapq import nsmallest
 
 from ecode.types import Record
-from morph.binding import Wishes
 from morph.comparison.ffs_rule import ffs_match
 from morph.effects import unwritten_paths
 from morph.errors import MorphError, Problem
 from morph.history import History
+from morph.planning.binding import Wishes
+from morph.planning.planner import FormatPlanner
+from morph.planning.scoring import NO_PROBLEMS, SHOWN, Scorer, is_accepted
 from morph.policy import PAPER, Criterion, Policy, Rule
-from morph.reader import FormatPlanner
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
-from morph.scoring import NO_PROBLEMS, SHOWN, Scorer, is_accepted
 from morph.transforms import Key, Route, Transform, TransformGraph, nominal_cost
 from morph.units import NO_UNITS, Path, Units, record_to_fields
+
+_ALMOST_ALL = math.nextafter(1, 0)
 
 
 def resolve(
@@ -130,9 +133,14 @@ class Resolver:
         if history.version_of(answer.incoming) not in history.linked:
             return answer
         is_strict = isinstance(answer, Rejection) or not self.policy.mismatch_threshold
-        plan, binding, problems, by_steps = FormatPlanner(history, replace(self._wishes, has_threshold=is_strict)).plan(
-            answer.incoming, unusable
+        policy = (
+            self.policy
+            if is_strict
+            else replace(self.policy, mismatch_threshold=max(self.policy.mismatch_threshold, _ALMOST_ALL))
         )
+        plan, binding, problems, by_steps = FormatPlanner(
+            history, replace(self._wishes, policy=policy, has_threshold=True)
+        ).plan(answer.incoming, unusable)
         assert by_steps is not None
         answer = replace(answer, problems=tuple(dict.fromkeys((*answer.problems, *problems))))
         if not plan.foreign or not 0 < by_steps.considered[0].hops <= self.policy.max_hops:

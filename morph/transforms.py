@@ -24,12 +24,12 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import lru_cache
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 import ecode
 from ecode.suggest import did_you_mean
 from ecode.types import INT32, Field, Record, Struct, references, referring_to
-from morph.deprecated import networkx_graph
+from morph.deprecation import warn
 from morph.effects import Effects, Unwritten, can_trap, programs_to_effects, unwritten_paths
 from morph.errors import MorphError, Problem
 from morph.in_place import in_place
@@ -41,6 +41,8 @@ from morph.units import Path
 Key: TypeAlias = str
 """The name of a format, e.g. its ID in hexadecimal. Keys break ties, so use the same keys everywhere."""
 
+
+OTHER_PROGRAMS = "formats of the same record types carry different E-code"
 
 FFS_NAMES = ("new", "old")
 """FFS's names for the arriving record and the record to fill, whichever is older."""
@@ -249,7 +251,16 @@ class TransformGraph:
         for transform in transforms:
             self.add_transform(transform)
 
-    graph = property(networkx_graph)
+    @property
+    def graph(self) -> Any:
+        """A copy as a `networkx.DiGraph`, with a `record` at each node and a `transform` at each edge."""
+        import networkx as nx
+
+        warn("TransformGraph.graph", "TransformGraph.records and TransformGraph.transforms")
+        made = nx.DiGraph()
+        made.add_nodes_from((key, {"record": self.record(key)}) for key in self.keys)
+        made.add_edges_from((one.source, one.target, {"transform": one}) for one in self.transforms)
+        return made
 
     def add_format(self, key: Key, record: Record) -> None:
         """Describe the format of a key. Raises MORPH_FORMAT_CONFLICT if the key already belongs to another record
@@ -410,7 +421,7 @@ class TransformGraph:
                 continue
             others = sorted(str(one) for one in self._like(transform) if one.ecode != transform.ecode)
             if others:
-                reason = f"formats of the same record types carry different E-code: {', '.join(others)}"
+                reason = f"{OTHER_PROGRAMS}: {', '.join(others)}"
                 yield Problem("MORPH_TRANSFORMS_DISAGREE", reason, str(transform))
 
     def is_loop(self, transform: Transform) -> bool:

@@ -29,8 +29,8 @@ from ecode.types import (
     Type,
     references,
 )
+from morph.analysis.slots import list_fields
 from morph.in_place import in_place
-from morph.slots import list_fields
 from morph.units import Path, field_at
 
 

@@ -6,6 +6,7 @@ import inspect
 import re
 import textwrap
 import types
+from functools import cached_property
 from operator import attrgetter
 
 import pbio_spark as pbio
@@ -159,7 +160,7 @@ def _members(name: str, cls: type) -> list[str]:
             continue
         if f"{name}.{member}" in COMMON:
             items[member] = f"{_link(f'{name}.{member}')}: {summary}"
-        elif isinstance(held, property):
+        elif isinstance(held, property | cached_property):
             items[member] = f"`{member}`: {summary}"
         elif callable(getattr(cls, member)):
             items[member] = f"`{member}{_signature(getattr(cls, member))}`: {summary}"
@@ -216,7 +217,11 @@ def _paragraph(value: object) -> str:
     held = value.__func__ if isinstance(value, classmethod | staticmethod) else value
     if isinstance(held, type) and held.__doc__ and held.__doc__.startswith(f"{held.__name__}("):
         return ""  # what dataclasses write
-    said = inspect.getdoc(held) if isinstance(held, type | types.FunctionType | types.ModuleType | property) else None
+    said = (
+        inspect.getdoc(held)
+        if isinstance(held, type | types.FunctionType | types.ModuleType | property | cached_property)
+        else None
+    )
     first, _, rest = (said or "").partition("\n\n")
     if first.endswith(":") and isinstance(held, types.ModuleType):
         first += " " + rest.partition("\n\n")[0]

@@ -20,7 +20,6 @@ from ecode.semantics.arithmetic import plain
 from ecode.typed import Structs, TypedProgram, ValueType
 from ecode.typed_to_numba import numbers
 from ecode.typed_to_numba.bindings import Reader, Sink, Site, WrittenFields
-from ecode.typed_to_numba.code import Literals
 from ecode.typed_to_numba.emitter import Emitter
 from ecode.typed_to_numba.event import Destinations, ProgramWriter, Shared
 from ecode.typed_to_numba.fitting import fitted
@@ -101,10 +100,10 @@ class StageSink:
             raise NotCompilable(f"the programs before this one end in more than {MOST_ENDS} places")
         emitter.program = self.number
         here = self.program.param_types[self.input]
-        root, own = _MadeSite(site, written.type, here), self.program.structs
+        root = _MadeSite(site, written.type, here)
         causes = dict.fromkeys(absence for absence in self.absences.values() if isinstance(absence, frozenset))
         presence = {inputs: ask_presence(emitter, self.shared.inputs, inputs) for inputs in causes}
-        made = _Made(source, root, written.structs, own, self.find, self.shared.literals, self.absences, presence)
+        made = _Made(source, root, written.structs, self, presence)
         bindings = {self.input: made, **self.shared.blocks}
         event = ProgramWriter(self.program, bindings, Destinations(self.sinks), self.limits, self.shared, emitter)
         event.is_morph = self.is_morph
@@ -148,7 +147,7 @@ class _Made:
     """Reads the output of the earlier program, through its reader, by the names of fields.
 
     Args:
-        presence: for the inputs in `absences`, the condition that none is null.
+        presence: for the inputs in the stage's absences, the condition that none is null.
     """
 
     def __init__(
@@ -156,14 +155,12 @@ class _Made:
         reader: Reader,
         root: _MadeSite,
         structs: Structs,
-        own: Structs,
-        find: Find,
-        literals: Literals,
-        absences: Absences,
+        stage: StageSink,
         presence: Mapping[Inputs, str],
     ) -> None:
-        self._reader, self._root, self._structs, self._own = reader, root, structs, own
-        self._find, self._literals, self._absences, self._presence = find, literals, absences, presence
+        self._reader, self._root, self._structs, self._own = reader, root, structs, stage.program.structs
+        self._find, self._literals = stage.find, stage.shared.literals
+        self._absences, self._presence = stage.absences, presence
         self.size = getattr(reader, "size", None)
 
     def root(self, emitter: Emitter) -> _MadeSite:

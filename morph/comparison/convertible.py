@@ -1,4 +1,4 @@
-"""Which fields can become which: the table of conversions, and the other conditions.
+"""Which fields can become which: a policy's conversions, and the other conditions.
 
 A value passes from a field to another of the same name if it keeps its meaning. Widths and precision do not matter
 here: a value that does not fit the other field makes its record bad, but does not change which types match. Matching
@@ -10,33 +10,12 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import TypeAlias
 
 from ecode.types import CHAR, Array, Basic, Field, Kind, Pointer, Ref, Type
-
-Conversions: TypeAlias = frozenset[tuple[Kind, Kind]]
-
-SAME_KIND: Conversions = frozenset((kind, kind) for kind in Kind)
-"""Values keep their kind: FFS's rule (ffs-wire-format 8.1)."""
+from morph.policy import CONVERTIBLE, Conversions
 
 INT128 = Basic(Kind.INTEGER, 16)
 """The type that holds decimals of more than 18 digits."""
-
-CONVERTIBLE: Conversions = SAME_KIND | {
-    (source, wanted)
-    for source, becomes in {
-        Kind.INTEGER: (Kind.UNSIGNED, Kind.FLOAT),
-        Kind.UNSIGNED: (Kind.INTEGER, Kind.FLOAT),
-        Kind.CHAR: (Kind.INTEGER, Kind.UNSIGNED),
-        Kind.BOOLEAN: (Kind.INTEGER, Kind.UNSIGNED),
-        Kind.ENUMERATION: (Kind.INTEGER, Kind.UNSIGNED),
-    }.items()
-    for wanted in becomes
-}
-"""(from, to) pairs of kinds. A float never becomes an integer, nor a number a string, a name or a truth value.
-
-Decimals count as integers: they convert to floats and to each other, and integers convert to decimals.
-"""
 
 DECIMAL = "decimal("
 """The prefix of the logical types of decimals."""

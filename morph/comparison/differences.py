@@ -23,10 +23,10 @@ import math
 from dataclasses import dataclass
 
 from ecode.types import Record
-from morph.comparison.convertible import Conversions, extents_fit, look_fits
+from morph.comparison.convertible import extents_fit, look_fits
 from morph.comparison.profile import StructProfile, record_to_profile
 from morph.errors import check_pairs, too_complex
-from morph.policy import PAPER, Policy
+from morph.policy import PAPER, Conversions, Policy
 
 MAX_WEIGHT = 1e300
 """No type may weigh more: the ratio of larger numbers is not exact."""

@@ -3,7 +3,8 @@
 edits         how one record type becomes another
 renames       fields that may have changed only their names
 changes       the changes of fields, and what old readers lose by them
-compatibility what they lose after transforms
+suggest       two record types -> the `changes` to start from
+complete      `changes` and E-code beside them -> a complete program
 lineages      which format can become which
 score_matrix  all against all
 """

@@ -15,11 +15,11 @@ from __future__ import annotations
 
 import html
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ecode.errors import printable
 from ecode.types import Record
-from morph.deprecated import lineage_formats, warn
+from morph.deprecation import warn
 from morph.history import History, sort_by_descent
 from morph.transforms import Key, TransformGraph
 
@@ -59,7 +59,6 @@ class Lineage:
 
     types: tuple[Relative, ...]
     graph: TransformGraph | None = field(default=None, compare=False, repr=False)
-    formats = property(lineage_formats)
 
     def __init__(
         self,
@@ -72,6 +71,12 @@ class Lineage:
             warn("Lineage(formats=...)", "Lineage(types=...)")
         object.__setattr__(self, "types", types if formats is None else formats)
         object.__setattr__(self, "graph", graph)
+
+    @property
+    def formats(self) -> tuple[Relative, ...]:
+        """One entry for each format, oldest first."""
+        warn("Lineage.formats", "Lineage.types")
+        return tuple(replace(one, key=key, others=()) for one in self.types for key in (one.key, *one.others))
 
     def __str__(self) -> str:
         """A tree: each record type, and below it the types that it can become. A repeated type ends in dots."""

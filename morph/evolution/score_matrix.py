@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from ecode.types import Record
 from morph.comparison.differences import Comparison, compare_profiles, profile_weight
 from morph.comparison.profile import record_to_profile
-from morph.deprecated import JsonMethods
+from morph.deprecation import JsonMethods
 from morph.policy import PAPER, Policy
 from morph.transforms import Key
 

@@ -17,10 +17,10 @@ from fractions import Fraction
 from ecode.semantics.arithmetic import limits, plain
 from ecode.types import CHAR, Basic, Kind, Notes
 from morph.comparison.convertible import DECIMAL, shape
+from morph.places import Spot, quote
+from morph.refusals import TRAP
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import SAME, Scale, units_to_scale
-from morph.shortform.places import Spot, quote
-from morph.shortform.refusals import TRAP
 
 _AMOUNTS = {Kind.INTEGER, Kind.UNSIGNED, Kind.FLOAT, Kind.BOOLEAN}
 _CODES = {Kind.CHAR, Kind.ENUMERATION}

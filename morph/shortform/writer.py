@@ -23,11 +23,11 @@ from ecode.types import CHAR, STRING, Array, Basic, Field, Pointer, Record, Ref,
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Effect, Linear, effect_at, programs_to_effects
 from morph.errors import check_paths
+from morph.places import Spot, is_identifier
+from morph.refusals import MISFIT, NOT_NULLABLE, TRAP, remark
 from morph.shortform.expressions import Formula, Mention, NotExpressibleError
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.numbers import convert_value, notes_to_scale, refuse_wide_decimals, type_to_c
-from morph.shortform.places import Spot, is_identifier
-from morph.shortform.refusals import MISFIT, NOT_NULLABLE, TRAP, remark
 from morph.units import Path
 
 _INDENT = "    "

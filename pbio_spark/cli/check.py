@@ -9,10 +9,10 @@ import typer
 
 from ecode.suggest import did_you_mean
 from morph import MorphError, Transform
-from morph.evolution.compatibility import compatibility
+from morph.compatibility import compatibility
+from morph.evolution.complete import complete_transform
 from morph.evolution.renames import known_renames
-from morph.shortform.complete import complete_transform
-from morph.shortform.suggest import changes_to_json, suggest_changes
+from morph.evolution.suggest import changes_to_json, suggest_changes
 from morph.units import record_to_paths
 from pbio_spark.cli.console import printable, printable_lines, report
 from pbio_spark.cli.matching import (

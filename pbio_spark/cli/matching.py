@@ -20,12 +20,12 @@ from ecode.json_text import parse_json
 from ecode.types import NO_NOTES, Record, references
 from morph import FFS, Policy, Rejection, Resolution, Resolver, compare, edit_script
 from morph import lineage as graph_to_lineage
-from morph.binding import Wishes
 from morph.evolution.edits import Edit, Move, Remove
 from morph.evolution.renames import suspected_renames
 from morph.explain import describe
 from morph.history import History
-from morph.reader import FormatPlanner
+from morph.planning.binding import Wishes
+from morph.planning.planner import FormatPlanner
 from morph.transforms import record_to_meaning
 from pbio_spark.c_parser.declarations import CPP_SUFFIXES
 from pbio_spark.cli.console import Files, each_file, printable, printable_lines, said_text, said_type, table
@@ -103,7 +103,7 @@ def match(
     named = tuple((key, key) for key in types)
     planner = FormatPlanner(
         history,
-        Wishes(tuple(types.items()), named, read=keys, policy=policy, has_threshold=True, chosen=tuple(types)),
+        Wishes(tuple(types.items()), named, read=keys, policy=policy, chosen=tuple(types)),
     )
     ffs = Resolver(types, graph, FFS)
     labels = history.labels

@@ -22,6 +22,7 @@ from ecode.exports import lazy_exports
 if TYPE_CHECKING:
     from pbio_spark.columns.checksums import checksum_kernel as checksum_kernel
     from pbio_spark.columns.checksums import record_checksums as record_checksums
+    from pbio_spark.columns.decode.converter import AnyDecoder as AnyDecoder
     from pbio_spark.columns.decode.converter import CompiledPlan as CompiledPlan
     from pbio_spark.columns.decode.converter import Converter as Converter
     from pbio_spark.columns.decode.converter import Decoded as Decoded

@@ -9,8 +9,8 @@ from enum import StrEnum
 
 from ecode.types import Record
 from morph import Problem, Rejection, Resolution, TransformGraph
+from morph.compatibility import Compatibility, compatibilities
 from morph.evolution.changes import TOO_WIDE, ChangeKind, FieldChange
-from morph.evolution.compatibility import Compatibility, compatibilities
 from morph.evolution.lineages import Relative
 from morph.history import History
 from morph.resolution import Verdict

@@ -18,8 +18,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from morph import MorphError, compile_transform
+from morph.evolution.complete import complete_transform
 from morph.namesakes import means_same
-from morph.shortform.complete import complete_transform
 from morph.shortform.fills import Changes
 from morph.shortform.writer import hidden_structs
 from morph.versions import record_to_shape

@@ -4,11 +4,9 @@ Planning:
 
     request          `ReadRequest`: what a reader asks for
     planner          `ReadPlanner`: a request and formats -> a plan
-    catalogue        the known formats, and the names of their types
+    catalogue        the known formats, and the names of their types; `version_names` are `latest` and `name@N`
     bind             looks up the names in a request
-    resolve          MaxMatch for one format
-    column_sources   without a reader type: which version gives each column its form, and how others fill it
-    conform          the programs that fill such columns
+    resolve          the plan of one format (`morph.planning`), with its programs
     reader_programs  the reader's filter and transform; `input_type` is what they see
     compile          routes -> converters
     unfilled         reports columns that nothing fills; `column_paths` finds them

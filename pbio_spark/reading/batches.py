@@ -14,12 +14,12 @@ import pyarrow as pa
 from ecode.errors import valid_text
 from ecode.native.table import address_of
 from morph import Rejection
-from pbio_spark.columns import Decoded, explain
+from pbio_spark.columns import AnyDecoder, Decoded, explain
 from pbio_spark.errors import PbioError, after_record
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import missing_hint
 from pbio_spark.reading.chunks import DAMAGE, JUNK, OTHER_TAG, Chunk
-from pbio_spark.reading.decoders import AnyDecoder, Decoders
+from pbio_spark.reading.decoders import Decoders
 from pbio_spark.reading.null_check import forbids_nulls, unexpected_nulls
 from pbio_spark.reading.plan import FilePart, Misfit, ReadPlan, rejection_to_error
 from pbio_spark.reading.raw_unpacking import unpack_structs

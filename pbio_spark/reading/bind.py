@@ -13,7 +13,7 @@ import pyarrow as pa
 from ecode.suggest import did_you_mean
 from ecode.types import Record
 from morph import MorphError, Policy, Transform, compile_transform
-from morph.shortform.complete import complete_transform
+from morph.evolution.complete import complete_transform
 from morph.transforms import record_to_meaning
 from morph.units import Path
 from pbio_spark.errors import PbioError

@@ -13,7 +13,8 @@ import pyarrow as pa
 
 import ecode
 from morph import Problem, Rejection, Transform
-from morph.scoring import NO_PROBLEMS
+from morph.effects import Computed
+from morph.planning.scoring import NO_PROBLEMS
 from morph.units import Units, has_units, record_to_paths
 from pbio_spark.columns import (
     Converter,
@@ -194,7 +195,9 @@ def _compile_best_route(plan: ReadPlan, form: Format, shared: SharedPlans, *, fu
         try:
             return _route_to_converter(plan, form, route, shared, fused=fused)
         except ecode.NotCompilable as error:
-            last = route.hops[-1] if route.hops else None
+            sources = () if route.plan is None else route.plan.foreign.values()
+            running = (source.route or () for source in sources if isinstance(source.effect, Computed))
+            last = next(reversed(max(running, key=len, default=route.hops)), None)
             if last is None or last in unusable or last.is_own:
                 raise PbioError(
                     "PBIO_BAD_PROGRAM",

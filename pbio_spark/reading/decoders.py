@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from ecode.outcome import Statics
 from morph import Rejection
-from pbio_spark.columns import Converter, Decoder, Plan, SharedPlans, with_state
+from pbio_spark.columns import AnyDecoder, Converter, Plan, SharedPlans, with_state
 from pbio_spark.formats import Format
 from pbio_spark.reading.plan import ReadPlan
 from pbio_spark.reading.prefilter import PrefilterDecoder
 
 if TYPE_CHECKING:
-    from pbio_spark.columns import AnyConverter, FilterDecoder, ProgramDecoder
-
-AnyDecoder: TypeAlias = "Decoder | PrefilterDecoder | FilterDecoder | ProgramDecoder"
+    from pbio_spark.columns import AnyConverter
 
 
 class Decoders:

@@ -3,9 +3,9 @@
 Every read of records is planned here: files, streams, channels, subscriptions, binary columns and Kafka's values.
 
 1. The formats of the input join the `Catalogue`, and the names in the request are looked up there (`bind`).
-2. Each column gets one unit.
-3. MaxMatch finds the route of each format to the reader's type, through transforms if need be (`resolve`). Without
-   a reader type, each column is filled as the transforms between the versions say (`column_sources`), or by name.
+2. Each column is bound to a field of one version, and gets one unit.
+3. Each format gets one plan: the steps from its version to those of the columns, judged by MaxMatch if the reader
+   names a type (`resolve`).
 4. Each route is compiled to a converter, which is machine code (`compile`).
 5. Columns that nothing fills are reported, once for a query (`unfilled`).
 6. The plan is pruned to the columns and rows that the query needs.

@@ -4,20 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from pbio_spark.columns import CompiledPlan, Decoded, Decoder, Int64s
+from pbio_spark.columns import AnyDecoder, CompiledPlan, Decoded, Decoder, Int64s
 from pbio_spark.pushdown.binding import find_column
 from pbio_spark.pushdown.predicates import AllOf, Path, Predicate, all_of, conditions
 from pbio_spark.pushdown.pruning import leaves, predicate_to_mask
-
-if TYPE_CHECKING:
-    from pbio_spark.columns import FilterDecoder, ProgramDecoder
 
 REST = 8
 """For how many batches a stage is left out after one of which it refused no record."""
@@ -60,7 +56,7 @@ class PrefilterDecoder:
     """A decoder that refuses records early. Its rows are tested again, so it may let any through; but a record that
     the predicate excludes is never a bad one for what its other fields hold."""
 
-    def __init__(self, stages: Sequence[Prefilter], inner: Decoder | FilterDecoder | ProgramDecoder) -> None:
+    def __init__(self, stages: Sequence[Prefilter], inner: AnyDecoder) -> None:
         self._stages, self._inner = [_Stage(stage) for stage in stages], inner
 
     def decode(self, starts: Int64s, ends: Int64s) -> Decoded:

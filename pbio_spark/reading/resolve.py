@@ -8,16 +8,16 @@ from dataclasses import replace
 from functools import lru_cache
 
 from ecode.types import Default, Record, Struct, references
-from morph import PAPER, Key, Problem, Rejection, Transform, TransformGraph
-from morph.binding import Wishes, field_to_kind
+from morph import Key, Problem, Rejection, Transform, TransformGraph
 from morph.effects import Unwritten
 from morph.grafts import Donor, graft
 from morph.history import History
-from morph.plans import FormatPlan
-from morph.reader import FormatPlanner
-from morph.scoring import NO_PROBLEMS
+from morph.planning.binding import Wishes, field_to_kind
+from morph.planning.planner import FormatPlanner
+from morph.planning.plans import FormatPlan
+from morph.planning.scoring import NO_PROBLEMS
+from morph.planning.written import without_fields
 from morph.units import Path, field_at, record_to_fields, struct_at
-from morph.written import without_fields
 from pbio_spark.columns import RecordRoute
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -202,9 +202,9 @@ def find_planner(
         _keys(request.read if has_steps else ()),
         _keys(request.earlier if has_steps else ()),
         tuple(pair for pair in request.kept if history.graph.record(pair[1]) is not None),
-        request.channel and request.channel.id.hex(),
+        None if request.channel is None else request.channel.id.hex(),
         request.policy,
-        request.has_threshold or request.policy.mismatch_threshold != PAPER.mismatch_threshold,
+        request.has_threshold,
         request.chosen,
         is_inferring,
     )

@@ -37,7 +37,8 @@ from ecode.types import (
     Type,
     record,
 )
-from morph.comparison.convertible import CONVERTIBLE, field_fits
+from morph.comparison.convertible import field_fits
+from morph.policy import CONVERTIBLE
 from pbio_spark.columns.decode.planner import format_to_plan
 from pbio_spark.columns.programs.output import ProgramOutput
 from pbio_spark.errors import PbioError

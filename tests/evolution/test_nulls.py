@@ -68,7 +68,7 @@ def nulls(request):
 def test_a_dropped_input(tmp_path, b, how, x):
     form = history(typed(x="int"), (typed(a="int", b=b), how), (typed(a="int"), {"b": None}))
     write(tmp_path / "1.ffs", form, {"a": 6})
-    assert as_oldest(tmp_path) == [{"x": x}]
+    assert as_oldest(tmp_path, mismatchThreshold=1) == [{"x": x}]
 
 
 def test_the_earliest_default_reaches_a_computation(tmp_path):

@@ -8,7 +8,7 @@ import pbio_spark as pbio
 from morph import Transform, TransformGraph, compile_transform
 from morph.effects import Computed, Copy, Linear, Unwritten, find_exact_source, programs_to_effects
 from morph.evolution.changes import ChangeKind, field_changes
-from morph.shortform.complete import complete_transform
+from morph.evolution.complete import complete_transform
 from morph.twins import with_masks
 
 FIELDS = {

@@ -30,7 +30,6 @@ RUN_BY = {
     "docs/programs/safe-filters.md": {"ecode json": "tests/ecode/test_pages.py"},
     "docs/reference/api.md": {"pycon": "tests/pages/test_api.py"},
     "docs/reference/cli.md": {"sh": "tests/cli/test_examples.py"},
-    "docs/reference/evolution-rules.md": {"pycon": HERE},
     "docs/reference/maxmatch.md": {"pycon": "tests/pages/test_matching.py"},
     "docs/spark/compression.md": {"pycon": "tests/spark/files/test_compression.py"},
     "docs/spark/connect.md": {"python": "tests/spark/test_session.py"},

@@ -7,7 +7,7 @@ import re
 
 from ecode.types import Kind
 from morph import PAPER
-from morph.comparison.convertible import CONVERTIBLE
+from morph.policy import CONVERTIBLE
 from tests.test_layers import ROOT
 
 PAGE = ROOT / "docs" / "reference" / "maxmatch.md"

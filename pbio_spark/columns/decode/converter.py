@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, Protocol, TypeAlias, TypeVar
 
 import numpy as np
 import numpy.typing as npt
@@ -150,6 +150,10 @@ class Decoded:
         rows[kept] = np.arange(len(kept)) if self.rows is None else self.rows
         refused[kept] = False if self.refused is None else self.refused
         return Decoded(self.batch, status, rows, refused, {int(kept[at]): error for at, error in self.errors.items()})
+
+
+class AnyDecoder(Protocol):
+    def decode(self, starts: Int64s, ends: Int64s) -> Decoded: ...
 
 
 class Decoder:

@@ -12,6 +12,7 @@ from ecode.passes.guard_statements import guard_statements
 from ecode.passes.narrow_output import narrow_output
 from ecode.program import replace_tree
 from ecode.types import STRING, Record
+from morph.analysis.slots import Slot, list_fields, list_prefixes, locate_values, record_to_slots, slot_to_path
 from morph.effects import (
     Computed,
     Copy,
@@ -24,15 +25,14 @@ from morph.effects import (
     program_to_dependences,
     programs_to_effects,
 )
-from morph.shortform.refusals import NOT_NULLABLE, TRAP, remark
-from morph.slots import Slot, list_fields, list_prefixes, locate_values, record_to_slots, slot_to_path
+from morph.refusals import NOT_NULLABLE, TRAP, remark
 from morph.units import Path
 
 _NONE: Inputs = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
-class Arrival:
+class HopInput:
     """Where the records that enter a program may have nulls.
 
     Attributes:
@@ -61,7 +61,7 @@ class NullPassage:
         program: ecode.Program,
         number: int,
         names: Collection[str],
-        arrival: Arrival,
+        arrival: HopInput,
         before: Effects,
         after: Effects,
     ) -> None:
@@ -87,10 +87,10 @@ class NullPassage:
                 self._strings.add(path)
 
     @property
-    def departure(self) -> Arrival:
+    def departure(self) -> HopInput:
         """What the next program meets; it expects any string to be null."""
         absent = {path for path, causes in self.null_with.items() if causes} - self._strings
-        return Arrival(self._output, absent, self._lost)
+        return HopInput(self._output, absent, self._lost)
 
     def guard(self, *, fills_columns: bool) -> ecode.Program:
         """The part of the program that the fields need. It ends a record where a null element would count as zero."""

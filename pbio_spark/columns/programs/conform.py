@@ -18,7 +18,7 @@ from morph import Route, compile_transform
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Linear, parameter_type
 from morph.grafts import Donor, graft
-from morph.plans import ColumnSource, FormatPlan
+from morph.planning.plans import ColumnSource, FormatPlan
 from morph.shortform.expressions import Formula, Mention
 from morph.shortform.factors import SAME
 from morph.shortform.numbers import type_to_c
@@ -41,7 +41,7 @@ def conform(route: RecordRoute, paths: Collection[Path]) -> RecordRoute:
     if plan.is_direct:
         return replace(route, reached=plan.record)
     hops = next(iter(plan.foreign.values())).route
-    is_bound = all(any(path[: len(other)] == other for path in plan.sources) for other in paths)
+    is_bound = all(any(path[: len(other)] == other[: len(path)] for path in plan.sources) for other in paths)
     if hops and is_bound and all(source.route is hops for source in plan.sources.values()):
         transforms = tuple(route.steps[hop] for hop in hops)
     else:
@@ -58,7 +58,8 @@ def _gather(plan: FormatPlan, route: RecordRoute) -> Iterator[tuple[str, ecode.P
     prefix = _OWN if computed else ""
     restoring: dict[Path, Fill] = {(own,): Take((prefix + own,), SAME) for own in _visible_names(record)}
     fills = restoring | {path: _to_fill(column, prefix) for path, column in plan.foreign.items()}
-    source, luggage = record, {(_OWN + own,): Donor(record, (own,)) for own in _visible_names(record)}
+    source = record
+    luggage: dict[Path, Donor] = {(_OWN + own,): Donor(record, (own,)) for own in _visible_names(record)}
     packing: dict[Path, Fill] = {place: Take(donor.path, SAME) for place, donor in luggage.items()}
     for number, (hops, paths) in enumerate(computed.items()):
         yield name, _write(source, graft(record, luggage), tuple(packing.items()))

@@ -24,15 +24,15 @@ from ecode.native.table import TableEntry
 from ecode.outcome import Statics
 from ecode.types import Record
 from morph.effects import programs_to_effects, unwritten_paths
-from morph.shortform.refusals import NOT_NULLABLE, find_refusal
-from pbio_spark.columns.decode.converter import Converter, Decoded, SharedPlans
+from morph.refusals import NOT_NULLABLE, find_refusal
+from pbio_spark.columns.decode.converter import AnyDecoder, Converter, Decoded, SharedPlans
 from pbio_spark.columns.decode.runner import Int64s
 from pbio_spark.columns.programs.binding import WireBinding
 from pbio_spark.columns.programs.conform import conform
 from pbio_spark.columns.programs.direct import ColumnGroup, split_columns
 from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED, BlockFilter, program_to_excluding
 from pbio_spark.columns.programs.hops import Hop, hops_before, route_to_hops, with_presence
-from pbio_spark.columns.programs.joining import Decodes, JoiningDecoder, OptionalDecoder, RetryingDecoder
+from pbio_spark.columns.programs.joining import JoiningDecoder, OptionalDecoder, RetryingDecoder
 from pbio_spark.columns.programs.output import ProgramOutput
 from pbio_spark.columns.programs.route import RecordRoute
 from pbio_spark.errors import PbioError
@@ -342,7 +342,7 @@ class FilterConverter:
         """The text of all kernels."""
         return f"{self.programs.program.kernel.source}\n\n{self.inner.source}"
 
-    def decoder(self, most_bytes: int = MOST_BYTES) -> Decodes:
+    def decoder(self, most_bytes: int = MOST_BYTES) -> AnyDecoder:
         own = FilterDecoder(self, most_bytes)
         return own if self.fallback is None else RetryingDecoder(own, self.fallback.decoder(most_bytes))
 
@@ -409,8 +409,8 @@ class ProgramConverter:
         """The text of all kernels."""
         return "\n\n".join((self.programs.program.kernel.source, *(other.source for other in self.beside)))
 
-    def decoder(self, most_bytes: int = MOST_BYTES) -> Decodes:
-        own: Decodes = ProgramDecoder(self, most_bytes)
+    def decoder(self, most_bytes: int = MOST_BYTES) -> AnyDecoder:
+        own: AnyDecoder = ProgramDecoder(self, most_bytes)
         own = own if self.fallback is None else RetryingDecoder(own, self.fallback.decoder(most_bytes))
         own = OptionalDecoder(own) if self.is_optional else own
         others = [

@@ -13,7 +13,7 @@ import pyarrow as pa
 
 from ecode.types import Array, Basic, Field, Pointer, Ref, Struct, Type
 from morph.effects import Copy, Linear, Unwritten, can_trap, origins
-from morph.plans import FormatPlan
+from morph.planning.plans import FormatPlan
 from morph.units import Path
 from pbio_spark.columns.decode.plan import Plan
 from pbio_spark.columns.decode.planner import format_to_plan
@@ -99,7 +99,10 @@ class _Tracer:
         self._plan, self._record, self._spec, self._presentation = plan, plan.record, spec, spec.presentation
         self._reached = plan.reached.flattened() if plan.route else plan.reached
         self._origins = origins(route.programs) if plan.route else {}
-        self._touched = {path[0] for path in plan.foreign}
+        touched = {path[0] for path in plan.foreign}
+        self._untouched = {
+            field.name: field for field in plan.record.fields if not (plan.route or field.name in touched)
+        }
 
     def map(self, schema: pa.Schema) -> tuple[Mapped, ...]:
         try:
@@ -108,7 +111,7 @@ class _Tracer:
             raise error.at(format=self._reached.name) from None
 
     def trace(self, column: Mapped) -> Mapped | None:
-        is_own = not self._plan.route and (column.field is None or column.field.name not in self._touched)
+        is_own = column.field is None or self._untouched.get(column.field.name) == column.field
         return column if is_own else self.column(column, (), self._record.structs[0], ())
 
     def column(self, node: Mapped, above: Path, struct: Struct, source_above: Path) -> Mapped | None:

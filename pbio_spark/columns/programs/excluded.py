@@ -22,7 +22,7 @@ from ecode.typed import FieldOf, Read, TypedProgram, static_path, walk
 from ecode.types import FLOAT32, Array, Basic, Kind, Record
 from morph.effects import Computed, Copy, Effect, Linear
 from morph.linear import Operations
-from morph.plans import FormatPlan
+from morph.planning.plans import FormatPlan
 from pbio_spark.columns.defaults import default_of
 from pbio_spark.columns.numbers import field_to_conversion
 from pbio_spark.columns.programs.route import RecordRoute

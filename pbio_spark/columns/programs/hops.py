@@ -12,8 +12,9 @@ from fractions import Fraction
 
 import ecode
 from ecode.in_a_row import Absences
-from ecode.typed import FieldOf, Parameter, walk
+from ecode.typed import CopyRecord, FieldOf, Parameter, walk
 from ecode.types import UINT8, Default, Field, Notes, Pointer, Record, Struct, Type
+from morph.analysis.slots import list_fields
 from morph.comparison.convertible import DECIMAL
 from morph.effects import (
     Effects,
@@ -24,9 +25,8 @@ from morph.effects import (
     programs_to_effects,
 )
 from morph.shortform.numbers import notes_to_scale
-from morph.slots import list_fields
-from morph.units import Path
-from pbio_spark.columns.programs.absences import Arrival, NullPassage
+from morph.units import Path, record_to_leaves
+from pbio_spark.columns.programs.absences import HopInput, NullPassage
 from pbio_spark.columns.programs.conform import conform
 from pbio_spark.columns.programs.renumbering import renumber
 from pbio_spark.columns.programs.route import RecordRoute
@@ -55,7 +55,7 @@ def route_to_hops(record: Record, route: RecordRoute, fields: Collection[str]) -
 def _make_hops(record: Record, route: RecordRoute, fields: Collection[str], *, fills_columns: bool) -> list[Hop]:
     hops: list[Hop] = []
     before: Effects = {}
-    arrival = Arrival(record)
+    arrival = HopInput(record)
     running = _find_running(route.programs, fields)
     for number, (name, program) in enumerate(route.transforms):
         after = compose_effects(before, program) if number else programs_to_effects([program])
@@ -111,14 +111,28 @@ def _default_to_stored(default: Default, notes: Notes) -> Default:
     return default
 
 
-def hops_before(programs: Iterable[ecode.Program], record: Record, route: RecordRoute, names: Names) -> list[Hop]:
+def hops_before(programs: Sequence[ecode.Program], record: Record, route: RecordRoute, names: Names) -> list[Hop]:
     """The transforms of a route, as far as programs of the reader need them.
 
     Raises PBIO_AMBIGUOUS_NAME, and what `renumber` raises.
     """
     fields = _fields_read_by(programs, route.reached or record, names)
-    route = renumber(conform(route, [(name,) for name in fields]), record, fields)
+    if route.plan is not None and route.plan.foreign:
+        route = conform(route, list(_parts_read_by(programs, route.plan.reached, fields, names)))
+    route = renumber(route, record, fields)
     return _make_hops(record, route, fields, fills_columns=False)
+
+
+def _parts_read_by(
+    programs: Sequence[ecode.Program], reached: Record, fields: Collection[str], names: Names
+) -> Iterator[Path]:
+    """Of some outermost fields, the parts that programs name; a whole field if they name none, or copy structures."""
+    nodes = [node for program in programs for node in walk(program.typed.body)]
+    is_exact = not names.aliases and not any(isinstance(node, CopyRecord) for node in nodes)
+    mentioned = {node.name.lower() for node in nodes if isinstance(node, FieldOf) and is_exact}
+    for name in fields:
+        parts = [path for path in record_to_leaves(reached) if path[0] == name]
+        yield from [path for path in parts if path[-1].lower() in mentioned] or parts
 
 
 def _fields_read_by(programs: Iterable[ecode.Program], reached: Record, names: Names) -> set[str]:

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
-from typing import Protocol
 
 import numpy as np
 import pyarrow as pa
 
-from pbio_spark.columns.decode.converter import Decoded
+from pbio_spark.columns.decode.converter import AnyDecoder, Decoded
 from pbio_spark.columns.decode.runner import Int64s
 from pbio_spark.errors import PbioError
 from pbio_spark.pushdown.pruning import leaves
@@ -19,14 +18,10 @@ from pbio_spark.values.rows import columns_to_batch
 log = logging.getLogger("pbio_spark.columns")
 
 
-class Decodes(Protocol):
-    def decode(self, starts: Int64s, ends: Int64s) -> Decoded: ...
-
-
 class OptionalDecoder:
     """Gives nulls for a record whose columns cannot be computed, and warns once. Damage stays an error."""
 
-    def __init__(self, inner: Decodes) -> None:
+    def __init__(self, inner: AnyDecoder) -> None:
         self._inner, self._has_warned = inner, False
 
     def decode(self, starts: Int64s, ends: Int64s) -> Decoded:
@@ -50,7 +45,7 @@ class OptionalDecoder:
 class RetryingDecoder:
     """Gives the records on which the programs of one decoder trap to another."""
 
-    def __init__(self, first: Decodes, second: Decodes) -> None:
+    def __init__(self, first: AnyDecoder, second: AnyDecoder) -> None:
         self._first, self._second = first, second
 
     def decode(self, starts: Int64s, ends: Int64s) -> Decoded:
@@ -75,7 +70,7 @@ class RetryingDecoder:
 class JoiningDecoder:
     """Runs decoders that have the columns of a schema between them. A record is bad if it is for any."""
 
-    def __init__(self, decoders: Sequence[Decodes], schema: pa.Schema) -> None:
+    def __init__(self, decoders: Sequence[AnyDecoder], schema: pa.Schema) -> None:
         self._decoders, self._schema = decoders, schema
 
     def decode(self, starts: Int64s, ends: Int64s) -> Decoded:

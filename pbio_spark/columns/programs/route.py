@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 import ecode
 from ecode.types import Default, Record
 from morph import Route, Transform
-from morph.plans import FormatPlan
+from morph.planning.plans import FormatPlan
 from pbio_spark.formats.arrow.mapping import ColumnSpec
 
 

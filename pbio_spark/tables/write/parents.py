@@ -11,7 +11,7 @@ from ecode.syntax.lexer import Lexer
 from ecode.types import Record
 from morph import MorphError, compile_transform
 from morph.effects import Computed, Linear, programs_to_effects
-from morph.shortform.complete import complete_transform
+from morph.evolution.complete import complete_transform
 from morph.twins import count_nullable
 from morph.versions import record_to_shape
 from pbio_spark.formats import Format

@@ -14,7 +14,6 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from ecode.types import Basic, Field, Record, references
-from morph.binding import Wishes
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Linear, effect_at, effect_to_assignment, find_exact_source, unwritten_paths
 from morph.errors import Problem
@@ -22,10 +21,11 @@ from morph.evolution.changes import NO_RENAMES, TOO_WIDE, ChangeKind, FieldChang
 from morph.evolution.renames import known_renames
 from morph.history import History
 from morph.linear import narrowest
-from morph.plans import ColumnSource, FormatPlan
-from morph.reader import Decision, FormatPlanner
+from morph.planning.binding import Wishes
+from morph.planning.planner import Decision, FormatPlanner
+from morph.planning.plans import ColumnSource, FormatPlan
+from morph.refusals import MISFIT, NOT_NULLABLE, list_refusals
 from morph.resolution import Rejection, Resolution
-from morph.shortform.refusals import MISFIT, NOT_NULLABLE, list_refusals
 from morph.transforms import Key, Route, TransformGraph
 from morph.units import Path, field_at, record_to_fields
 

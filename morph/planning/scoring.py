@@ -13,15 +13,15 @@ from ecode.types import Record
 from morph.errors import MorphError, Problem
 from morph.evolution.changes import NO_RENAMES
 from morph.evolution.renames import known_renames
+from morph.evolution.suggest import changes_to_json, suggest_changes
 from morph.explain import FIELDS_SHOWN, describe
 from morph.field_map import StructMap, map_fields
 from morph.matcher import Matcher
+from morph.planning.written import without_fields
 from morph.policy import Policy
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
-from morph.shortform.suggest import changes_to_json, suggest_changes
 from morph.transforms import Key, Route, Transform, TransformGraph
 from morph.units import Path, Units, record_to_fields, record_to_paths
-from morph.written import without_fields
 
 NO_PROBLEMS: Mapping[Transform, Problem] = MappingProxyType({})
 

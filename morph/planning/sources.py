@@ -6,13 +6,13 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 
 from ecode.types import Basic, Field, Kind, Record, references
-from morph.binding import field_to_kind, fold, record_to_folded
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Effect, Unwritten, effect_at, effect_to_assignment, find_exact_source
 from morph.linear import Operation, may_lose
 from morph.namesakes import Kinship, find_kinship
-from morph.passages import Passage, Passages
-from morph.plans import ColumnSource
+from morph.planning.binding import field_to_kind, fold, record_to_folded
+from morph.planning.passages import Passage, Passages
+from morph.planning.plans import ColumnSource
 from morph.transforms import TransformGraph
 from morph.units import Path, record_to_fields, record_to_leaves
 from morph.versions import Version, record_to_shape

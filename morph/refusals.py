@@ -11,7 +11,7 @@ old.n = new.n < 128 ? new.n : 1 / 0;  // bad record: n (int8) cannot hold the va
 
 from __future__ import annotations
 
-from morph.shortform.places import is_identifier, quote
+from morph.places import is_identifier, quote
 from morph.units import Path
 
 TRAP = "1 / 0"

@@ -36,7 +36,7 @@ class Wishes:
         read: the formats that have records; `earlier` are those that came before, in their order.
         kept: for some columns, a format of the version that they have meant so far in a stream, or that they claim.
         channel: the type of the channel that the records come from.
-        has_threshold: whether the user gave the mismatch threshold; the default rejects no relative.
+        has_threshold: whether the mismatch threshold was given although it is the default, which spares relatives.
         is_inferring: whether plans need only the columns whose type the format bears on: its own fields, and all that
             may get its null elements.
     """
@@ -157,7 +157,7 @@ class Binder:
         record, named = dict(wishes.types)[wanted], dict(wishes.named).get(wanted)
         units = wishes.units.stated_by(record)
         exact = history.find_version(record) if named is None else history.version_of(named)
-        if exact in versions:
+        if exact is not None and exact in versions:
             return BoundColumns(dict.fromkeys(record_to_fields(self._record_of(exact)), exact), exact)
         pairs = self._compare(record, versions, wishes.policy, units)
         below = {version: number for number, version in enumerate(history.find_family(versions[:1], [False]))}

@@ -20,22 +20,23 @@ from functools import cached_property
 from typing import NamedTuple
 
 from ecode.types import FLOAT32, FLOAT64, Record
-from morph.binding import Binder, BoundColumns, Wishes, record_to_folded
 from morph.comparison.convertible import shape
 from morph.effects import unwritten_paths
 from morph.errors import Problem
 from morph.field_map import fills_by_name
 from morph.history import History
-from morph.passages import FlawedStepError, Passages
-from morph.plans import ColumnSource, FormatPlan
+from morph.planning.binding import Binder, BoundColumns, Wishes, record_to_folded
+from morph.planning.passages import FlawedStepError, Passages
+from morph.planning.plans import FormatPlan
+from morph.planning.scoring import NO_PROBLEMS, SHOWN, Scorer
+from morph.planning.sources import Fits, SourceFinder
+from morph.planning.written import without_fields
+from morph.policy import PAPER
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
-from morph.scoring import NO_PROBLEMS, SHOWN, Scorer
 from morph.shortform.numbers import count_decimals
-from morph.sources import Fits, SourceFinder
-from morph.transforms import Key, Route, Transform
+from morph.transforms import OTHER_PROGRAMS, Key, Route, Transform
 from morph.twins import has_null_elements
-from morph.units import Path, field_at, record_to_fields, struct_at
-from morph.written import without_fields
+from morph.units import Path, record_to_fields
 
 
 class Decision(NamedTuple):
@@ -105,7 +106,7 @@ class FormatPlanner:
             references = {path: references[path] for path in own if path in references}
         named = {} if asked is None else record_to_folded(asked)
         finder = SourceFinder(self._graph, passages, self._fits, self._table, True, named)
-        plan = self._assemble(key, finder.find(references))
+        plan = FormatPlan(passages.direct.record, finder.find(references))
         if asked is not None or any(self.history.version_of(read) not in passages.routes for read in self._wishes.read):
             problems += self._find_problems(key, passages)
         return Decision(plan, binding, (*problems, *passages.find_disputes()))
@@ -146,48 +147,48 @@ class FormatPlanner:
             return None
         is_sparse = offer.candidate.verdict is Verdict.MISMATCH_RATIO
         is_derived = any(hop.is_derived for hop in offer.route)
-        if offer.route and by_name and (is_sparse or is_derived or by_name.comparison.is_perfect):
+        is_hopeless = is_sparse and by_name is not None and by_name.comparison.mismatch_ratio == 1
+        if offer.route and by_name and not is_hopeless and (is_sparse or is_derived or by_name.comparison.is_perfect):
             # The fields that keep their meaning need no program, and also pass where one has forgotten them.
             own = self._follow(key, wanted, passages, binding, prefers_own=True)
             if own and (own.plan.is_direct or (is_sparse and len(own.plan.unwritten) < len(offer.plan.unwritten))):
                 offer = own
         is_relative = binding.is_related and not passages.direct.is_detour and passages.to(binding.nearest).can_run
         is_partial = offer.candidate.verdict is Verdict.MISMATCH_RATIO and offer.candidate.comparison.mismatch_ratio < 1
-        if is_partial and is_relative and not self._wishes.has_threshold:
+        is_given = self._wishes.has_threshold or self._wishes.policy.mismatch_threshold != PAPER.mismatch_threshold
+        if is_partial and is_relative and not is_given:
             return offer._replace(candidate=replace(offer.candidate, verdict=Verdict.ACCEPTED))
         return offer
 
     def _follow(
         self, key: Key, wanted: Key, passages: Passages, binding: BoundColumns, *, prefers_own: bool
     ) -> _Offer | None:
+        """Steps that would only copy fields by name are idle, and left out."""
         passage, record = passages.to(binding.nearest), self._scorer.matcher.wanted[wanted]
         sources = SourceFinder(self._graph, passages, _fills_exactly, record, prefers_own).find(binding.references)
-        plan, route = self._assemble(key, sources), passage.route
-        is_idle = plan.is_direct and (prefers_own or passage.is_detour) and plan.record.name == passage.record.name
-        is_idle = is_idle and (not plan.unwritten or self._scorer.counts_unwritten(route))
+        plan, route = FormatPlan(passages.direct.record, sources), passage.route
+        has_name = plan.record.name == passage.record.name or not self._wishes.policy.same_name
+        gives_up = bool(plan.unwritten) and not self._scorer.counts_unwritten(route)  # which only its steps may do
+        is_idle = plan.is_direct and (prefers_own or passage.is_detour) and has_name and not gives_up
         if route and not is_idle and all(source.route is route for source in sources.values()):
             plan = FormatPlan(plan.record, sources, route, (passage.record, passage.effects))
             unwritten = unwritten_paths(passage.effects, passage.record)
         else:
-            route = () if is_idle else route
-            unwritten = () if is_idle else tuple(plan.unwritten)
+            route, unwritten = ((), ()) if is_idle else (route, tuple(plan.unwritten))
         is_whole = route and all(version is binding.nearest for version in binding.references.values())
         is_whole = is_whole and not passages.direct.is_detour
         reached = passage.record if is_whole else _with_name(plan.reached, passage.record.name)
         if unwritten and (self._scorer.counts_unwritten(route) or not passage.can_run):
             reached = without_fields(reached, unwritten)
         candidate = self._scorer.compare(route[-1].target if route else key, reached, wanted)
-        return candidate and _Offer(replace(candidate, hops=len(route)), plan, binding, route, unwritten)
-
-    def _assemble(self, key: Key, sources: Mapping[Path, ColumnSource]) -> FormatPlan:
-        record = self._graph.known(key)
-        placed = {path: source for path, source in sources.items() if not source.reference or _has_place(record, path)}
-        return FormatPlan(record, placed)
+        return (
+            None if candidate is None else _Offer(replace(candidate, hops=len(route)), plan, binding, route, unwritten)
+        )
 
     def _find_problems(self, key: Key, passages: Passages) -> tuple[Problem, ...]:
         routes = {route[-1].target: route for route in passages.routes.values() if route and not route[0].is_derived}
-        problems = self._graph.problems_from({key: (), **routes})
-        return tuple(problem for problem in problems if not problem.reason.startswith("formats of the same"))
+        problems = self._graph.problems_from({key: (), **routes})  # `find_disputes` says which differences matter
+        return tuple(problem for problem in problems if not problem.reason.startswith(OTHER_PROGRAMS))
 
 
 def _fills_exactly(record: Record, reference: Record, path: Path) -> bool:
@@ -197,12 +198,6 @@ def _fills_exactly(record: Record, reference: Record, path: Path) -> bool:
     own, given = (record_to_fields(type_)[path] for type_ in (record, reference))
     is_narrowed = (shape(own.type).core, shape(given.type).core) == (FLOAT64, FLOAT32)
     return not is_narrowed and count_decimals(own.notes) <= count_decimals(given.notes)
-
-
-def _has_place(record: Record, path: Path) -> bool:
-    """Whether a field can stand at a path among a record's own: not in place of a count or of a hidden field."""
-    own = field_at(record, path)
-    return own is None or not (own.notes.hidden or own.name in struct_at(record, path[:-1]).controls)
 
 
 def _with_name(record: Record, name: str) -> Record:

@@ -55,10 +55,10 @@ from ecode.typed import (
     walk,
 )
 from ecode.types import STRING, Array, Basic, Kind, Pointer
+from morph.analysis.marks import find_nulled, find_tested
+from morph.analysis.pointees import Pointing, without_pointees
 from morph.linear import Operation, Operations
-from morph.marks import find_nulled, find_tested
-from morph.pointees import Pointing, without_pointees
-from morph.shortform.refusals import MISFIT, find_refusal_at
+from morph.refusals import MISFIT, find_refusal_at
 from morph.units import Path
 
 _Key: TypeAlias = tuple[str | Variable, ...]

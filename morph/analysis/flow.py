@@ -48,11 +48,11 @@ from ecode.typed import (
     walk,
 )
 from ecode.types import Array, Pointer, Ref
-from morph.assignments import is_refusal
+from morph.analysis.assignments import is_refusal
+from morph.analysis.marks import find_marked, find_nulled, find_tested, list_masked
+from morph.analysis.slots import Slot, list_prefixes
 from morph.errors import MorphError, check_paths
-from morph.marks import find_marked, find_nulled, find_tested, list_masked
-from morph.shortform.refusals import NOT_NULLABLE, find_refusal_at
-from morph.slots import Slot, list_prefixes
+from morph.refusals import NOT_NULLABLE, find_refusal_at
 
 
 class Cell(NamedTuple):
@@ -62,7 +62,7 @@ class Cell(NamedTuple):
     slot: Slot = ()
 
 
-class How(Enum):
+class Purpose(Enum):
     READ = auto()
     TESTED = auto()
     NULLS = auto()
@@ -72,7 +72,7 @@ class How(Enum):
 class Use(NamedTuple):
     """What a program does with a slot of its input."""
 
-    how: How
+    purpose: Purpose
     slot: Slot
 
 
@@ -135,7 +135,7 @@ class Flow:
         facts: set[Use | Cell | int] = set()
         for cell in cells:
             if cell.owner is Mode.IN:
-                facts.update((Use(How.READ, slot) for slot in list_prefixes(cell.slot)), [cell])
+                facts.update((Use(Purpose.READ, slot) for slot in list_prefixes(cell.slot)), [cell])
             else:
                 facts.update(*(self._cells.get(Cell(cell.owner, slot), ()) for slot in ((), *list_prefixes(cell.slot))))
         self._spend(facts)
@@ -240,7 +240,7 @@ class Flow:
 
     def _test(self, place: Place) -> Facts:
         cells, facts = self._locate(place)
-        return facts | self.read(cells) | {Use(How.TESTED, slot) for slot in _list_tested(cells)}
+        return facts | self.read(cells) | {Use(Purpose.TESTED, slot) for slot in _list_tested(cells)}
 
     def _list_marked(self, place: Place) -> list[Place]:
         """The places whose nulls a byte of a hidden field marks."""
@@ -254,7 +254,7 @@ class Flow:
         if (nulled := find_nulled(node, self._structs)) is not None:
             cells, facts = self._locate(nulled)
             absent = () if isinstance(nulled, Element) else self._absent
-            self._write(cells, facts | {Use(How.NULLS, slot) for slot in absent})
+            self._write(cells, facts | {Use(Purpose.NULLS, slot) for slot in absent})
             return _NONE
         match node:
             case Read():
@@ -331,7 +331,7 @@ class Flow:
         """A refusal gives its field no value, so what it reads makes none null."""
         cells, facts = self._locate(node.place)
         if find_refusal_at(self._text, node.at).endswith(NOT_NULLABLE):
-            self._write(cells, facts | {Use(How.NULLS, slot) for slot in self._absent})
+            self._write(cells, facts | {Use(Purpose.NULLS, slot) for slot in self._absent})
         else:
             statements = {fact for fact in self._control if isinstance(fact, int)}
             earlier = statements - {max((at for at in statements if at <= node.at), default=0)}

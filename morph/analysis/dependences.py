@@ -14,8 +14,8 @@ from ecode.in_a_row import EACH
 from ecode.passes.fold_constants import fold_constants
 from ecode.typed import TypedProgram
 from ecode.types import STRING, Array, Pointer, Record, Type, flat
-from morph.flow import Cell, Facts, Flow, How, Use, find_targets
-from morph.slots import Slot, list_fields, list_prefixes, record_to_slots, slot_to_path
+from morph.analysis.flow import Cell, Facts, Flow, Purpose, Use, find_targets
+from morph.analysis.slots import Slot, list_fields, list_prefixes, record_to_slots, slot_to_path
 from morph.units import Path
 
 
@@ -70,10 +70,10 @@ class Dependences:
         facts |= flow.read(cells)
         self._reached[path] = cells, facts, null_with
         # Generated programs leave a structure or an array as it is, if it cannot be null and its source is.
-        entered = {slot[:-1] for slot in _select(facts, How.READ)} if is_part else set()
+        entered = {slot[:-1] for slot in _select(facts, Purpose.READ)} if is_part else set()
         stays_null = type_ == STRING and not any(EACH in cell.slot[-1:] for cell in cells)
         guards = self._find_guards(cells)
-        null_with |= guards if stays_null else guards & (entered | _select(facts, How.NULLS))
+        null_with |= guards if stays_null else guards & (entered | _select(facts, Purpose.NULLS))
         is_moved = all(cell.owner is Mode.IN or cell in flow.copied for cell in cells)
         return replace(self._sum_up(facts, null_with), is_moved=is_moved)
 
@@ -82,13 +82,13 @@ class Dependences:
         return frozenset.intersection(*guards) if guards else frozenset()
 
     def _sum_up(self, facts: Facts, null_with: Collection[Slot] = ()) -> Dependence:
-        read, tested = _select(facts, How.READ), _select(facts, How.TESTED)
+        read, tested = _select(facts, Purpose.READ), _select(facts, Purpose.TESTED)
         strict = frozenset(slot for slot in read - tested if not self._is_nullable[slot]).union(null_with)
         return Dependence(read, tested, strict, frozenset(fact for fact in facts if isinstance(fact, int)))
 
 
-def _select(facts: Facts, how: How) -> frozenset[Slot]:
-    return frozenset(fact.slot for fact in facts if isinstance(fact, Use) and fact.how is how)
+def _select(facts: Facts, purpose: Purpose) -> frozenset[Slot]:
+    return frozenset(fact.slot for fact in facts if isinstance(fact, Use) and fact.purpose is purpose)
 
 
 def slots_to_sources(slots: Iterable[Slot]) -> frozenset[Path]:

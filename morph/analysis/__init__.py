@@ -1,0 +1,9 @@
+"""What the text of a transform shows; `morph.effects` sums it up for each field.
+
+slots        the places of a record type that may hold a null
+marks        how a program asks for nulls, and writes them
+pointees     variables that stand for what a pointer of the output leads to
+assignments  the writes that copy or scale a whole field
+flow         what flows into each variable and field
+dependences  what each field depends on, and which nulls empty it
+"""

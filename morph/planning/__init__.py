@@ -1,0 +1,9 @@
+"""How the records of each format fill a reader's columns (docs/reference/evolution-rules.md).
+
+binding   each column -> a field of one version, once for a query; an unlinked type -> its nearest version
+passages  the routes from a format to its relatives, with their effects
+sources   a bound column -> where it gets its values
+plans     the result for one format
+scoring   MaxMatch's verdict on it; `written` is the part of a type that is filled
+planner   all these in turn
+"""

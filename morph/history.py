@@ -14,10 +14,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
 from functools import cached_property
 from itertools import permutations
 
 from ecode.types import Record
+from morph.errors import MorphError
+from morph.namesakes import means_same
 from morph.transforms import Key, Route, Transform, TransformGraph
 from morph.versions import Version, VersionFinder
 
@@ -127,26 +130,45 @@ class History:
     # Steps
 
     def find_routes(
-        self, source: Key, without: Collection[Transform] = (), named: Collection[Key] = ()
+        self,
+        source: Key,
+        without: Collection[Transform] = (),
+        named: Collection[Key] = (),
+        *,
+        merges_equals: bool = False,
     ) -> dict[Version, Route]:
         """The route from a format to each relative: down, or else up, or else with turns; in the fewest steps.
 
         Args:
             named: formats whose programs come first where those of one version carry several.
+            merges_equals: whether versions of one type count as one, if no step between them redefines a field.
         """
-        start = self.version_of(source)
-        routes: dict[Version, Route] = {start: ()}
+        merged = self._equivalents if merges_equals else {}
+        starts = merged.get(start := self.version_of(source), [start])
+        routes: dict[Version, Route] = dict.fromkeys(starts, ())
         for directions in ((False,), (True,), (False, True)):
-            reached = [start] if len(directions) == 1 else sorted(routes, key=lambda version: len(routes[version]))
+            reached = [*starts] if len(directions) == 1 else sorted(routes, key=lambda version: len(routes[version]))
             for version in reached:  # grows while it is walked
                 route = routes[version]
                 for (is_derived, other), hops in self._steps[version].items():
                     if is_derived not in directions or other in routes:
                         continue
                     if usable := [hop for hop in hops if hop not in without] if without else hops:
-                        routes[other] = (*route, self._choose(usable, route[-1].target if route else source, named))
-                        reached.append(other)
+                        reached += (ends := merged.get(other, [other]))
+                        hop = self._choose(usable, route[-1].target if route else source, named)
+                        routes |= dict.fromkeys(ends, (*route, hop))
         return routes
+
+    @cached_property
+    def _equivalents(self) -> dict[Version, list[Version]]:
+        groups: dict[Version, list[Version]] = {}
+        for version in (version for version in self.versions if len(self._equals[version]) > 1):
+            routes, group = self.find_routes(version.key), list[Version]()
+            earlier = (equal for equal in reversed(self._equals[version]) if equal in groups and equal in routes)
+            with suppress(MorphError):  # a route that needs the program reports it
+                group = next((groups[equal] for equal in earlier if means_same(self.graph, routes[equal])), group)
+            groups.setdefault(version, group).append(version)
+        return groups
 
     def _choose(self, hops: list[Transform], key: Key, named: Collection[Key]) -> Transform:
         """A record goes down by the program of its own format, and comes up by that of the reader's."""

@@ -6,6 +6,7 @@ import math
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 
 from ecode.types import Record
 from morph.effects import Computed, Effects, Linear, compose_effects, effect_to_assignment, programs_to_effects
@@ -79,7 +80,7 @@ class Passages:
         if version not in self._by_version:
             history, route = self._history, self.routes[version]
             if history.has_returns:
-                passage = self._follow(self._cut_loops(route, {Kinship.SAME, Kinship.INTERRUPTED}))
+                passage = self._follow(self._cut_loops(route))
                 returns = any(history.is_return(history.version_of(_carrier(hop))) for hop in route)
                 self._by_version[version] = replace(passage, is_detour=passage.is_detour or returns)
             else:
@@ -88,18 +89,12 @@ class Passages:
 
     def between_equals(self, version: Version) -> Passage | None:
         """The best route if versions of one type count as one, as far as no step redefines a field between them."""
-        if not self._history.has_returns:
-            return None
-        starts, ends = self._find_equivalents(self._history.version_of(self._start)), self._find_equivalents(version)
-        trees = (self._history.find_routes(start.key, self._flaws) for start in starts)
-        routes = (
-            self._cut_loops(tree[end], {*Kinship} - {Kinship.REDEFINED})
-            for tree in trees
-            for end in ends
-            if end in tree
-        )
-        best = min(routes, key=lambda route: (any(hop.is_derived for hop in route), len(route)), default=())
-        return self._follow(best) if best else None
+        route = self._merged_routes.get(version) if self._history.has_returns else None
+        return self._follow(route) if route else None
+
+    @cached_property
+    def _merged_routes(self) -> dict[Version, Route]:
+        return self._history.find_routes(self._start, self._flaws, self._named, merges_equals=True)
 
     def find_disputes(self) -> Iterator[Problem]:
         """Where formats give one version different meanings, of which nothing chose one."""
@@ -145,20 +140,17 @@ class Passages:
             summary[path] = effect.sources & inputs.keys(), scale, text
         return summary
 
-    def _find_equivalents(self, version: Version) -> list[Version]:
-        routes = self._history.find_routes(version.key, self._flaws)
-        equals = (equal for equal in self._history.equals_of(version) if equal in routes)
-        return [equal for equal in equals if means_same(self._graph, self._check_route(routes[equal]))]
-
-    def _cut_loops(self, route: Route, harmless: set[Kinship]) -> Route:
-        """A route without the steps between two versions of one type that do no harm to any field."""
+    def _cut_loops(self, route: Route) -> Route:
+        """A route without the steps between two versions of one type that give every field back, or only lose it."""
         version_of = self._history.version_of
         for start, first in enumerate(route):
             for end in range(len(route), start + 1, -1):
                 if version_of(route[end - 1].target) in self._history.equals_of(version_of(first.source)):
-                    kinships = find_kinships(self._graph, self._check_route(route[start:end]))
-                    if {*kinships.values()} <= harmless:
-                        return route[:start] + self._cut_loops(route[end:], harmless)
+                    for hop in route[start:end]:
+                        self._check(hop)
+                    kinships = find_kinships(self._graph, route[start:end])
+                    if {*kinships.values()} <= {Kinship.SAME, Kinship.INTERRUPTED}:
+                        return route[:start] + self._cut_loops(route[end:])
         return route
 
     def _follow(self, route: Route) -> Passage:
@@ -177,11 +169,6 @@ class Passages:
             passage.is_detour or hop.is_derived != route[0].is_derived,
             passage.can_run and not (self._flaws and hop in self._flaws),
         )
-
-    def _check_route(self, route: Route) -> Route:
-        for hop in route:
-            self._check(hop)
-        return route
 
     def _check(self, hop: Transform) -> None:
         try:

@@ -15,12 +15,14 @@ from dataclasses import dataclass, replace
 
 from ecode.types import Basic, Field, Record, references
 from morph.comparison.convertible import shape
-from morph.effects import Computed, Copy, Linear, effect_at, effect_to_assignment, find_exact_source, unwritten_paths
+from morph.effects import Computed, Copy, Linear, effect_at, effect_to_assignment, unwritten_paths
 from morph.errors import Problem
 from morph.evolution.changes import NO_RENAMES, TOO_WIDE, ChangeKind, FieldChange, field_changes, value_changes
 from morph.evolution.renames import known_renames
+from morph.field_map import can_fill
 from morph.history import History
 from morph.linear import narrowest
+from morph.namesakes import find_original
 from morph.planning.binding import Wishes
 from morph.planning.planner import Decision, FormatPlanner
 from morph.planning.plans import ColumnSource, FormatPlan
@@ -80,8 +82,8 @@ def _of_plan(plan: FormatPlan, wanted: Record, graph: TransformGraph) -> Iterato
             yield FieldChange(ChangeKind.UNWRITTEN, path, field, None, "the transform gives it no value")
     for path, source in plan.foreign.items():
         if (old := field_at(wanted, path)) is not None and source.number is None:
-            changes = list(_of_source(path, source, old, plan.record, graph))
-            yield from changes or _of_refusals(path, source, old, plan.record, graph)
+            tests = _of_source, _of_refusals, _of_original
+            yield from next(filter(None, (list(test(path, source, old, plan.record, graph)) for test in tests)), ())
 
 
 def _of_source(
@@ -107,14 +109,24 @@ def _of_refusals(
     is_in_array = any(
         shape(record_to_fields(source.reference or stored)[path[: n + 1]].type).dims for n in range(len(path))
     )
+    is_copy = source.effect.exact and can_fill(new, old)
     for hop in reversed(source.route or ()):
         for reason in (reason for own in sorted(needed) for reason in list_refusals(graph.program(hop).source, own)):
             # Nulls pass outside arrays, and the ranges of a copy and the names of an enumeration are known.
-            is_known = reason.endswith(MISFIT) and (find_exact_source(source.effect) or _has_symbols(old, new))
+            is_known = reason.endswith(MISFIT) and (is_copy or _has_symbols(old, new))
             if is_in_array if reason.endswith(NOT_NULLABLE) else not is_known:
                 yield FieldChange(ChangeKind.RETYPED, path, old, new, f"{TOO_WIDE}: {reason}")
                 return
         needed = {read for own in needed for read in effect_at(graph.effects((hop,)), own).sources}
+
+
+def _of_original(
+    path: Path, source: ColumnSource, old: Field, stored: Record, graph: TransformGraph
+) -> Iterator[FieldChange]:
+    """What a change of type loses, if it takes more than an assignment, as between decimals or to characters."""
+    origin = find_original(graph, source.route, path, source.effect.sources) if source.route else None
+    if origin and (new := field_at(stored, origin)) and old.notes.units == new.notes.units:
+        yield from (change for change in value_changes(path, old, new) if change.loss == TOO_WIDE)
 
 
 def _has_symbols(old: Field, new: Field) -> bool:

@@ -95,6 +95,7 @@ class Computed:
             structure around that one is not.
         exact: see `find_exact_source`.
         is_checked: whether `assigned` always runs, unless a generated check of its range ends the record.
+        is_in_place: whether each element that `assigned` gives keeps its index.
     """
 
     sources: frozenset[Path]
@@ -102,6 +103,7 @@ class Computed:
     strict: frozenset[Path] = field(default=frozenset(), compare=False)
     exact: Path | None = field(default=None, compare=False)
     is_checked: bool = field(default=False, compare=False)
+    is_in_place: bool = field(default=False, compare=False)
     may_lose = True
 
     def __str__(self) -> str:
@@ -319,8 +321,10 @@ class _Step:
                 return Unwritten()
             strict |= _effect_to_strict(operand) - _effect_to_strict(around)
         sources = frozenset(path for own in effect.sources for path in self._before(first, own).sources)
-        is_checked = all(step.is_checked for step in (earlier, effect) if isinstance(step, Computed))
-        return Computed(sources, assigned, frozenset(strict), find_exact_source(original or Unwritten()), is_checked)
+        steps = [step for step in (earlier, effect) if isinstance(step, Computed)]
+        is_checked, is_in_place = all(step.is_checked for step in steps), all(step.is_in_place for step in steps)
+        exact = find_exact_source(original or Unwritten())
+        return Computed(sources, assigned, frozenset(strict), exact, is_checked, is_in_place)
 
 
 def _is_null(effect: Effect | None) -> bool:
@@ -408,9 +412,10 @@ class _Analysis:
         if len(values) > 1 or write.source is None:
             return self._computed(path)
         assigned = _assignment(write.source + path[len(write.path) :], write.operations)
-        if not ((write.is_whole or write.is_checked) and self._keeps_shape(write, writes, assigned.source)):
-            return self._computed(path, assigned)
-        return assigned if write.is_whole else replace(self._computed(path, assigned), is_checked=True)
+        is_total = (write.is_whole or write.is_checked) and self._keeps_shape(write, writes, assigned.source)
+        if is_total and write.is_whole:
+            return assigned
+        return replace(self._computed(path, assigned), is_checked=is_total, is_in_place=write.is_in_place)
 
     def _keeps_shape(self, write: Write, writes: Collection[Write], source: Path) -> bool:
         """Whether the other writes around a field leave it the lengths and the nulls of its source."""

@@ -52,16 +52,26 @@ def find_kinship(graph: TransformGraph, route: Route, path: Path) -> Kinship:
     return _follow([_find_step(graph, hop) for hop in route], path)
 
 
-def _follow(steps: Sequence[_Step], path: Path) -> Kinship:
-    place, factor, offset, units = path, 1.0, 0.0, Counter[str]()
+def find_original(graph: TransformGraph, route: Route, path: Path, candidates: Iterable[Path]) -> Path | None:
+    """The one of some fields that a route only renames or retypes to a field."""
+    steps = [_find_step(graph, hop) for hop in route]
+    return next((origin for origin in sorted(candidates) if _arrives(steps, origin, path)), None)
+
+
+def _arrives(steps: Sequence[_Step], origin: Path, path: Path) -> bool | None:
+    """Whether the values of a field end up in another, in their scale; None if their trace is lost."""
+    place, factor, offset, units = origin, 1.0, 0.0, Counter[str]()
     for step in steps:
         if (link := step.links.get(place)) is None:
-            break
+            return None
         place, factor, offset = link.path, factor * link.factor, offset * link.factor + link.offset
         units[link.units[0]] -= 1
         units[link.units[1]] += 1
-    else:
-        is_same = place == path and math.isclose(factor, 1) and abs(offset) < 1e-9 and not any(units.values())
+    return place == path and math.isclose(factor, 1) and abs(offset) < 1e-9 and not any(units.values())
+
+
+def _follow(steps: Sequence[_Step], path: Path) -> Kinship:
+    if (is_same := _arrives(steps, path, path)) is not None:
         return Kinship.SAME if is_same else Kinship.REDEFINED
     keeping = [step for step in steps if path in step.before and path in step.after]
     if changes := sum(step.links.get(path, _Link(()))[:3] != (path, 1, 0) for step in keeping):
@@ -110,8 +120,10 @@ def _program_to_steps(program: ecode.Program, upgrade: Upgrade) -> tuple[_Step, 
 
 
 def _find_origin(effect: Effect, source: Record) -> Path | None:
-    """The only field whose values an effect reads; the counts of arrays are not read for their values."""
+    """The only field whose values an effect reads; conditions and the counts of arrays give no values."""
     read = effect.sources & record_to_leaves(source).keys()
+    if isinstance(effect, Computed) and effect.is_in_place and effect.assigned and effect.assigned.source in read:
+        return effect.assigned.source
     if len(read) > 1:
         counts = {name for struct in source.structs for name in struct.controls}
         read = frozenset(path for path in read if path[-1] not in counts)
@@ -125,7 +137,7 @@ def _link(path: Path, effect: Effect, new: Field, old: Field, *, is_listed: bool
     with suppress(NotExpressibleError):
         # Columns have the names of enumerated values and whole decimals, whatever numbers stand for them.
         digits = notes_to_scale(Notes(new.notes.logical), Notes(old.notes.logical)).factor
-        is_doubtful = isinstance(effect, Computed) and not (effect.is_checked or effect.exact)
+        is_doubtful = isinstance(effect, Computed) and not (effect.is_in_place or effect.exact)
         if is_doubtful or (assigned := effect_to_assignment(effect)) is None:
             return _Link(path) if is_listed or digits != 1 or (new.notes.symbols and old.notes.symbols) else None
         factor, offset = (assigned.factor, assigned.offset) if isinstance(assigned, Linear) else (1.0, 0.0)

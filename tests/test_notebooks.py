@@ -31,7 +31,7 @@ CHECKS = {
         "def read_latest": """
             import pytest
             with pytest.raises(Exception, match="PBIO_REJECTED"):
-                read_latest().collect()
+                read_latest(mismatchThreshold=0.5).collect()
             """,
     },
     "04-from-a-simulation": {

@@ -75,6 +75,7 @@ class Write:
         source: the field of the input whose values it assigns, if it does nothing else but `operations`.
         is_whole: whether it does so for all values of both fields.
         is_checked: whether it would be whole but for a generated check that the field can hold each value.
+        is_in_place: whether each element that it assigns keeps its index.
         refuses_null: whether it only ends the record, and only where a field of the input is null.
         is_resize: whether it only sets the length of the field.
         marks: it only writes this hidden field, which marks the nulls of the field.
@@ -86,6 +87,7 @@ class Write:
     operations: Operations = ()
     is_whole: bool = False
     is_checked: bool = False
+    is_in_place: bool = False
     refuses_null: bool = False
     is_resize: bool = False
     marks: Path | None = None
@@ -187,7 +189,10 @@ class _Writes:
         if not paths:
             return
         place, operations = _assigned(_without_check(node)) or (None, ())
-        yield Write(paths[0], None if place is None else _input_path(place), operations)
+        to = _key(node.place, Mode.OUT) if isinstance(node, Assign | CopyRecord) else None
+        source = None if place is None else _key(place, Mode.IN)
+        is_in_place = to is not None and source is not None and _indexes(to) == _indexes(source)
+        yield Write(paths[0], None if place is None else _input_path(place), operations, is_in_place=is_in_place)
         resized = node.resizes if isinstance(node, Assign | CompoundAssign) else ()
         for path in paths[1:]:
             yield Write(path, is_resize=path[-1] in resized, marks=None if path[-1] in resized else paths[0])

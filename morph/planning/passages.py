@@ -66,7 +66,7 @@ class Passages:
         max_cost: float,
     ) -> None:
         self._history, self._graph = history, history.graph
-        self._entry, self._named, self._flaws, self._max_cost = entry, named, flaws, max_cost
+        self.entry, self._named, self._flaws, self._max_cost = entry, named, flaws, max_cost
         self._start = entry[-1].target if entry else key
         self.routes = history.find_routes(self._start, flaws, named)
         if flaws:
@@ -111,7 +111,7 @@ class Passages:
             for longer in passage.longer.values():
                 hop = longer.route[-1]
                 waiting.append((longer, hop.target))
-                if hop in self._entry or hop.is_own or _carrier(hop) == key or _carrier(hop) in self._named:
+                if hop in self.entry or hop.is_own or _carrier(hop) == key or _carrier(hop) in self._named:
                     continue
                 if rivals := [_carrier(rival) for rival in self._history.find_rivals(hop) if self._differ(hop, rival)]:
                     reason = (
@@ -155,7 +155,7 @@ class Passages:
 
     def _follow(self, route: Route) -> Passage:
         passage = self.direct
-        for hop in (*self._entry, *route):
+        for hop in (*self.entry, *route):
             passage = passage.longer.get(id(hop)) or passage.longer.setdefault(id(hop), self._extend(passage, hop))
         return passage
 

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from ecode.types import Basic, Default, Record
 from morph.effects import Copy, Effect, Effects, Linear, Unwritten, effect_at
 from morph.grafts import Donor, graft
+from morph.planning.binding import fold, record_to_folded
 from morph.transforms import Route
 from morph.twins import has_null_elements, is_nullable, with_null_bit, with_null_elements
 from morph.units import Path, field_at, record_to_fields
@@ -52,11 +53,11 @@ class FormatPlan:
     @cached_property
     def foreign(self) -> dict[Path, ColumnSource]:
         """The sources that give a column something else than the record's own field of its name would."""
-        own = record_to_fields(self.record)
+        own = record_to_folded(self.record)
         return {
             path: source
             for path, source in self.sources.items()
-            if source.reference is not None and (path in own or not isinstance(source.effect, Unwritten))
+            if source.reference is not None and (not isinstance(source.effect, Unwritten) or fold(path) in own)
         }
 
     @property
@@ -131,9 +132,7 @@ class FormatPlan:
         }
         return replace(self, sources=sources)
 
-    def without_optional(self) -> FormatPlan:
-        """The plan for a record whose optional columns cannot be computed."""
-        empty = {
-            path: ColumnSource(Unwritten(), None, s.reference) for path, s in self.sources.items() if s.is_optional
-        }
+    def without(self, paths: Collection[Path]) -> FormatPlan:
+        """The plan for a record of which some columns cannot be computed."""
+        empty = {path: ColumnSource(Unwritten(), None, self.sources[path].reference) for path in paths}
         return replace(self, sources={**self.sources, **empty})

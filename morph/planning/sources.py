@@ -8,11 +8,13 @@ from dataclasses import dataclass
 from ecode.types import Basic, Field, Kind, Record, references
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Effect, Unwritten, effect_at, effect_to_assignment, find_exact_source
+from morph.grafts import Donor, graft
 from morph.linear import Operation, may_lose
-from morph.namesakes import Kinship, find_kinship
+from morph.namesakes import Kinship, find_kinship, find_original
 from morph.planning.binding import field_to_kind, fold, record_to_folded
 from morph.planning.passages import Passage, Passages
 from morph.planning.plans import ColumnSource
+from morph.shortform.numbers import count_decimals
 from morph.transforms import TransformGraph
 from morph.units import Path, record_to_fields, record_to_leaves
 from morph.versions import Version, record_to_shape
@@ -71,6 +73,8 @@ class SourceFinder:
             better = _find_effect(other, path)
             if better.sources or (isinstance(effect, Unwritten) and isinstance(better, Computed)):
                 passage, effect = other, better
+        if own is None and passage.is_detour and not effect.sources and fold(path) in record_to_folded(self._record):
+            return ColumnSource(Unwritten(), ())  # the column finds the field in its other spelling
         is_optional = isinstance(effect, Computed) and self.asked is not None and fold(path) not in self.asked
         is_optional = is_optional and (own is None or self.fits(self._record, passage.record, path))
         source = ColumnSource(effect, passage.route if passage.can_run else None, passage.record, None, is_optional)
@@ -87,6 +91,8 @@ class SourceFinder:
             is_left_out = any(isinstance(effects.get(path), Unwritten) for effects in steps)
             is_kept = all(path in record_to_fields(self.graph.known(hop.target)) for hop in passage.route)
             return self.asked is not None and (is_unconverted or (is_left_out and is_kept))
+        if any(path not in record_to_fields(self.graph.known(hop.target)) for hop in self.passages.entry):
+            return True  # no step speaks of this field of an unlinked type
         if kinship is Kinship.REBUILT:
             return is_empty and record_to_shape(self._record) == record_to_shape(passage.record)
         if kinship is Kinship.INTERRUPTED:
@@ -95,11 +101,16 @@ class SourceFinder:
 
     def _straighten(self, path: Path, source: ColumnSource, given: Field) -> ColumnSource:
         """A copy goes straight into the column's type, never through a narrower one."""
+        column = None if self.columns is None else record_to_folded(self.columns).get(fold(path))
+        if column and source.route and source.reference and count_decimals(column.notes) > count_decimals(given.notes):
+            origin = find_original(self.graph, source.route, path, source.effect.sources) or ()
+            if len(origin) == len(path) and self._own[origin].notes.logical == column.notes.logical:
+                return ColumnSource(Copy(origin), None, graft(source.reference, {path: Donor(self._record, origin)}))
         assigned = effect_to_assignment(source.effect)
-        if self.columns is None or not isinstance(assigned, Copy) or len({op.type for op in assigned.operations}) < 2:
+        if not isinstance(assigned, Copy) or len({op.type for op in assigned.operations}) < 2:
             return source
         stored = _to_number(self._own.get(find_exact_source(source.effect) or ()))
-        wanted = _to_number(record_to_folded(self.columns).get(fold(path)))
+        wanted = _to_number(column)
         if stored is None or wanted is None or _to_number(given) is None:
             return source
         if all(_holds(step.type, stored) or _holds(step.type, wanted) for step in assigned.operations):

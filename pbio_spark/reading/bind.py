@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -19,7 +19,7 @@ from morph.units import Path
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
-from pbio_spark.formats.arrow.claims import find_claim
+from pbio_spark.formats.arrow.claims import list_claims
 from pbio_spark.formats.arrow.metadata import has_notes
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.transform_text import TransformText
@@ -81,7 +81,7 @@ def bind_request(
         chosen=tuple(type_.format.id.hex() for type_ in wanted if type_.format and type_.is_exact),
         read=tuple(form for form in formats if form not in earlier) if len(versions) < max(len(targets), 1) else (),
         earlier=tuple(earlier),
-        kept=(*_find_claims(columns or ()), *kept),
+        kept=(*list_claims(columns or ()), *kept),
         channel=channel,
     )
     if not has_program or targets or not formats or request.is_stream:
@@ -105,10 +105,6 @@ def _find_wanted(
 def _columns_to_type(columns: pa.Schema, request: ReadRequest) -> Record:
     """A program can fill a structure in place, but cannot make a pointer to one."""
     return arrow_to_record(columns if request.transform is None else _in_place(columns), "columns")
-
-
-def _find_claims(columns: Iterable[pa.Field]) -> list[tuple[Path, str]]:
-    return [((column.name,), claim.hex()) for column in columns if (claim := find_claim([column]))]
 
 
 def _find_table_type(request: ReadRequest) -> Record | None:

@@ -1,11 +1,16 @@
 """The rules of versions where the model does not reach: warnings, errors, programs by hand, and unlinked types."""
 
+import json
+
 import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
+from tests.command import pbio as command
 from tests.evolution.test_tables import read, write
 from tests.spark.channels.query import Query, columns
+
+__all__ = ["command"]
 
 
 def typed(**fields):
@@ -261,3 +266,57 @@ def test_check_fails_a_conversion_that_can_refuse_a_record(tmp_path, request, ol
     fill(tmp_path, (new.history[0], {"t": 1}), (new, {"t": 2**60}))
     assert request.getfixturevalue("pbio")("check", tmp_path / "0.ffs", tmp_path / "1.ffs").code == code
     assert len(read(tmp_path, readerFormat="oldest", mode="DROPMALFORMED")) == 2 - code
+
+
+def test_an_unlinked_type_keeps_a_field_that_its_nearest_version_lacks(tmp_path):
+    old, parts = typed(free="int64"), {"total": "int64", "used": "int64"}
+    new, row = pbio.evolve(old, typed(**parts), changes={"free": "total - used"}), {"total": 9, "used": 2}
+    fill(tmp_path, (old, {"free": 1}), (new, row), (typed(**parts, free="int64"), {**row, "free": 5}))
+    assert column(tmp_path, "free") == column(tmp_path, "free", readerFormat=old) == [1, 7, 5]
+
+
+@pytest.mark.parametrize(
+    ("loop", "values", "shown"),
+    [
+        ("for (i = new.n - 1; i >= 0; i--) old.v[i] = new.v[i];", [1, 100000], [1, 100000]),
+        ("if (new.id) return; for (i = 0; i < new.n; i++) old.v[i] = new.v[i];", [1, 2], [1, 2]),
+        ("for (i = 0; i < new.n; i++) { int k = new.n - 1 - i; old.v[k] = new.v[i]; }", [1, 2], [2, 1]),
+    ],
+)
+def test_a_copy_by_hand_keeps_its_meaning_unless_it_moves_elements(tmp_path, loop, values, shown):
+    old = typed(n="int32", v="int16[n]")
+    new = pbio.evolve(old, typed(n="int32", v="int64[n]"), f"{{ int i; old.id = new.id; old.n = new.n; {loop} }}")
+    fill(tmp_path, (old, {"n": 0, "v": []}), (new, {"n": 2, "v": values}))
+    assert column(tmp_path, "v") == [[], shown]
+
+
+def test_a_filter_sees_the_columns_beside_one_that_cannot_be_computed(tmp_path):
+    old = typed(mean="int32", both="int32")
+    new = pbio.evolve(old, typed(sum="int32", n="int32"), changes={"mean": "sum / n", "both": "sum + n"})
+    fill(tmp_path, (old, {"mean": 1, "both": 1}), (new, {"sum": 4, "n": 0}))
+    assert passing(tmp_path, "input.both == 4 || input.mean > 100") == [1]
+
+
+def test_a_renamed_decimal_is_not_rounded_on_its_way_to_a_wide_column(tmp_path):
+    narrow = typed(p="decimal(8,2)")
+    wide = pbio.evolve(narrow, typed(p="decimal(12,4)"), changes={})
+    renamed = pbio.evolve(wide, typed(q="decimal(12,4)"), changes={"p": "q"})
+    fill(tmp_path, (narrow, {"p": 1}), (wide, {"p": "1.2345"}), (renamed, {"q": "1.2345"}))
+    assert list(map(str, column(tmp_path, "p"))) == ["1.0000", "1.2345", "1.2345"]
+
+
+def test_another_spelling_passes_no_step_but_comes_from_an_unlinked_type(tmp_path):
+    old = typed(Price="float64")
+    new = pbio.evolve(old, typed(price="float64", tax="float64"), changes={"Price": "price + tax"})
+    other = typed(price="float64", TAX="float64")
+    fill(tmp_path, (old, {"Price": 12.0}), (new, {"price": 10.0, "tax": 2.0}), (other, {"price": 5.0, "TAX": 1.0}))
+    assert [column(tmp_path, name, readerFormat=new) for name in ("price", "tax")] == [[None, 10, 5], [None, 2, 1]]
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [("char[4]", "string"), ("bool", "int8"), ("decimal(10,2)", "decimal(12,4)"), ("float64", "decimal(18,2)")],
+)
+def test_check_reports_what_a_conversion_loses(tmp_path, command, old, new):
+    write(tmp_path / "new.ffs", pbio.evolve(typed(x=old), typed(y=new), changes={"x": "y"}))
+    assert "LOSS    x" in command("check", json.dumps(typed(x=old)), tmp_path / "new.ffs").out

@@ -183,10 +183,34 @@ def test_some_of_the_columns_are_another_type(trips, v2, caplog):
     assert v2.id.hex() in caplog.text
 
 
-def test_only_columns_of_one_version_of_a_history_make_a_claim(trips, v2):
-    assert claims(trips) == claims(trips / "1.ffs") == claims(trips / "1.ffs", readerFormat="latest") == {None}
+def test_each_column_of_a_history_claims_its_version(trips, v2):
+    assert claims(trips) == {form.id.hex().encode() for form in (v2, *v2.history)}
+    assert claims(trips / "1.ffs") == claims(trips / "1.ffs", readerFormat="latest") == {None}
     assert claims(trips / "2.ffs") == claims(trips, readerFormat=V2) == {v2.id.hex().encode()}
     assert claims(trips, readerFormat="oldest") == {v2.history[0].id.hex().encode()}
+
+
+@pytest.mark.parametrize("more", [{}, {"note": "float64"}])
+def test_columns_of_several_versions_are_not_stored_with_another_meaning(tmp_path, more):
+    gross = {"sale": {"id": "int64", "price": "float64", **more}}
+    changes = {"price": "price + tax", **dict.fromkeys(more)}
+    net = pbio.evolve(gross, {"sale": {"id": "int64", "price": "float64", "tax": "float64"}}, changes=changes)
+    write(tmp_path / "1.ffs", gross, {"id": 1, "price": 5.0, **dict.fromkeys(more, 0.0)})
+    write(tmp_path / "2.ffs", net, {"id": 2, "price": 10.0, "tax": 2.0})
+    rows = frame(tmp_path)
+    if more:  # their type is as near to either version, so its fields match by name
+        save(tmp_path, rows)
+        assert pbio.read_arrow(tmp_path).sort_by("id")["price"].to_pylist() == [5, 5, 12, 12]
+    else:
+        with pytest.raises(pbio.PbioError, match=r"PBIO_CANNOT_MERGE.*read as sale@1"):
+            save(tmp_path, rows)
+    save(tmp_path, rows, overwrite=True)
+    assert column(tmp_path, "price") == [5, 12]
+
+
+def test_a_table_of_renamed_columns_can_be_written_back(trips):
+    save(trips, frame(trips))
+    assert (column(trips, "m", "trip@1"), column(trips, "cm", "trip@2")) == ([1, 1, 2, 2], [100, 100, 200, 200])
 
 
 def test_a_compaction_keeps_types_that_columns_do_not_show(tmp_path):

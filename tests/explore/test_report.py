@@ -88,7 +88,7 @@ def test_long_transforms_wrap_and_a_rejection_has_a_remedy(
     assert page.locator("pre").text_content().strip() == new.transforms[0].ecode.strip()
     assert fits(page, 1280)
     assert fits(page, 400)
-    assert 'REMEDY Add a transform from Sum@1 to Sum@2, such as "changes": {"part_0": null,' in click(page, 1, 2)
+    assert "REMEDY Fill them with `upgrade`" in click(page, 1, 2)
     assert "REMEDY" not in click(page, 2, 1)
 
 

@@ -100,7 +100,9 @@ class SubscriberPlanner:
 
     def _find_plan(self, form: Format) -> tuple[ReadPlan, str | None] | None:
         own = channel_format(self.channel, self._formats)
-        any_type = ReadRequest(reader_types=tuple(map(self._as_given, self.types.values())))
+        any_type = ReadRequest(
+            reader_types=tuple(map(self._as_given, self.types.values())), has_threshold=self._takes_rest
+        )
         route = ReadPlanner(any_type, Catalogue(self._own_formats, self._formats)).resolve(form, own)
         if isinstance(route, Rejection):
             if self._takes_rest:

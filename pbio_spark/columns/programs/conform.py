@@ -42,7 +42,8 @@ def conform(route: RecordRoute, paths: Collection[Path]) -> RecordRoute:
         return replace(route, reached=plan.record)
     hops = next(iter(plan.foreign.values())).route
     is_bound = all(any(path[: len(other)] == other[: len(path)] for path in plan.sources) for other in paths)
-    if hops and is_bound and all(source.route is hops for source in plan.sources.values()):
+    has_emptied = any(route.plan.sources[path].route is None for path in route.plan.unwritten)  # which hops would fill
+    if hops and is_bound and not has_emptied and all(source.route is hops for source in plan.sources.values()):
         transforms = tuple(route.steps[hop] for hop in hops)
     else:
         transforms = tuple(_gather(plan, route))

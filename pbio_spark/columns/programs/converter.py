@@ -29,7 +29,7 @@ from pbio_spark.columns.decode.converter import AnyDecoder, Converter, Decoded, 
 from pbio_spark.columns.decode.runner import Int64s
 from pbio_spark.columns.programs.binding import WireBinding
 from pbio_spark.columns.programs.conform import conform
-from pbio_spark.columns.programs.direct import ColumnGroup, split_columns
+from pbio_spark.columns.programs.direct import ColumnGroup, find_fallible, split_columns
 from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED, BlockFilter, program_to_excluding
 from pbio_spark.columns.programs.hops import Hop, hops_before, route_to_hops, with_presence
 from pbio_spark.columns.programs.joining import JoiningDecoder, OptionalDecoder, RetryingDecoder
@@ -61,9 +61,9 @@ def route_to_converter(
         if inner is not None and route.filter is None:
             return inner
         converter = _with_own_programs(form, route, spec, inner)
-        if route.plan is None or not any(source.is_optional for source in route.plan.foreign.values()):
+        if route.plan is None or not (fallible := find_fallible(route.plan, route)):
             return converter
-        fallback = _with_own_programs(form, replace(route, plan=route.plan.without_optional()), spec, inner)
+        fallback = _with_own_programs(form, replace(route, plan=route.plan.without(fallible)), spec, inner)
         return replace(converter, fallback=fallback)
     except ecode.ParameterError as error:
         raise PbioError("PBIO_INCOMPATIBLE_TYPE", error.message, format=form.name, hint=error.hint or None) from error

@@ -85,11 +85,20 @@ def _find_parts(node: Mapped, above: Path, *, is_whole: bool = False) -> Iterato
 
 def _choose_group(plan: FormatPlan, route: RecordRoute, field: Path) -> tuple[object, bool]:
     """Columns share their programs if they share a route. An optional one that may trap must not empty others."""
-    path, source = next(iter(plan.select([field]).foreign.items()), ((), None))
+    plan = plan.select([field])
+    source = max(plan.foreign.values(), key=lambda source: source.is_optional, default=None)
     if plan.route or source is None or not source.route:
         return None, False
-    is_alone = source.is_optional and can_trap([route.steps[hop][1] for hop in source.route], [path])
-    return path if is_alone else id(source.route), source.is_optional
+    return min(find_fallible(plan, route), default=id(source.route)), source.is_optional
+
+
+def find_fallible(plan: FormatPlan, route: RecordRoute) -> list[Path]:
+    """The optional columns of a plan whose programs may trap."""
+    return [
+        path
+        for path, source in plan.foreign.items()
+        if source.is_optional and can_trap([route.steps[hop][1] for hop in source.route or ()], [path])
+    ]
 
 
 class _Tracer:

@@ -33,10 +33,11 @@ class OptionalDecoder:
         are_empty[list(decoded.errors)] = True
         if are_empty.any() and not self._has_warned:
             self._has_warned = True
+            reason = next((error.reason for error in decoded.errors.values()), "the value does not fit the column")
             log.warning(
                 "%s is null where it cannot be computed: %s. Name a version with readerFormat to make that an error",
                 ", ".join(repr(".".join(path)) for path in leaves(decoded.batch.schema)),
-                next((error.reason for error in decoded.errors.values()), "the value does not fit the column"),
+                reason.partition("\n")[0],
             )
         batch = decoded.batch.take(pa.array(rows, mask=decoded.status != 0))
         return Decoded(batch, np.where(are_empty, 0, decoded.status).astype(np.int32))

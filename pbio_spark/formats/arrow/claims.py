@@ -1,6 +1,6 @@
 """Columns that were read as a version claim it in their metadata, by the ID of one of its formats.
 
->>> columns = with_claim(pa.schema([("n", pa.int32())]), bytes.fromhex("02ab"))
+>>> columns = with_claims(pa.schema([("n", pa.int32())]), {"n": "02ab"})
 >>> find_claim(columns).hex(), find_claim(columns.append(pa.field("m", pa.int32())))
 ('02ab', None)
 """
@@ -8,12 +8,13 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 import pyarrow as pa
 
 from ecode.types import Record
+from morph.units import Path
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.metadata import SPARK_KEY, metadata_to_notes
 from pbio_spark.formats.arrow.schema import record_to_arrow
@@ -23,9 +24,18 @@ CLAIM_KEY: Final = b"pbio.version"
 """It is no note, so no format stores it."""
 
 
-def with_claim(schema: pa.Schema, format_id: bytes) -> pa.Schema:
-    claim = {CLAIM_KEY: format_id.hex()}
-    return pa.schema([field.with_metadata((field.metadata or {}) | claim) for field in schema], schema.metadata)
+def with_claims(schema: pa.Schema, keys: Mapping[str, str]) -> pa.Schema:
+    columns = (
+        column.with_metadata((column.metadata or {}) | {CLAIM_KEY: keys[column.name]})
+        if column.name in keys
+        else column
+        for column in schema
+    )
+    return pa.schema(columns, schema.metadata)
+
+
+def list_claims(columns: Iterable[pa.Field]) -> list[tuple[Path, str]]:
+    return [((column.name,), claim.hex()) for column in columns if (claim := _read_claim(column))]
 
 
 def find_claim(columns: Iterable[pa.Field]) -> bytes | None:

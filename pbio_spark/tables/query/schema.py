@@ -11,9 +11,10 @@ import pyarrow as pa
 
 from ecode.suggest import did_you_mean
 from ecode.types import Record, Struct
+from morph.planning.binding import Binder, Wishes
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import are_columns_of, with_claim
+from pbio_spark.formats.arrow.claims import with_claims
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.history import are_one_history, without_history
 from pbio_spark.formats.known_versions import KnownVersions
@@ -137,33 +138,35 @@ def infer_schema(formats: Sequence[Format], options: Options, described: Sequenc
 def claim_version(
     schema: pa.Schema, formats: Sequence[Format], options: Options, described: Sequence[Format]
 ) -> pa.Schema:
-    """The columns of `infer_schema`, which claim their version if they are all of one, in a history with steps."""
+    """The columns of `infer_schema`, each of which claims its version, in a history with steps."""
     catalogue = options_to_catalogue(options, (*described, *formats))
     known = KnownVersions(catalogue.with_stored() if options.reader_format else catalogue.formats)
     if not known.has_steps or len(options.reader_format) > 1 or options.transform or options.field_aliases:
         return schema
-    if not options.reader_format:
-        form = _find_table_version(schema, formats, options, known)
-    else:
+    if options.reader_format:
         (wanted,) = catalogue.find_types(options.reader_format, formats)
         version = known.history.find_version(wanted.record)
         form = wanted.format or (None if version is None else known.by_id[bytes.fromhex(version.key)])
-    if form is None or known.version_of(form) not in known.history.linked:
-        return schema
-    return with_claim(schema, (*known.find_carriers(form), form)[0].id)
+        claimed = {} if form is None else dict.fromkeys(schema.names, form)
+    else:
+        claimed = {} if options.transforms else _bind_table(formats, options, known)
+    linked = (form for form in set(claimed.values()) if known.version_of(form) in known.history.linked)
+    keys = {form: (*known.find_carriers(form), form)[0].id.hex() for form in linked}
+    return with_claims(schema, {name: keys[form] for name, form in claimed.items() if form in keys})
 
 
-def _find_table_version(
-    schema: pa.Schema, formats: Sequence[Format], options: Options, known: KnownVersions
-) -> Format | None:
-    """A format of the oldest version that is read, if it gives every column of the union its meaning."""
-    versions = {known.history.version_of(form.id.hex()): form for form in formats}
-    oldest, *later = sorted(versions, key=lambda version: len(version.ancestors))
-    if later and (
-        options.transforms or not options.merge_schema or not are_columns_of(schema, versions[oldest].record)
-    ):
-        return None
-    return versions[oldest] if all(oldest in version.ancestors for version in later) else None
+def _bind_table(formats: Sequence[Format], options: Options, known: KnownVersions) -> dict[str, Format]:
+    """For each column of the union, a format of the version that it is bound to."""
+    read = {known.history.version_of(form.id.hex()): form for form in formats}
+    if len(read) > 1 and not options.merge_schema:
+        return {}
+    binder = Binder(known.history, Wishes(read=tuple(form.id.hex() for form in formats)))
+    references = binder.bind(None, set(known.history.versions), formats[0].id.hex()).references
+    return {
+        path[0]: read.get(version) or known.by_id[bytes.fromhex(version.key)]
+        for path, version in references.items()
+        if len(path) == 1
+    }
 
 
 def _without_defaults(record: Record) -> Record:

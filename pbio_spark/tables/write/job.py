@@ -45,7 +45,7 @@ from pbio_spark.tables.write.overwrite import (
     refuse_row_condition,
     replaced_files,
 )
-from pbio_spark.tables.write.placement import names_version, place_columns
+from pbio_spark.tables.write.placement import check_claims, names_version, place_columns
 from pbio_spark.tables.write.staging import StagedFile, place_files
 from pbio_spark.tables.write.write_format import (
     files_there,
@@ -151,6 +151,8 @@ class WriteJob:
             self.format = self._placement.to_format(nulls_of(options), machine_of(options))
             if not overwrite and not self.format.history:
                 refuse_other_types(path, self.format, there)
+            if not (self._may_replace_all or options.transforms):
+                check_claims(self.folders.rest, self.format, held)
         self.encoder = self._encoder(self.format)
         self.ranges = ranges_kernel() if options.index == "sidecar" else None
         self.id = uuid.uuid4().hex

@@ -6,6 +6,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
+from pbio_spark.channels import ChannelSpace
 from tests.command import pbio as command
 from tests.evolution.test_tables import read, write
 from tests.spark.channels.query import Query, columns
@@ -320,3 +321,36 @@ def test_another_spelling_passes_no_step_but_comes_from_an_unlinked_type(tmp_pat
 def test_check_reports_what_a_conversion_loses(tmp_path, command, old, new):
     write(tmp_path / "new.ffs", pbio.evolve(typed(x=old), typed(y=new), changes={"x": "y"}))
     assert "LOSS    x" in command("check", json.dumps(typed(x=old)), tmp_path / "new.ffs").out
+
+
+def test_an_offset_alone_gives_a_name_another_meaning(tmp_path):
+    old = typed(year="int32")
+    new = pbio.evolve(old, typed(year="int32", day="int32"), changes={"year": "year - 1900"})
+    fill(tmp_path, (old, {"year": 99}), (new, {"year": 2001, "day": 1}))
+    assert column(tmp_path, "year") == [99, 101]
+
+
+def test_a_return_with_another_meaning_is_no_short_cut(tmp_path):
+    gross = typed(price="float64")
+    split = pbio.evolve(gross, typed(price="float64", tax="float64"), changes={"price": "price + tax"})
+    noted = pbio.evolve(split, typed(price="float64", note="int32"), changes={"tax": None})
+    returned = pbio.evolve(noted, gross, changes={"note": None})
+    renamed = pbio.evolve(returned, typed(net="float64"), changes={"price": "net"})
+    fill(tmp_path, (gross, {"price": 12.0}), (renamed, {"net": 10.0}))
+    assert column(tmp_path, "net", readerFormat="latest") == [None, 10]
+
+
+def test_a_record_goes_down_by_its_own_program_although_the_channel_has_another(tmp_path):
+    other = pbio.evolve(METRES, typed(x="float64", b="int32"), changes={"x": "x / 10", "a": "b"})
+    channel, events = ChannelSpace.create(str(tmp_path)).create_channel("c", CENTIMETRES), []
+    for form in (CENTIMETRES, other):
+        channel.submit([{"id": 0, "x": 200.0, "b": 0}], format=form)
+    channel.subscribe({METRES.record: events.append}, start="earliest").run()
+    assert [event.values["x"] for event in events] == [2, 20]
+
+
+def test_a_computed_value_beyond_its_column_is_null(tmp_path):
+    old = typed(sum="decimal(2,0)")
+    new = pbio.evolve(old, typed(a="int32", b="int32"), "{ old.id = new.id; old.sum = new.a + new.b; }")
+    fill(tmp_path, (old, {"sum": 1}), (new, {"a": 1, "b": 2}), (new, {"a": 99, "b": 2}))
+    assert column(tmp_path, "sum") == [1, 3, None]

@@ -162,11 +162,11 @@ class ReadPlanner:
         has_any = any(has_units(form.record) for form in summary.formats)
         return (with_units(plan, summary.formats) if has_any else plan).selection.units
 
-    def find_references(self, summary: InputSummary) -> dict[Path, str]:
+    def find_references(self, summary: InputSummary, *, were_unbound: bool) -> dict[Path, str]:
         """For each column that some records have bound, the ID of a format of its version."""
         plan = self._prepare(summary).whole
         request = plan.selection.request or BoundRequest()
-        return find_references(request, summary.formats, plan.formats, plan.store)
+        return find_references(request, summary.formats, plan.formats, plan.store, were_unbound=were_unbound)
 
     def _prepare(self, summary: InputSummary) -> _Compiled:
         """Learn the formats of an input and bind the request. Earlier converters stay if their routes cannot change."""

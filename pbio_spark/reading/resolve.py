@@ -9,7 +9,7 @@ from functools import lru_cache
 
 from ecode.types import Default, Record, Struct, references
 from morph import Key, Problem, Rejection, Transform, TransformGraph
-from morph.effects import Unwritten
+from morph.effects import Unwritten, effect_to_assignment
 from morph.grafts import Donor, graft
 from morph.history import History
 from morph.planning.binding import Wishes, field_to_kind
@@ -112,15 +112,33 @@ def _find_defaults(plan: FormatPlan, wanted: Record | None) -> Iterator[tuple[st
 
 
 def find_references(
-    request: BoundRequest, formats: Sequence[Format], known: Iterable[Format], store: FormatStore | None
+    request: BoundRequest,
+    formats: Sequence[Format],
+    known: Iterable[Format],
+    store: FormatStore | None,
+    *,
+    were_unbound: bool,
 ) -> dict[Path, Key]:
-    """For each column that some formats bind, a format of its version; the first format decides."""
+    """For each column that some formats bind, a format of its version; the first format decides.
+
+    Args:
+        were_unbound: whether an offset without versions has read them. Releases up to 1.1.0 ran no expression for a
+            format that had all columns, so such a column has meant the format's own field.
+    """
     planner, keys = find_planner(request, known, store), dict[Path, Key]()
     for form in reversed(formats):
         if planner is None:
             keys |= dict.fromkeys(record_to_fields(form.record), form.id.hex())
         else:
-            keys |= {path: version.key for path, version in planner.plan(form.id.hex()).binding.references.items()}
+            plan, binding, *_ = planner.plan(form.id.hex())
+            keys |= {path: version.key for path, version in binding.references.items()}
+            if (
+                were_unbound
+                and not request.targets
+                and binding.references.keys() <= record_to_fields(form.record).keys()
+            ):
+                computed = (path for path, source in plan.foreign.items() if not effect_to_assignment(source.effect))
+                keys |= dict.fromkeys(computed, form.id.hex())
     return keys
 
 

@@ -354,3 +354,15 @@ def test_a_computed_value_beyond_its_column_is_null(tmp_path):
     new = pbio.evolve(old, typed(a="int32", b="int32"), "{ old.id = new.id; old.sum = new.a + new.b; }")
     fill(tmp_path, (old, {"sum": 1}), (new, {"a": 1, "b": 2}), (new, {"a": 99, "b": 2}))
     assert column(tmp_path, "sum") == [1, 3, None]
+
+
+@pytest.mark.parametrize(("expression", "price"), [("price + tax", 10), ("price * 2", 20)])
+def test_an_offset_without_versions_keeps_what_its_release_gave(tmp_path, expression, price):
+    net = pbio.evolve(typed(price="float64"), typed(price="float64", tax="float64"), changes={"price": expression})
+    schema, sale = columns(("id", pa.int32()), ("price", pa.float64())), (net, {"price": 10.0, "tax": 2.0})
+    fill(tmp_path, sale)
+    query = Query(tmp_path, None, schema)
+    query.batch()
+    del query.offset["columnVersions"]
+    fill(tmp_path, sale)
+    assert [row["price"] for row in Query(tmp_path, query.offset, schema).batch()] == [price]

@@ -191,7 +191,7 @@ def test_each_column_of_a_history_claims_its_version(trips, v2):
 
 
 @pytest.mark.parametrize("more", [{}, {"note": "float64"}])
-def test_columns_of_several_versions_are_not_stored_with_another_meaning(tmp_path, more):
+def test_columns_of_several_versions_are_not_stored_with_another_meaning(tmp_path, caplog, more):
     gross = {"sale": {"id": "int64", "price": "float64", **more}}
     changes = {"price": "price + tax", **dict.fromkeys(more)}
     net = pbio.evolve(gross, {"sale": {"id": "int64", "price": "float64", "tax": "float64"}}, changes=changes)
@@ -202,9 +202,14 @@ def test_columns_of_several_versions_are_not_stored_with_another_meaning(tmp_pat
         save(tmp_path, rows)
         assert pbio.read_arrow(tmp_path).sort_by("id")["price"].to_pylist() == [5, 5, 12, 12]
     else:
-        with pytest.raises(pbio.PbioError, match=r"PBIO_CANNOT_MERGE.*read as sale@1"):
+        with pytest.raises(pbio.PbioError, match=r"PBIO_CANNOT_MERGE.*meaning in sale@1"):
             save(tmp_path, rows)
-    save(tmp_path, rows, overwrite=True)
+        save(tmp_path, row(3, price=1, tax=1), transforms=step("latest", {}))
+        assert not caplog.text
+        save(tmp_path, row(4, price=1, tax=1))
+        assert "'price' is written as sale@2" in caplog.text
+    save(tmp_path, rows, overwrite=True, formatName="sale")
+    assert ("come again" in caplog.text) != bool(more)
     assert column(tmp_path, "price") == [5, 12]
 
 

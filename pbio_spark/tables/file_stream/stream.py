@@ -192,7 +192,7 @@ class FileStream(Follower):
             bodies=tuple(kept | dict.fromkeys(new)),
             reader_types=tuple((name, form.id.hex()) for name, form in fixed.items()),
         )
-        latest = replace(latest, references=before.references or self._find_references(before))
+        latest = replace(latest, references=before.references or self._find_references(before, were_unbound=True))
         if self._latest is None or (latest.formats, latest.bodies) != (before.formats, before.bodies):
             latest = replace(latest, references=self._find_references(latest))
         if not summary.formats:
@@ -208,7 +208,7 @@ class FileStream(Follower):
                 log.warning(message, ".".join(path), had[path], unit)
         return replace(latest, units=units)
 
-    def _find_references(self, progress: Progress) -> tuple[tuple[Path, str], ...]:
+    def _find_references(self, progress: Progress, *, were_unbound: bool = False) -> tuple[tuple[Path, str], ...]:
         """What the columns mean at an offset, which no later version may change; nothing while there are no steps."""
         has_steps = self._options.transforms or any(map(carries_transforms, self._catalogue.formats))
         read = [form for form in self._formats_read(progress) if is_wanted(form, self._options)]
@@ -216,7 +216,8 @@ class FileStream(Follower):
             return ()
         catalogue = options_to_catalogue(self._options, progress.bodies)
         summary = InputSummary(read, units=progress.units, earlier=read, kept=progress.references)
-        return tuple(ReadPlanner(self._planner_for((), progress).request, catalogue).find_references(summary).items())
+        planner = ReadPlanner(self._planner_for((), progress).request, catalogue)
+        return tuple(planner.find_references(summary, were_unbound=were_unbound).items())
 
     def _look_ahead(self) -> list[Format]:
         """The formats that a sample of today's files begins with."""

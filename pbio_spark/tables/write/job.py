@@ -23,6 +23,7 @@ import pyarrow as pa
 from pbio_spark.columns import Encoder, RecordBuffer, format_to_encoder
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.claims import list_claims
 from pbio_spark.options.options import Options, machine_of, nulls_of
 from pbio_spark.pushdown.predicates import TRUE, Predicate
 from pbio_spark.reading.ranges import RangeMaker, limited, ranges_kernel
@@ -38,6 +39,7 @@ from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.query.schema import formats_with_records
 from pbio_spark.tables.write.file import OutputFile, WrittenFile
 from pbio_spark.tables.write.folders import FolderColumns
+from pbio_spark.tables.write.meanings import check_meanings
 from pbio_spark.tables.write.overwrite import (
     matching_folders,
     refuse_other_columns,
@@ -45,7 +47,7 @@ from pbio_spark.tables.write.overwrite import (
     refuse_row_condition,
     replaced_files,
 )
-from pbio_spark.tables.write.placement import check_claims, names_version, place_columns
+from pbio_spark.tables.write.placement import names_version, place_columns
 from pbio_spark.tables.write.staging import StagedFile, place_files
 from pbio_spark.tables.write.write_format import (
     files_there,
@@ -151,8 +153,8 @@ class WriteJob:
             self.format = self._placement.to_format(nulls_of(options), machine_of(options))
             if not overwrite and not self.format.history:
                 refuse_other_types(path, self.format, there)
-            if not (self._may_replace_all or options.transforms):
-                check_claims(self.folders.rest, self.format, held)
+            if not options.transforms:
+                check_meanings(self.folders.rest, self.format, held, there, replaces_all=self._may_replace_all)
         self.encoder = self._encoder(self.format)
         self.ranges = ranges_kernel() if options.index == "sidecar" else None
         self.id = uuid.uuid4().hex
@@ -187,7 +189,9 @@ class WriteJob:
             return ()
         if self._may_replace_all:
             replaced_files(fs, root)
-            return files_there(path) if names_version(options, self.folders.rest) else ()
+            return (
+                files_there(path) if names_version(options, self.folders.rest) or list_claims(self.folders.rest) else ()
+            )
         refuse_other_columns(fs, root, self.folders.names)
         files = files_there(path)
         if not self.overwrite:

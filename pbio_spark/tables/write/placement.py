@@ -10,15 +10,12 @@ import pyarrow as pa
 
 from ecode.types import STRING, Pointer, Record
 from morph import MorphError
-from morph.effects import Copy
-from morph.planning.binding import Wishes
-from morph.planning.planner import FormatPlanner
 from morph.twins import is_nullable, with_null_bit, with_null_elements
 from morph.units import field_at, record_to_fields
 from morph.versions import record_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import are_columns_of, find_claim, list_claims
+from pbio_spark.formats.arrow.claims import are_columns_of, find_claim
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.evolve import evolve
@@ -85,26 +82,14 @@ def place_columns(options: Options, schema: pa.Schema, held: Sequence[Format], *
         version = known.history.find_version(columns_to_record(schema, name_of(options), nulls_of(options)))
         if version is not None and version.parents:
             return _place_as(known.by_id[bytes.fromhex(version.keys[-1])], schema, known)
+    if not is_append and (lost := known.by_id.get(find_claim(schema) or b"")):
+        log.warning(
+            "the columns were read as %s (%s), but are written as another type, without its history; to keep that, "
+            "read one version with readerFormat, or give the option transforms",
+            lost.name,
+            lost.id.hex(),
+        )
     return Placement(schema, name_of(options))
-
-
-def check_claims(schema: pa.Schema, form: Format, held: Sequence[Format]) -> None:
-    """Raise PBIO_CANNOT_MERGE if columns that are stored in a format beside others would read back changed."""
-    known = KnownVersions((*held, form))
-    claims = {path: key for path, key in list_claims(schema) if bytes.fromhex(key) in known.by_id}
-    if not claims:
-        return
-    planner = FormatPlanner(known.history, Wishes(columns=form.record, kept=tuple(claims.items())))
-    for path, source in planner.plan(form.id.hex()).plan.foreign.items():
-        if path[:1] in claims and source.effect != Copy(path):
-            raise PbioError(
-                "PBIO_CANNOT_MERGE",
-                f"the column was read as {known.history.labels[claims[path[:1]]]}, but together the columns are "
-                "another version, in which it has another meaning",
-                format=form.name,
-                field=f"$.{'.'.join(path)}",
-                hint="read the rows, or create the table, as one version, such as with readerFormat=latest",
-            )
 
 
 def _place_as(model: Format, schema: pa.Schema, known: KnownVersions) -> Placement:
@@ -149,12 +134,6 @@ def _find_claimed(options: Options, schema: pa.Schema, known: KnownVersions) -> 
         return claimed
     if nulls_of(options) != "pointer" and are_columns_of(schema, claimed.record):
         return claimed
-    log.warning(
-        "the columns were read as %s (%s), but are written as another type, to which its history does not lead; "
-        "link the two with the option transforms",
-        claimed.name,
-        claimed.id.hex(),
-    )
     return None
 
 

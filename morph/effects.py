@@ -408,11 +408,12 @@ class _Analysis:
             # The parts of an array that only gets a length are zero; a part that is left out beside others is null.
             is_set = any(write.path == path or write.path not in self._entered for write in writes if not write.marks)
             return self._computed(path) if is_set else Unwritten()
-        write = values[0]
-        if len(values) > 1 or write.source is None:
+        write, *others = values
+        if write.source is None or not all(other.refuses_null and _is_linear(write) for other in others):
             return self._computed(path)
         assigned = _assignment(write.source + path[len(write.path) :], write.operations)
         is_total = (write.is_whole or write.is_checked) and self._keeps_shape(write, writes, assigned.source)
+        is_total = is_total and not others
         if is_total and write.is_whole:
             return assigned
         return replace(self._computed(path, assigned), is_checked=is_total, is_in_place=write.is_in_place)

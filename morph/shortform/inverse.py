@@ -48,7 +48,8 @@ def invert_transform(
     a reader would get by its name.
     """
     given = parse_fills(upgrade, "upgrade", old, new)
-    takes = invert_effects(programs_to_effects([program]), old, new)
+    effects = programs_to_effects([program])
+    takes = invert_effects({path: _without_guard(path, effect) for path, effect in effects.items()}, old, new)
     fills: dict[Path, Fill] = {
         path: take for path, take in takes.items() if not any(path[:n] in given for n in range(len(path)))
     }
@@ -116,6 +117,13 @@ def invert_effects(effects: Effects, old: Record, new: Record) -> dict[Path, Tak
         elif (is_forgotten or is_conditional) and fills_by_name(old, new, path):
             takes.setdefault(path, Take(path))
     return takes
+
+
+def _without_guard(path: Path, effect: Effect) -> Effect:
+    """A linear function also counts if it runs wherever the structure around its field is present."""
+    if isinstance(effect, Computed) and isinstance(effect.assigned, Linear) and effect.is_in_place:
+        return effect.assigned if effect.sources == {effect.assigned.source, path[:-1]} else effect
+    return effect
 
 
 def _rank(path: Path, effect: Effect) -> tuple[bool, bool, bool, bool]:

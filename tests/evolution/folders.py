@@ -89,7 +89,7 @@ class Folder:
         elif writer == "bare":
             form = self.history.to_json(version.fields)
         elif writer == "comment":
-            form = self._make_format(version, "edited")
+            form = self._make_format(version, f"edited in {version}")
         if writer.startswith("spark"):
             task = self.path.with_name(path.stem)  # an append refuses a name that has come back with another unit
             save(task, pa.RecordBatch.from_pylist(rows, schema), **options)

@@ -143,7 +143,7 @@ def apply_rule(rule, values, have, want):
 def take_step(record, source, target):
     rules, stepped = find_rules(source, target), {}
     parts = [outcomes for path, outcomes in record.items() if path.startswith("gps.")]
-    may_lack_gps = any(None in part for part in parts) and all(None in part or EMPTY in part for part in parts)
+    may_lack_gps = parts and all(None in part or EMPTY in part for part in parts)
     for path, want in target.fields.items():
         outcomes = [EMPTY]
         if rule := rules.get(path):
@@ -163,7 +163,7 @@ def unite(lists):
 
 
 def find_routes(source, target, known):
-    """Down only, else up only, else with turns; the shortest of these."""
+    """Down only, else up only, else with turns; the shortest of these, or of those that turn least."""
 
     def extend(route):
         if route[-1] is target:
@@ -173,7 +173,9 @@ def find_routes(source, target, known):
             if version not in route and (version in route[-1].steps or route[-1] in version.steps):
                 yield from extend([*route, version])
 
-    return keep_least(list(extend([source])), lambda route: (turns(route), len(route)))
+    routes = list(extend([source]))
+    shortest = keep_least(routes, lambda route: (turns(route) > 0, len(route)))
+    return unite([shortest, keep_least(routes, lambda route: (turns(route), len(route)))])
 
 
 def keep_least(candidates, rank):
@@ -181,7 +183,7 @@ def keep_least(candidates, rank):
 
 
 def turns(route):
-    return len({target in source.steps for source, target in pairwise(route)}) > 1
+    return sum(first != second for first, second in pairwise(b in a.steps for a, b in pairwise(route)))
 
 
 def find_loops(route):
@@ -244,6 +246,15 @@ def passes_by_name(path, route):
     return first == last and not is_filled(path, route) and not is_redefined
 
 
+def may_pass_by_name(path, route):
+    """The rules leave it open if only one end states a unit, or a rollback returns to a version beyond the route."""
+    if path not in route[0].fields or any(is_changed(path, *pair) for pair in pairwise(route)):
+        return False
+    children = (source if target in source.steps else target for source, target in pairwise(route))
+    returns = any(older.fields == child.fields for child in children for older in child.lineage - {child, *child.steps})
+    return (returns or turns(route)) and len({route[0].fields[path].unit, route[-1].fields[path].unit} - {None}) < 2
+
+
 def follow_route(record, route):
     loops = find_loops(route)
     idle = [(i, j) for i, j in loops if all(passes_by_name(path, route[i : j + 1]) for path in route[i].fields)]
@@ -284,6 +295,8 @@ def read_field(values, writer, reader, path, known):
     outcomes = unite(travel(record, stops, known)[path] for stops in journeys)
     if any(passes_by_name(path, route) and comes_back(path, route) for route in routes):
         outcomes.append(values[path])  # a field that returns to its unit need not be rounded on the way
+    if any(may_pass_by_name(path, route) for route in routes):
+        outcomes.append(values[path])
     return unite([None if value == EMPTY else value] for value in outcomes)
 
 

@@ -291,9 +291,18 @@ def read_channel(folder, chance):
     events = [(row, folder.formats[version]) for version in versions for row in folder.draw_rows(version)]
     reader = chance.choice(folder.list_known())
 
+    def is_refused(version, values):
+        root, known = folder.history.versions[0], folder.list_known()
+        return any(model.FAILS in model.read_field(values, version, root, path, known) for path in root.fields)
+
     def publish_and_read():
         for row, form in events:
-            channel.submit(row, format=form)
+            try:
+                channel.submit(row, format=form)
+            except pbio.PbioError as error:  # a channel takes no value beyond its own type
+                if error.code != "PBIO_VALUE_BEYOND_TYPE" or not is_refused(*folder.records[row["id"]]):
+                    raise
+                del folder.records[row["id"]]
         return pbio.read_arrow(space.root, channel="readings", readerFormat=folder.formats[reader], **QUIET).to_pylist()
 
     yield Read(f"channel of {versions} as {reader}", attempt(publish_and_read), expect(folder, bind_to(reader)))

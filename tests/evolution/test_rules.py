@@ -366,3 +366,10 @@ def test_an_offset_without_versions_keeps_what_its_release_gave(tmp_path, expres
     del query.offset["columnVersions"]
     fill(tmp_path, sale)
     assert [row["price"] for row in Query(tmp_path, query.offset, schema).batch()] == [price]
+
+
+def test_a_scaled_field_that_leaves_a_nullable_structure_is_inverted(tmp_path):
+    old = typed(gps="*fix") | {"fix": {"lat": "float64", "km": "float64"}}
+    new = pbio.evolve(old, typed(gps="*fix", m="float64") | {"fix": {"lat": "float64"}}, changes={"gps.km": "m / 1000"})
+    fill(tmp_path, (old, {"gps": {"lat": 1.0, "km": 2.0}}), (old, {"gps": None}))
+    assert column(tmp_path, "m", readerFormat=new) == [2000, None]

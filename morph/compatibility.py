@@ -82,8 +82,8 @@ def _of_plan(plan: FormatPlan, wanted: Record, graph: TransformGraph) -> Iterato
             yield FieldChange(ChangeKind.UNWRITTEN, path, field, None, "the transform gives it no value")
     for path, source in plan.foreign.items():
         if (old := field_at(wanted, path)) is not None and source.number is None:
-            tests = _of_source, _of_refusals, _of_original
-            yield from next(filter(None, (list(test(path, source, old, plan.record, graph)) for test in tests)), ())
+            column = path, source, old, plan.record, graph
+            yield from list(_of_source(*column)) or list(_of_refusals(*column)) or _of_original(*column)
 
 
 def _of_source(

@@ -132,15 +132,11 @@ class Resolver:
         history = self._find_history()
         if history.version_of(answer.incoming) not in history.linked:
             return answer
-        is_strict = isinstance(answer, Rejection) or not self.policy.mismatch_threshold
-        policy = (
-            self.policy
-            if is_strict
-            else replace(self.policy, mismatch_threshold=max(self.policy.mismatch_threshold, _ALMOST_ALL))
-        )
-        plan, binding, problems, by_steps = FormatPlanner(
-            history, replace(self._wishes, policy=policy, has_threshold=True)
-        ).plan(answer.incoming, unusable)
+        policy = self.policy
+        if not isinstance(answer, Rejection) and policy.mismatch_threshold:
+            policy = replace(policy, mismatch_threshold=max(policy.mismatch_threshold, _ALMOST_ALL))
+        planner = FormatPlanner(history, replace(self._wishes, policy=policy, has_threshold=True))
+        plan, binding, problems, by_steps = planner.plan(answer.incoming, unusable)
         assert by_steps is not None
         answer = replace(answer, problems=tuple(dict.fromkeys((*answer.problems, *problems))))
         if not plan.foreign or not 0 < by_steps.considered[0].hops <= self.policy.max_hops:

@@ -44,10 +44,13 @@ class KnownVersions:
         is_known = form.id in self.by_id
         return self.history.version_of(form.id.hex()) if is_known else self.history.find_version(form.record)
 
+    def formats_of(self, version: Version) -> list[Format]:
+        return [self.by_id[bytes.fromhex(key)] for key in version.keys]
+
     def find_carriers(self, form: Format) -> list[Format]:
         """The formats of a format's version that carry its steps, beginning with the format itself."""
         version = self.version_of(form) if self.has_steps else None
-        others = () if version is None else (self.by_id[bytes.fromhex(key)] for key in reversed(version.keys))
+        others = () if version is None else reversed(self.formats_of(version))
         return list(filter(prior_ids, dict.fromkeys((form, *others))))
 
     def with_ancestors(self, form: Format) -> Format:

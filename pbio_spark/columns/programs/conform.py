@@ -41,7 +41,7 @@ def conform(route: RecordRoute, paths: Collection[Path]) -> RecordRoute:
     if plan.is_direct:
         return replace(route, reached=plan.record)
     hops = next(iter(plan.foreign.values())).route
-    is_bound = all(any(path[: len(other)] == other[: len(path)] for path in plan.sources) for other in paths)
+    is_bound = all(plan.select([path]).sources for path in paths)
     has_emptied = any(route.plan.sources[path].route is None for path in route.plan.unwritten)  # which hops would fill
     if hops and is_bound and not has_emptied and all(source.route is hops for source in plan.sources.values()):
         transforms = tuple(route.steps[hop] for hop in hops)

@@ -146,7 +146,7 @@ def claim_version(
     if options.reader_format:
         (wanted,) = catalogue.find_types(options.reader_format, formats)
         version = known.history.find_version(wanted.record)
-        form = wanted.format or (None if version is None else known.by_id[bytes.fromhex(version.key)])
+        form = wanted.format or (None if version is None else known.formats_of(version)[0])
         claimed = {} if form is None else dict.fromkeys(schema.names, form)
     else:
         claimed = {} if options.transforms else _bind_table(formats, options, known)
@@ -163,7 +163,7 @@ def _bind_table(formats: Sequence[Format], options: Options, known: KnownVersion
     binder = Binder(known.history, Wishes(read=tuple(form.id.hex() for form in formats)))
     references = binder.bind(None, set(known.history.versions), formats[0].id.hex()).references
     return {
-        path[0]: read.get(version) or known.by_id[bytes.fromhex(version.key)]
+        path[0]: read.get(version) or known.formats_of(version)[0]
         for path, version in references.items()
         if len(path) == 1
     }

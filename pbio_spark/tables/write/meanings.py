@@ -34,8 +34,9 @@ def check_meanings(
     if not known.has_steps:
         return
     claims = {path: key for path, key in list_claims(schema) if bytes.fromhex(key) in known.by_id}
-    changed = _find_changed(form, known, Wishes(columns=form.record, kept=tuple(claims.items()))) if claims else []
-    for path in (path for path in changed if path[:1] in claims):
+    fields = record_to_fields(form.record)
+    claimed = [path for path in fields if path[:1] in claims]
+    for path in _find_changed(claimed, form, known, Wishes(columns=form.record, kept=tuple(claims.items()))):
         reason = (
             f"the column {'.'.join(path)!r} has its meaning in {known.history.labels[claims[path[:1]]]}, but together "
             "the columns are a version that gives it another"
@@ -44,18 +45,18 @@ def check_meanings(
             raise PbioError("PBIO_CANNOT_MERGE", reason, format=form.name, field=f"$.{'.'.join(path)}", hint=_REMEDY)
         log.warning("%s, which it takes if files of that version come again; %s", reason, _REMEDY)
     table = Wishes(read=tuple(read.id.hex() for read in there), is_inferring=True)
-    for path in _find_changed(form, known, table):
-        if path[:1] not in claims and not record_to_fields(form.record)[path].notes.units:
-            log.warning(
-                "the column %r is written as %s, but has another meaning in a read without readerFormat. If its values "
-                "come from such a read, %s; otherwise confirm the version with the option transforms",
-                ".".join(path),
-                known.history.labels[form.id.hex()],
-                _REMEDY,
-            )
+    unstated = [path for path, field in fields.items() if path[:1] not in claims and not field.notes.units]
+    for path in _find_changed(unstated, form, known, table):
+        log.warning(
+            "the column %r is written as %s, but has another meaning in a read without readerFormat. If its values "
+            "come from such a read, %s; otherwise confirm the version with the option transforms",
+            ".".join(path),
+            known.history.labels[form.id.hex()],
+            _REMEDY,
+        )
 
 
-def _find_changed(form: Format, known: KnownVersions, wishes: Wishes) -> list[Path]:
-    """The fields of a format whose columns would not show them as they are."""
-    sources = FormatPlanner(known.history, wishes).plan(form.id.hex()).plan.foreign
-    return [path for path in record_to_fields(form.record) if path in sources and sources[path].effect != Copy(path)]
+def _find_changed(paths: Sequence[Path], form: Format, known: KnownVersions, wishes: Wishes) -> list[Path]:
+    """Those of some fields of a format whose columns would not show them as they are."""
+    sources = FormatPlanner(known.history, wishes).plan(form.id.hex()).plan.foreign if paths else {}
+    return [path for path in paths if path in sources and sources[path].effect != Copy(path)]

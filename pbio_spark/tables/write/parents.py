@@ -44,8 +44,7 @@ def find_parent(text: TransformText, record: Record, known: KnownVersions, read:
             log.warning("%s", warning)
     if takes_any_twin(text) and text.target.lower() != parent.id.hex():
         # The same twin whatever nulls have come since, so that a job keeps the ID of its format.
-        keys = known.history.version_of(parent.id.hex()).keys
-        twins = (known.by_id[bytes.fromhex(key)] for key in reversed(keys))
+        twins = reversed(known.formats_of(known.history.version_of(parent.id.hex())))
         parent = min(twins, key=lambda twin: (not prior_ids(twin), count_nullable(twin.record)))
     return known.with_ancestors(parent) if prior_ids(parent) else known.inherit(parent, parent)
 
@@ -64,7 +63,7 @@ def find_taken(text: TransformText, record: Record, known: KnownVersions) -> Ite
     """The formats to which known ones of a type have a step with the same changes, the latest first."""
     shape = record_to_shape(record)
     for version in reversed(known.history.versions if known.has_steps else ()):
-        for form in (known.by_id[bytes.fromhex(key)] for key in version.keys if version.shape == shape):
+        for form in known.formats_of(version) if version.shape == shape else ():
             for step in form.transforms if prior_ids(form) else ():
                 prior = known.by_id.get(step.prior)
                 if prior is not None and _is_program_of(text, step.ecode, form.record, prior.record):

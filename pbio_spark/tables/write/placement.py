@@ -81,7 +81,7 @@ def place_columns(options: Options, schema: pa.Schema, held: Sequence[Format], *
     if is_append and known.has_steps:
         version = known.history.find_version(columns_to_record(schema, name_of(options), nulls_of(options)))
         if version is not None and version.parents:
-            return _place_as(known.by_id[bytes.fromhex(version.keys[-1])], schema, known)
+            return _place_as(known.formats_of(version)[-1], schema, known)
     if not is_append and (lost := known.by_id.get(find_claim(schema) or b"")):
         log.warning(
             "the columns were read as %s (%s), but are written as another type, without its history; to keep that, "

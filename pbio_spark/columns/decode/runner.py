@@ -122,7 +122,7 @@ class Runner:
                 case (_, "lists"):
                     self._lists.append(at)
                 case (number, name):
-                    size, is_of_element = _size_of(nodes[number], name)
+                    size, is_of_element = size_of(nodes[number], name)
                     if is_of_element:
                         self._by_element.append((at, entry, size))
                     else:
@@ -181,7 +181,7 @@ def _cost_of_place(node: Filled) -> int:
     return 16 if isinstance(node, Deref) else 5
 
 
-def _size_of(node: Filled, name: str) -> tuple[int, bool]:
+def size_of(node: Filled, name: str) -> tuple[int, bool]:
     """The bytes in a block for each place of the node's level, or for each of the node's elements."""
     has_elements = isinstance(node, Items) and not is_contiguous(node)
     match name:

@@ -85,15 +85,15 @@ class ProgramOutput:
         unwritten: Collection[Path] = (),
         presence: Mapping[Path, str] | None = None,
     ) -> None:
-        self._unwritten, self._presence = frozenset(unwritten), dict(presence or {})
+        self.unwritten, self.presence = frozenset(unwritten), dict(presence or {})
         self.record, self.schema, self.choice = record, spec.schema, spec.presentation
         self.unfilled: set[str] = set()
         flattened = record.flattened()
         try:
-            self._mapped = map_columns(flattened, spec)
+            self.mapped = map_columns(flattened, spec)
         except PbioError as error:
             raise error.at(format=record.name) from None
-        self._structs = {struct.name: struct for struct in flattened.structs}
+        self.structs = {struct.name: struct for struct in flattened.structs}
         self._null_bits = {struct.name: struct.null_bits for struct in flattened.structs}
         self._bad: list[npt.NDArray[np.int64]] = []
 
@@ -105,10 +105,10 @@ class ProgramOutput:
         self._bad = []
         rows = column.length
         place = _Place(
-            column, self._structs[self.record.name], None, lambda: np.arange(rows, dtype=np.int64), (), column
+            column, self.structs[self.record.name], None, lambda: np.arange(rows, dtype=np.int64), (), column
         )
         try:
-            arrays = [self._column(one, place) for one in self._mapped]
+            arrays = [self._column(one, place) for one in self.mapped]
         except PbioError as error:
             raise error.at(format=self.record.name) from None
         bad = np.unique(np.concatenate(self._bad)) if self._bad else _NO_ROWS
@@ -118,7 +118,7 @@ class ProgramOutput:
         """The array of a column whose field lies in the structure of a place."""
         made = None if mapped.field is None else place.made.children.get(mapped.field.name)
         path = place.path if mapped.field is None else (*place.path, mapped.field.name)
-        if mapped.field is None or made is None or path in self._unwritten:
+        if mapped.field is None or made is None or path in self.unwritten:
             value = default_of(replace(mapped, rule=FieldRule.ABSENT))
             if value is None:
                 self.unfilled.add(".".join(mapped.path))
@@ -126,7 +126,7 @@ class ProgramOutput:
         if mapped.rule is FieldRule.COUNT:
             return self._count(mapped, made, place)
         present = _both(place.present, self._unmasked(mapped.field, place))
-        if path in self._presence and (there := place.top.children[self._presence[path]].present) is not None:
+        if path in self.presence and (there := place.top.children[self.presence[path]].present) is not None:
             present = _both(present, (there if place.made is place.top else there[place.rows()]).view(np.bool_))
         return self._value(mapped, made, replace(place, present=present, path=path))
 
@@ -161,7 +161,7 @@ class ProgramOutput:
             case ((FieldRule.NUMBER | FieldRule.SYMBOL), _):
                 return self._number(mapped, made.data, place)
             case ((FieldRule.ITEM | FieldRule.STRUCT), Ref(name)):
-                below = replace(place, made=made, struct=self._structs[name])
+                below = replace(place, made=made, struct=self.structs[name])
                 children = [self._column(part, below) for part in mapped.parts]
                 if mapped.rule is FieldRule.ITEM:
                     return children[0]
@@ -193,7 +193,7 @@ class ProgramOutput:
     def _number(self, mapped: Mapped, data: Any, place: _Place) -> pa.Array:
         assert isinstance(mapped.type, Basic)
         basic, want = mapped.type, mapped.arrow
-        conversion, stored = self._conversion(basic, mapped)
+        conversion, stored = self.conversion(basic, mapped)
         if basic.kind is not Kind.INTEGER and basic.kind is not Kind.FLOAT:
             data = data.view(_UNSIGNED[basic.size])  # in E-code characters and enumerations have a sign
         validity, count = bitmap(place.present), len(data)
@@ -210,7 +210,7 @@ class ProgramOutput:
             return pa.Array.from_buffers(want, count, buffers)
         return self._converted(conversion, data != 0 if conversion.store == "bool" else data, place)
 
-    def _conversion(self, basic: Basic, mapped: Mapped) -> tuple[Conversion, np.dtype[Any] | None]:
+    def conversion(self, basic: Basic, mapped: Mapped) -> tuple[Conversion, np.dtype[Any] | None]:
         """How numbers become the values of a column, and their numpy type there if they are only stored."""
         conversion = field_to_conversion(basic, mapped.notes, mapped.arrow, self.choice.unsigned_long_as)
         if isinstance(conversion, str):
@@ -270,7 +270,7 @@ class ProgramOutput:
         if mapped.rule is not FieldRule.MAP:
             return self._value(mapped.parts[0], items, below)
         assert isinstance(array.element, Ref)
-        inner = replace(below, struct=self._structs[array.element.name], present=None)
+        inner = replace(below, struct=self.structs[array.element.name], present=None)
         children = [self._column(one, inner) for one in mapped.parts]
         wanted = pa.struct((mapped.arrow.key_field, mapped.arrow.item_field))
         return pa.Array.from_buffers(wanted, items.length, [None], children=children)
@@ -288,7 +288,7 @@ class ProgramOutput:
         want = mapped.arrow
         if mapped.rule is FieldRule.DECIMAL:
             halves = np.frombuffer(items.data, np.int64, 2 * len(lengths)).reshape(-1, 2)
-            return self._converted(self._conversion(INT128, mapped)[0], halves, place)
+            return self._converted(self.conversion(INT128, mapped)[0], halves, place)
         offsets = np.zeros(len(lengths) + 1, np.int32)
         np.cumsum(lengths, out=offsets[1:])
         buffers = [bitmap(place.present), pa.py_buffer(offsets), pa.py_buffer(items.data)]

@@ -34,6 +34,9 @@ _PAUSE = 0.001
 _LONGEST_PAUSE = {True: 0.005, False: 0.5}
 """The longest wait of an idle subscriber between checks for the next commit: on a local disk, and elsewhere."""
 
+STORE_EVERY = 1.0
+"""Seconds between the positions that `run` stores while more events wait: GCS takes one write a second to a file."""
+
 
 class LogFeed:
     """Implements `EventFeed` for a durable channel."""
@@ -52,32 +55,38 @@ class LogFeed:
         position = self._find(options.start) if self._stored is None else self._follower.checked(self._stored.position)
         self.position = max(position, Position(channel.id))  # nothing to wait for before the channel was created
         self._given = self._passed = self.position  # after the last event delivered, and the last one examined
+        self._ranges_read = 0
+        self._handled: Position | None = None
+        """How far the handlers have come, if that is not stored yet."""
         self.acknowledge(self.position)
 
     def deliveries(self, timeout: Duration | None) -> Iterator[Delivery]:
         consumer, closes = self._consumer, self._earlier_closes(timeout)
-        backoff, waited = Backoff(_PAUSE, _LONGEST_PAUSE[self._folder.is_local]), 0.0
+        backoff, quiet_since = Backoff(_PAUSE, _LONGEST_PAUSE[self._folder.is_local]), time.monotonic()
         longest = seconds_of(timeout)
         while consumer.closes == closes:
             self._stay()
             self._move_on()
             if self._read(self.position.version) is not None:
                 backoff.reset()
-                waited = 0.0
+                reached = self._ranges_read
                 for delivery in self._deliver():
                     yield delivery
                     if consumer.closes != closes:
                         return
+                if self._ranges_read != reached:
+                    quiet_since = time.monotonic()
             else:
+                self._store_handled()
                 self._pass_over()
-                is_over = longest is not None and waited >= longest
+                is_over = longest is not None and time.monotonic() - quiet_since >= longest
                 if self._history.check_end(self.position.version, now=is_over):
                     continue
                 self._check_dropped()
                 if is_over:
                     self._history.entry(self.position.version - 1)  # check that it still exists, unchanged
                     return
-                waited += backoff.sleep()
+                backoff.sleep()
 
     def events(self, timeout: Duration | None) -> Iterator[Event]:
         consumer, closes = self._consumer, self._earlier_closes(timeout)
@@ -92,26 +101,34 @@ class LogFeed:
 
     def run(self, timeout: Duration | None) -> int:
         consumer, closes, count = self._consumer, self._earlier_closes(timeout), 0
-        for delivery in self.deliveries(timeout):
-            self.position = delivery.start  # in case of an error before a handler has seen one
-            handler = consumer.handler_of(delivery.type)
-            try:
+        try:
+            for delivery in self.deliveries(timeout):
+                self.position = delivery.start  # in case of an error before a handler has seen one
+                handler = consumer.handler_of(delivery.type)
                 for event in delivery.events():
-                    self.position = event.position
+                    self.position = self._handled = event.position
                     handler(event)
-                    self.position = event.position.next
+                    self.position = self._handled = event.position.next
                     count += 1
                     if consumer.closes != closes:
                         return count
-                self.position = delivery.end
-            finally:
-                self.acknowledge(self.position)
+                self.position = self._handled = delivery.end
+                self._store_handled(after=STORE_EVERY)
+        finally:
+            self._store_handled()
         self.acknowledge(self.position)  # records that the newer events were for other channels
         return count
 
     def acknowledge(self, position: Position) -> None:
         if self._consumer.name is not None:
             self._stored = self._consumer.store_position(self._consumer.name, position)
+        self._stored_at = time.monotonic()
+
+    def _store_handled(self, after: float = 0) -> None:
+        """Acknowledge what the handlers have done, if some seconds have passed since the last acknowledgement."""
+        if self._handled is not None and time.monotonic() - self._stored_at >= after:
+            position, self._handled = self._handled, None
+            self.acknowledge(position)
 
     def seek(self, start: Start) -> None:
         self.position = max(self._find(start), Position(self._consumer.channel.id))
@@ -139,6 +156,7 @@ class LogFeed:
     def _stay(self) -> None:
         """Record from time to time that the subscriber is present, whatever it does with its events."""
         self._consumer.renew_presence()
+        self._store_handled(after=STORE_EVERY)
         if self._stored is not None and subscribers.is_due(self._stored, time.time_ns() // 1000):
             self.acknowledge(self._stored.position)
 
@@ -146,6 +164,7 @@ class LogFeed:
         """Between two commits: go to another channel, if the subscriber's events are there from now on."""
         consumer = self._consumer
         while consumer.stop <= self.position.version and self.position == Position(self.position.version):
+            self._store_handled()
             consumer.next_stage()
             self._follow()
             self._stored = self._stored and subscribers.read(self._folder, consumer.channel.id, self._stored.name)
@@ -216,6 +235,7 @@ class LogFeed:
                     yield from self._deliver_pieces(waiting)
                     waiting, size = [], 0
                 waiting.append(piece)
+                self._ranges_read += 1
                 size += piece.end - piece.start
             self._is_dropped = self._is_dropped or self._follower.dropped is not None
             if self._follower.dropped is not None and self._follower.dropped[1] == version:

@@ -168,7 +168,7 @@ class _Writer:
     def _discard(self, messages: Sequence[WriterCommitMessage | None]) -> None:
         """Remove the files of a job that failed before its commit; later they may already be published."""
         if None in messages:
-            remove_files(self._folder, [output.file for output in _packed(messages)])
+            remove_files(self._folder, [file for output in _packed(messages) for file in output.files])
 
 
 @says_reason_first

@@ -219,10 +219,10 @@ class Groups:
         made.rows["channel"] = np.tile(np.array(channels, np.int64), len(self))
         return made
 
-    def moved(self, file: int, further: int, ordinals: int) -> Groups:
-        """The groups moved to another file, shifted by a number of bytes and records."""
+    def moved(self, files: int, further: int, ordinals: int) -> Groups:
+        """The groups shifted by a number of files, bytes and records."""
         rows = self.rows.copy()
-        rows["file"] = file
+        rows["file"] += files
         rows["start"] += further
         rows["end"] += further
         rows["ordinal"] += ordinals

@@ -52,6 +52,19 @@ class Prepared:
         """The events of some channels, which may be none."""
         return replace(self, groups=self.groups.take(np.flatnonzero(np.isin(self.groups.rows["channel"], channels))))
 
+    def without_gaps(self) -> Prepared:
+        """The same events, without the bytes that belong to none of the groups."""
+        rows, offsets = self.groups.rows.copy(), self.encoded.offsets
+        ordinals = np.unique(self.groups.ordinals)
+        if len(ordinals) == len(offsets) - 1:
+            return self
+        spans = sorted(set(rows[["start", "end"]].tolist()))
+        items = b"".join(self.encoded.buffer.slice(start, end - start) for start, end in spans)
+        offsets = np.concatenate([[0], np.cumsum(np.diff(offsets)[ordinals])])
+        rows["ordinal"] = np.searchsorted(ordinals, rows["ordinal"])
+        rows["start"], rows["end"] = offsets[rows["ordinal"]], offsets[rows["ordinal"] + rows["count"]]
+        return Prepared(self.format, Encoded(pa.py_buffer(items), offsets), replace(self.groups, rows=rows))
+
 
 def items_to_prepared(
     form: Format,

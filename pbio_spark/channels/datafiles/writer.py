@@ -1,4 +1,4 @@
-"""Batches of events -> a data file, which nothing refers to yet; and back."""
+"""Batches of events -> data files, which nothing refers to yet; and back."""
 
 from __future__ import annotations
 
@@ -11,13 +11,14 @@ import numpy as np
 import pyarrow as pa
 
 from ecode.native import Kernel
-from pbio_spark.channels.commits.checked import bad
+from pbio_spark.channels.commits.checked import Keep, bad
 from pbio_spark.channels.commits.commit import DataFile
 from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.datafiles.footer_builder import placed_to_footer
-from pbio_spark.channels.datafiles.prepared import Prepared
+from pbio_spark.channels.datafiles.prepared import Prepared, channels_of
 from pbio_spark.channels.layout import new_data_path
 from pbio_spark.channels.log.files import Folder
+from pbio_spark.channels.log.state import State
 from pbio_spark.channels.types import stored_format
 from pbio_spark.columns import Encoded
 from pbio_spark.formats.store import FormatStore
@@ -31,13 +32,37 @@ Add: TypeAlias = "Callable[[str, Sequence[Any]], None]"
 
 
 def write_events(
-    add: Add, events: Sequence[Prepared], derived: Sequence[Prepared], ranging: Kernel | None = None
-) -> tuple[DataFile, Groups, Groups]:
-    """Write events and those derived from them to a new data file; returns it, and the groups of both in it.
+    add: Add, events: Sequence[Prepared], derived: Sequence[Prepared], state: State, ranging: Kernel | None = None
+) -> tuple[tuple[DataFile, ...], Groups, Groups]:
+    """Write events and those derived from them to new data files; returns these, and the groups of both in them.
+
+    There is one file for each `keep` of their channels, since a file stays as long as any of its events.
 
     Args:
         ranging: for `RangeMaker`; without one, each process gets its own.
     """
+    by_keep: dict[Keep, list[int]] = {}
+    for channel in sorted(channels_of((*events, *derived))):
+        by_keep.setdefault(state.owner_of(channel).keep, []).append(channel)
+    if len(by_keep) < 2:
+        file, own_groups, derived_groups = _write_file(add, events, derived, ranging)
+        return (file,), own_groups, derived_groups
+    written = [_write_file(add, _select(events, ids), _select(derived, ids), ranging) for ids in by_keep.values()]
+    files, own_parts, derived_parts = zip(*written, strict=True)
+    own_groups, derived_groups = (
+        Groups.concat(groups.moved(number, 0, 0) for number, groups in enumerate(parts))
+        for parts in (own_parts, derived_parts)
+    )
+    return files, own_groups, derived_groups
+
+
+def _select(events: Sequence[Prepared], channels: Sequence[int]) -> list[Prepared]:
+    return [chosen.without_gaps() for batch in events if len((chosen := batch.of_channels(channels)).groups)]
+
+
+def _write_file(
+    add: Add, events: Sequence[Prepared], derived: Sequence[Prepared], ranging: Kernel | None
+) -> tuple[DataFile, Groups, Groups]:
     pieces: list[object] = [MAGIC]
     size, ordinal = len(MAGIC), 0
     described = set()
@@ -73,10 +98,18 @@ def _placed(events: Sequence[Prepared], places: Mapping[int, tuple[int, int]]) -
     return made
 
 
-def read_back(folder: Folder, formats: FormatStore, file: DataFile, groups: Groups) -> list[Prepared]:
-    """The events of some groups of a data file, in order. Raises PBIO_BAD_LOG if it has changed."""
-    if not len(groups):
-        return []
+def read_back(folder: Folder, formats: FormatStore, files: Sequence[DataFile], groups: Groups) -> list[Prepared]:
+    """The events of some groups of data files, file by file. Raises PBIO_BAD_LOG if one has changed."""
+    return [
+        events
+        for number in np.unique(groups.rows["file"]).tolist()
+        for events in _read_file(
+            folder, formats, files[number], groups.take(np.flatnonzero(groups.rows["file"] == number))
+        )
+    ]
+
+
+def _read_file(folder: Folder, formats: FormatStore, file: DataFile, groups: Groups) -> list[Prepared]:
     data = folder.read(file.path)
     if data is None or len(data) != file.bytes:
         bad(f"the data file {file.path} is not the one that was written")
@@ -90,6 +123,6 @@ def read_back(folder: Folder, formats: FormatStore, file: DataFile, groups: Grou
         chunks = Chunker(io.BytesIO(data), file.path, [form], formats, BatchLimits(1 << 20, 1 << 26))
         offsets = [chunk.offset + chunk.positions for chunk in chunks.chunks(start, end, ordinal)]
         encoded = Encoded(pa.py_buffer(data).slice(start, end - start), np.concatenate([*offsets, [end]]) - start)
-        own = replace(groups.take(run).moved(0, -start, -ordinal), formats=groups.formats)
+        own = replace(groups.take(run).moved(-int(rows["file"][0]), -start, -ordinal), formats=groups.formats)
         made.append(Prepared(form, encoded, own))
     return made

@@ -161,6 +161,14 @@ class State:
         """The channels that are derived from one, the older ones first."""
         return [self.channels[child] for child in self._children.get(channel, ())]
 
+    def owner_of(self, channel: int) -> ChannelInfo:
+        """The channel whose `keep` applies to a channel: itself, or the parent of a modulator's hidden channel."""
+        info = self.channels[channel]
+        how = info.derivation
+        if how is not None and how.is_temporary and info.keep == "always" and how.parent in self.channels:
+            return self.owner_of(how.parent)
+        return info
+
     def made_of(self, channel: int) -> list[ChannelInfo]:
         """The children that sources currently derive."""
         return [child for child in self.children(channel) if child.is_derived]

@@ -89,7 +89,7 @@ class Draft:
                 if part.known == own and part.packed.is_current(state):
                     continue
                 part.events = self._load(part)
-                remove_files(self._folder, [part.packed.file])
+                remove_files(self._folder, part.packed.files)
                 part.packed = self._data = None
             if new := without(part.events, own):
                 part.packed = pack(self._folder.add, self._deriver, new, state, calls=part.calls)
@@ -129,11 +129,11 @@ class Draft:
     def _load(self, part: _Part) -> Sequence[Prepared]:
         if part.events or part.packed is None:
             return part.events
-        return read_back(self._folder, self._formats, part.packed.file, part.groups)
+        return read_back(self._folder, self._formats, part.packed.files, part.groups)
 
     def discard(self) -> None:
         """Remove the data files, to which nothing refers."""
-        remove_files(self._folder, [*(one.file for one in self._packed), *self._ordered_files])
+        remove_files(self._folder, [*(file for packed in self._packed for file in packed.files), *self._ordered_files])
 
     @property
     def _packed(self) -> list[Packed]:
@@ -142,20 +142,23 @@ class Draft:
     def _to_data(self, state: State) -> Data:
         """The commit of the data files, and of one more with the events that are derived from them in order."""
         packed, reports = self._packed, Derivatives()
-        parts = [part.moved(number, 0, 0) for number, one in enumerate(packed) for part in (one.own, one.derived)]
+        files: list[DataFile] = []
+        parts: list[Groups] = []
+        for one in packed:
+            parts += [groups.moved(len(files), 0, 0) for groups in (one.own, one.derived)]
+            files += one.files
         remove_files(self._folder, self._ordered_files)
         self._ordered, self._ordered_files = self._derive_in_order(state), []
         if self._ordered.events:
-            file, _, groups = write_events(self._folder.add, (), self._ordered.events)
-            self._ordered_files.append(file)
-            parts.append(groups.moved(len(packed), 0, 0))
+            written, _, groups = write_events(self._folder.add, (), self._ordered.events, state)
+            self._ordered_files += written
+            parts.append(groups.moved(len(files), 0, 0))
         for one in (*(one.reports for one in packed), self._ordered):
             reports.add(one)
         # Also if all derived channels are suspended, so that this source derived nothing.
         has_derived = self._quiet or any(one.descendants for one in packed)
         data = reports.to_data(state, self._deriver.source.name if has_derived else "")
-        files = *(one.file for one in packed), *self._ordered_files
-        return replace(data, files=files, groups=Groups.concat(parts).in_order())
+        return replace(data, files=(*files, *self._ordered_files), groups=Groups.concat(parts).in_order())
 
     def _derive_in_order(self, state: State) -> Derivatives:
         children = (state.channels[child] for one in self._packed for child, _ in one.descendants)

@@ -41,6 +41,7 @@ class Packed:
         contents: the contents of what was submitted, if the batch has a number.
         task: the number of the task that wrote it; None if no others wrote concurrently.
         control: the version of a control change after which its events were admitted; -1 if that is unknown.
+        more_files: for the events of channels with another `keep`.
     """
 
     file: DataFile
@@ -53,6 +54,12 @@ class Packed:
     contents: Contents = Contents()  # noqa: RUF009 - it never changes
     task: int | None = None
     control: int = -1
+    more_files: tuple[DataFile, ...] = ()
+
+    @property
+    def files(self) -> tuple[DataFile, ...]:
+        """The files, as the groups number them."""
+        return self.file, *self.more_files
 
     def is_current(self, state: State) -> bool:
         """Whether it has what must now be derived from its events."""
@@ -68,7 +75,7 @@ class Packed:
             Groups.concat(groups.take(np.flatnonzero(groups.rows["channel"] == channel)) for channel in channels)
             for groups in (self.own, self.derived)
         )
-        return [events for groups in parts for events in read_back(folder, formats, self.file, groups)]
+        return [events for groups in parts for events in read_back(folder, formats, self.files, groups)]
 
 
 def pack(
@@ -79,7 +86,7 @@ def pack(
     ranging: Kernel | None = None,
     calls: ServiceCalls | None = None,
 ) -> Packed:
-    """Write events, and the events derived from them in any order, to one data file; see `write_events`.
+    """Write events, and the events derived from them in any order, to data files; see `write_events`.
 
     Args:
         calls: of an earlier attempt with these events.
@@ -87,9 +94,10 @@ def pack(
     calls = calls or ServiceCalls()
     with calls.attempt():
         derived = deriver.derive(events, state)
-    written = write_events(add, events, derived.events, ranging)
+    files, own, made = write_events(add, events, derived.events, state, ranging)
     descendants = state.descendants(channels_of(events))
-    return Packed(*written, replace(derived, events=[]), descendants, calls, (*events, *derived.events))
+    reports = replace(derived, events=[])
+    return Packed(files[0], own, made, reports, descendants, calls, (*events, *derived.events), more_files=files[1:])
 
 
 def pack_all(
@@ -122,7 +130,7 @@ def pack_all(
         if writing:
             writing.pop().result()
     except BaseException:
-        remove_files(folder, [one.file for one in files])
+        remove_files(folder, [file for packed in files for file in packed.files])
         raise
     return files
 

@@ -45,7 +45,7 @@ EVENT_TYPE = pa.struct(
 """The type of the metadata column of events: that of records in files, plus metadata from the log."""
 
 _RUN = np.dtype(
-    [(name, np.int64) for name in ("start", "end", "ordinal", "count", "first", "stop")]
+    [(name, np.int64) for name in ("start", "end", "ordinal", "count", "first", "stop", "shift")]
     + [
         (name, np.int64)
         for name in ("version", "file", "channel", "producer", "sequence", "event_time", "published", "derivation")
@@ -153,7 +153,7 @@ class FileRange:
             sequence = NO_NUMBER if group.sequence is None else group.sequence + extent.ordinal - group.ordinal
             event_time = NO_TIME if group.event_time is None else group.event_time
             how = NO_NUMBER if group.derivation is None else group.derivation
-            place = piece.start, piece.end, extent.ordinal, extent.count, piece.first, piece.stop
+            place = piece.start, piece.end, extent.ordinal, extent.count, piece.first, piece.stop, piece.shift
             said = who, sequence, event_time, piece.published, how
             rows.append((*place, piece.version, group.file, group.channel, *said))
             if group.sequences is not None or group.event_times is not None:

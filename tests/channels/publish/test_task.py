@@ -95,7 +95,7 @@ def test_a_file_has_the_events_of_all_batches(
     said = Submission("events", batch_of([]), producer=producer, columns=columns)
     folder, batches = world.space.folder, [batch_of(part) for part in rows]
     for packed, other in zip(world.write(batches, said, is_numbered), world.whole(batches, said), strict=True):
-        (made,) = read_back(folder, world.space.formats, packed.file, packed.own)
+        (made,) = read_back(folder, world.space.formats, packed.files, packed.own)
         assert made.format == other.format
         assert made.encoded.buffer.to_pybytes() == other.encoded.buffer.to_pybytes()
         assert np.array_equal(made.encoded.offsets, other.encoded.offsets)

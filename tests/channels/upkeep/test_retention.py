@@ -194,7 +194,7 @@ def test_events_are_kept_as_long_as_their_channel_says(space: ChannelSpace, monk
     aged(monkeypatch, 2)
     space.channel("counts").submit({"n": 11})
     removed = space.vacuum(linger=NOW)
-    assert (removed.channels, removed.files) == (("counts",), 1)  # the others hold readings too
+    assert (removed.channels, removed.files) == (("counts",), 11)
     assert values(again(space).channel("counts")) == [{"n": 11}]
     assert len(values(space.channel("readings"))) == 20
     assert list(problems(space)) == []

@@ -81,10 +81,11 @@ files."""
 SUMMARY = StoredFormat("summary of a folder", 1, "PBIO_BAD_INDEX")
 """It is MessagePack. One of a later version is ignored."""
 SPACE = StoredFormat("channel space", 1, "PBIO_BAD_LOG")
-COMMIT = StoredFormat("commit", 6, "PBIO_BAD_LOG")
+COMMIT = StoredFormat("commit", 7, "PBIO_BAD_LOG")
 """Version 1 lacks the digest of the previous commit; before version 3, derivations have no state. Only a commit
 that creates a live channel is written as version 4, only one that evolves a channel as version 5, and only one that
-begins a writable block or writes to it as version 6."""
+begins a writable block or writes to it as version 6. Version 7 binds code to another version than its parent's type.
+"""
 CHECKPOINT = StoredFormat("checkpoint of the log", 4, "PBIO_BAD_LOG", key="format")
 """Its key `version` is the number of a commit. Version 1 may state wrong limits for derivations of release 0.1.0.
 Version 3 is written only if the type of a channel has evolved, and version 4 only with a writable block."""

@@ -27,12 +27,14 @@ class Create:
         format: the ID of the format that describes the channel's type, in hexadecimal.
         derivation: of a derived channel.
         keep: how long its events are kept.
+        input: the ID of the format that its code sees, if that is not the parent's type.
     """
 
     name: str
     format: FormatId
     derivation: Derivation | None = None
     keep: Keep = "always"
+    input: FormatId | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,12 +71,16 @@ class Replace:
     Attributes:
         format: the ID of the format that describes the channel's type from now on.
         keeps_state: whether the new programs continue with the state of the old ones, which declare the same state.
+        input: as in `Create`.
+        is_step: set if the type so far stays a version of the channel, which the code of its children goes on seeing.
     """
 
     channel: Number
     format: FormatId
     derivation: Derivation
     keeps_state: bool = False
+    input: FormatId | None = None
+    is_step: bool | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -92,6 +92,8 @@ def commit_to_json(entry: Commit, version: int) -> bytes:
 
 def _least_version(change: AnyChange) -> int:
     """The first format version that has a change: a space stays open to earlier releases until it uses a later one."""
+    if (isinstance(change, Create | Replace) and change.input) or (isinstance(change, Replace) and change.is_step):
+        return 7
     if (isinstance(change, Share) and change.write_delay is not None) or (isinstance(change, Data) and change.writes):
         return 6
     if isinstance(change, Evolve):

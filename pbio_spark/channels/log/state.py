@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 import numpy as np
 
@@ -55,6 +55,7 @@ class ChannelInfo:
         gone: the first position after the removed events.
         earlier: the IDs of the formats of its earlier types, the oldest first; events may still have them.
         input: the ID of the format that its code sees, if the parent's type has evolved since the code was given.
+        later: the IDs of later versions that its events may have, as those of a filtered channel do; it is not stored.
     """
 
     id: Number
@@ -75,17 +76,24 @@ class ChannelInfo:
     is_watched: bool = False
     earlier: tuple[FormatId, ...] = ()
     input: FormatId | None = None
+    later: tuple[FormatId, ...] = field(default=(), kw_only=True)
 
     @property
     def types(self) -> tuple[str, ...]:
         """The IDs of the formats of all versions of its type, the oldest first."""
         return *self.earlier, self.format
 
+    @property
+    def lineage(self) -> tuple[str, ...]:
+        """`types`, and the later versions."""
+        return *self.earlier, self.format, *self.later
+
     def as_of(self, format_id: str | None) -> ChannelInfo:
-        """The channel with an earlier version of its type; itself if the format is not one."""
-        if format_id is None or format_id not in self.earlier:
+        """The channel as programs of another version see it; itself if the format is not one."""
+        if format_id is None or format_id == self.format or format_id not in (lineage := self.lineage):
             return self
-        return replace(self, format=format_id, earlier=self.earlier[: self.earlier.index(format_id)])
+        place = lineage.index(format_id)
+        return replace(self, format=format_id, earlier=lineage[:place], later=lineage[place + 1 :])
 
     @property
     def is_live(self) -> bool:
@@ -233,6 +241,18 @@ class State:
         self.names[info.name] = info.id
         if info.derivation is not None:
             self._children.setdefault(info.derivation.parent, []).append(info.id)
+            self._hand_down(info.id)
+
+    def _hand_down(self, channel: int) -> None:
+        """Tell a channel and its descendants of the later versions that filters pass on from their parents."""
+        info = self.channels[channel]
+        if (how := info.derivation) is not None and how.parent in self.channels:
+            seen = self.channels[how.parent].as_of(info.format)
+            later = seen.later if how.transform is None and seen.format == info.format else ()
+            if later != info.later:
+                self.channels[channel] = replace(info, later=later)
+        for child in self._children.get(channel, ()):
+            self._hand_down(child)
 
     def _remove(self, channel: int) -> None:
         info = self.channels.pop(channel)
@@ -295,10 +315,11 @@ class State:
         self.check(entry)
         version = self.version + 1
         match entry.change:
-            case Create(name, format_id, derivation, keep):
+            case Create(name, format_id, derivation, keep, input_):
                 since = 0 if derivation is None else version
                 info = ChannelInfo(version, name, format_id, entry.time, derivation=derivation, since=since, keep=keep)
-                self.add(replace(info, first=version + 1, version=since, earlier=self._inherited(derivation)))
+                earlier = self._inherited(derivation, input_)
+                self.add(replace(info, first=version + 1, version=since, earlier=earlier, input=input_))
             case Share(name, parameters, write_delay):
                 self.derived.blocks[version] = SharedBlock(version, name, parameters, version, write_delay)
             case Change() as change:
@@ -368,6 +389,10 @@ class State:
         info = self.channels[change.channel]
         if not change.keeps_state:
             self.derived.forget_states(info.id)
+        earlier = self._inherited(change.derivation, change.input)
+        if change.is_step:
+            self._bind_children(info)
+            earlier = *(key for key in info.types if key not in (*earlier, change.format)), *earlier
         self.channels[info.id] = replace(
             info,
             format=change.format,
@@ -376,15 +401,20 @@ class State:
             version=version,
             until=0,
             refused=None,
-            earlier=self._inherited(change.derivation),
-            input=None,
+            earlier=earlier,
+            input=change.input,
         )
+        self._hand_down(info.id)
 
-    def _inherited(self, derivation: Derivation | None) -> tuple[str, ...]:
+    def _bind_children(self, parent: ChannelInfo) -> None:
+        for child in self.children(parent.id):
+            self.channels[child.id] = replace(child, input=child.input or parent.format)
+
+    def _inherited(self, derivation: Derivation | None, input_: str | None) -> tuple[str, ...]:
         """The earlier types of a channel with new code: without a transform, it has the events of its parent."""
         if derivation is None or derivation.transform is not None:
             return ()
-        return self.channels[derivation.parent].earlier
+        return self.channels[derivation.parent].as_of(input_).earlier
 
     def _check_evolve(self, change: Evolve) -> None:
         info = self._known(change.channel)
@@ -396,10 +426,10 @@ class State:
     def _evolve(self, change: Evolve) -> None:
         info = self.channels[change.channel]
         if change.format != info.format:
-            for child in self.children(info.id):
-                self.channels[child.id] = replace(child, input=child.input or info.format)
+            self._bind_children(info)
             info = replace(info, format=change.format, earlier=info.types)
         self.channels[info.id] = replace(info, keep=change.keep)
+        self._hand_down(info.id)
 
     def _check_trim(self, trim: Trim) -> None:
         if trim.before < self._known(trim.channel).first:

@@ -161,11 +161,12 @@ class Run:
         if program.sources:
             self.memory |= input_buffers(program.sources, inputs, program.types, program.structs, count, program.blocks)
         self._table: Table | None = None
+        self._status = ctypes.c_int64()
         self._progress = self.working.int64s("progress")
         self._pack_statics(statics)
         for output in program.outputs:
             for name, buffer in output.buffers.items():
-                self.memory[name] = self._new(buffer)
+                self.memory[name] = self._new(buffer, self.places[buffer.level] if buffer.level else count)
 
     def advance(self, end: int) -> None:
         """Run the events before number `end`; once outputs are full, run no more."""
@@ -175,16 +176,25 @@ class Run:
                 self._make_room(status)
 
     def repeater(self) -> Callable[[], bool | None]:
-        """For a run of one event without state or outputs: a function that runs it anew, over whatever its memory then
-        holds. It returns whether the event has passed; None if it has trapped, or needs more room."""
-        entry, table = self.program.kernel.load(), self.table
-        progress, zeros, passed = self._progress.data, (0 * self._progress).data, self.memory["passed"].data
+        """For a run of one event: a function that runs it anew, over whatever its memory then holds. It returns whether
+        the event has passed; None, with the state unchanged, if it has trapped or needs more room."""
+        call, status = self.program.kernel.bind(1, self.table)
+        counters, passed, self._status = self.working.counters, self.memory["passed"].data, status
+        zeros, trapped = bytes(len(counters)), self._progress[2:].data
 
-        def again() -> bool | None:
-            progress[:] = zeros
-            return None if entry(1, table.address) or progress[2] else passed[0] != 0
+        def again(_owner: Run = self) -> bool | None:
+            counters[:] = zeros
+            return None if call() or status or trapped[0] else passed[0] != 0
 
         return again
+
+    def enlarge(self) -> bool:
+        """Make the room that a `repeater` has lacked, which a new one then has; False if none, or that of the state."""
+        status, self._status.value = self._status.value, 0
+        if status in (0, self.program.event.growable.get("strings")):
+            return False
+        self._make_room(status)
+        return True
 
     @property
     def done(self) -> int:
@@ -206,13 +216,13 @@ class Run:
         if self._is_full(names[status], wanted):
             self.count = self.done
         else:
-            self._grow(names[status], wanted)
             self._table = None
+            self._grow(names[status], wanted)
 
     def result(self) -> BatchResult:
         """The result, once all events have run."""
         program = self.program
-        self.statics.update(self._unpacked_statics())
+        self.statics.update(self.read_statics())
         rows, log = int(self._progress[1]), b""
         filled = {output.name: self._filled(output, rows) for output in program.outputs}
         parts = self.working.parts
@@ -229,8 +239,7 @@ class Run:
             tuple(read_log(log, program.event.functions)),
         )
 
-    def _new(self, buffer: OutputBuffer) -> Any:
-        places = self.places[buffer.level] if buffer.level else self.count
+    def _new(self, buffer: OutputBuffer, places: int) -> Any:
         size = (places * buffer.per_place + (1 if buffer.opens else 0)) * buffer.dtype.itemsize
         if TARGET in buffer.path:
             return np.zeros(size, np.uint8)  # nothing is written for the target of a null pointer
@@ -247,13 +256,13 @@ class Run:
             size = min(max(wanted, room), _MOST_PLACES)
             if wanted > _MOST_PLACES or (self.count > 1 and self._bytes(name, wanted) > _MOST_BYTES):
                 raise BatchTooLarge(f"{name}: the batch produces more than a column can hold", "run smaller batches")
-            self.places[name] = size
             for output in self.program.outputs:
                 for entry, buffer in output.buffers.items():
                     if buffer.level == name:
-                        grown, old = self._new(buffer), memoryview(self.memory[entry]).cast("B")
+                        grown, old = self._new(buffer, size), memoryview(self.memory[entry]).cast("B")
                         memoryview(grown).cast("B")[: len(old)] = old
                         self.memory[entry] = grown
+            self.places[name] = size  # last: a `repeater` may go on after Ctrl-C
         elif name == "strings":
             self._move_strings(max(wanted, 2 * len(self.memory["strings"])))
         else:
@@ -305,9 +314,10 @@ class Run:
 
     def _move_strings(self, size: int) -> None:
         """Makes the blocks of static strings larger: reads the state and writes it back."""
-        self._pack_statics(self._unpacked_statics(), size)
+        self._pack_statics(self.read_statics(), size)
 
-    def _unpacked_statics(self) -> Statics:
+    def read_statics(self) -> Statics:
+        """The state after the events that have run."""
         if not self.program.event.statics:
             return {}
         block = memoryview(self.memory["statics"]).cast("B")

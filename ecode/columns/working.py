@@ -11,7 +11,8 @@ from ecode.columns.column import Buffer
 from ecode.native.table import address_of
 from ecode.typed_to_numba import EventKernel
 
-_ZEROED = ("progress", "wanted", "log_used_at", "frame")
+_COUNTERS = ("progress", "wanted", "log_used_at")
+_ZEROED = (*_COUNTERS, "frame")
 """Parts that are zero when a run begins; what is in the others does not matter."""
 
 
@@ -61,6 +62,13 @@ class WorkingMemory:
         block[:zeroed] = 0
         base = address_of(block)
         self.parts = {name: MemoryPart(base + at, size, block, at) for name, at, size in places}
+
+    @property
+    def counters(self) -> memoryview:
+        """The bytes that say how far a run has come."""
+        return (
+            self.parts["progress"].block[: sum(self.parts[name].size for name in _COUNTERS if name in self.parts)].data
+        )
 
     def int64s(self, name: str) -> npt.NDArray[np.int64]:
         """The numbers in a part."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ctypes
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from functools import cache
+from functools import cache, partial
 from threading import Lock
 from typing import TYPE_CHECKING
 
@@ -67,6 +67,15 @@ class Kernel:
                 _addresses[self.symbol], entry = _entry(self._here())
                 _loaded[self.symbol] = entry
         return entry
+
+    def bind(self, count: int, table: Table) -> tuple[Callable[[], int], ctypes.c_int64]:
+        """A call whose arguments are converted once, and where it leaves its status. The table must outlive it.
+
+        The call returns 0 unless the kernel has raised an exception.
+        """
+        function, status = ctypes.CFUNCTYPE(ctypes.c_int32)(self.address), ctypes.c_int64()
+        results = ctypes.byref(status), ctypes.byref(ctypes.c_void_p())
+        return partial(function, *results, *map(ctypes.c_int64.from_param, (count, table.address))), status
 
     @property
     def address(self) -> int:

@@ -9,7 +9,8 @@ encoders  one encoder for all formats of equal shape
 programs  E-code between records and rows: transforms and filters
 rows      rows -> records
 row_encoder  few rows -> records, without Arrow
-row_decoder  and back
+row_decoder  and back, for a format's own type
+single    one record through any converter, without Arrow
 checksums  the CRC-32 of each of many records
 
 Other packages use only the names that this module exports, each imported at its first use.
@@ -71,12 +72,12 @@ if TYPE_CHECKING:
     from pbio_spark.columns.programs.hops import Hop as Hop
     from pbio_spark.columns.programs.hops import hops_before as hops_before
     from pbio_spark.columns.programs.multi_filter import decode_apart as decode_apart
-    from pbio_spark.columns.programs.multi_filter import one_by_one as one_by_one
     from pbio_spark.columns.programs.multi_filter import runs_apart as runs_apart
     from pbio_spark.columns.programs.multi_filter import select_apart as select_apart
     from pbio_spark.columns.programs.multi_filter import select_together as select_together
     from pbio_spark.columns.programs.route import RecordRoute as RecordRoute
     from pbio_spark.columns.row_decoder import RowDecoder as RowDecoder
+    from pbio_spark.columns.row_decoder import format_to_item_check as format_to_item_check
     from pbio_spark.columns.row_decoder import format_to_row_decoder as format_to_row_decoder
     from pbio_spark.columns.row_encoder import RowEncoder as RowEncoder
     from pbio_spark.columns.row_encoder import format_to_row_encoder as format_to_row_encoder
@@ -86,5 +87,8 @@ if TYPE_CHECKING:
     from pbio_spark.columns.rows import columns_to_batch as columns_to_batch
     from pbio_spark.columns.rows import rows_to_batch as rows_to_batch
     from pbio_spark.columns.rows import with_row as with_row
+    from pbio_spark.columns.single.converter import Item as Item
+    from pbio_spark.columns.single.converter import SingleConverter as SingleConverter
+    from pbio_spark.columns.single.converter import one_by_one as one_by_one
 else:
     __all__, __getattr__, __dir__ = lazy_exports(__name__)

@@ -6,6 +6,7 @@ It gives what the kernel and `batch_to_rows` give, and leaves them whatever they
 from __future__ import annotations
 
 import struct
+from collections.abc import Callable
 from decimal import Decimal
 from typing import Any
 
@@ -20,10 +21,9 @@ from pbio_spark.formats.arrow.schema import How, SchemaColumn, record_to_columns
 from pbio_spark.values.record_to_row import Shown
 from pbio_spark.wire import DATA_ITEM, ITEM_HEAD
 from pbio_spark.wire.decode import decode
-from pbio_spark.wire.header import header_to_bytes, length_word
+from pbio_spark.wire.header import length_word
 from pbio_spark.wire.images import align, images_of
 
-_read_head = struct.Struct(">Q").unpack_from
 _SMALL = 2048
 """The most bytes of a record that `decode` reads faster than a kernel is called."""
 
@@ -33,6 +33,7 @@ class RowDecoder:
 
     Attributes:
         few: the most records that cost less in this way than as columns.
+        is_flat: whether `struct` reads them.
     """
 
     def __init__(self, form: Format) -> None:
@@ -41,18 +42,14 @@ class RowDecoder:
         columns = record_to_columns(form.record)
         self._origin = ITEM_HEAD + form.header_size
         self._base = align(top.length) if form.is_variant else top.length
-        self._head = header_to_bytes(form, 0)[: length_word(form)[0]]
+        self._is_whole = format_to_item_check(form)
         self._marks = sorted({self._origin + byte for byte, _ in top.null_bits.values()})
         places: dict[str, tuple[int, str]] = {}
         self._runs: list[tuple[str, str | None]] = []
         """The columns that lie behind a slot: strings, and bytes with the name of their count."""
         is_flat = all(self._place(column, places) for column in columns) and bool(columns)
-        self.few = 32 if is_flat else 8
+        self.few, self.is_flat = 32 if is_flat else 8, is_flat
         order = "<" if form.byte_order == "little" else ">"
-        at, word = length_word(form)
-        self._length = (
-            struct.Struct(f"{order}{ITEM_HEAD + at}x{'I' if word == 4 else 'Q'}").unpack_from if word else None
-        )
         self._names, codes, end = sorted(places, key=places.__getitem__), "", 0
         for offset, code in map(places.__getitem__, self._names):
             codes, end = f"{codes}{offset - end}x{code}", offset + struct.calcsize(order + code)
@@ -89,7 +86,7 @@ class RowDecoder:
         """The row of a data item; None if the kernel must read it, or say what is wrong."""
         data: Any = bytes(item) if self._has_text else item  # only bytes can be searched
         try:
-            if _read_head(data)[0] != DATA_ITEM + len(data) - ITEM_HEAD:
+            if not self._is_whole(data):
                 return None
             if self._unpack is not None and (row := self._flat(data, self._unpack(data))) is not None:
                 return row
@@ -101,11 +98,7 @@ class RowDecoder:
 
     def _flat(self, data: Any, numbers: tuple[Any, ...]) -> dict[str, Any] | None:
         origin, base = self._origin, self._base
-        size = len(data) - origin
-        is_whole = size == base if self._length is None else size >= base and self._length(data)[0] == size
-        if not (is_whole and data[ITEM_HEAD : ITEM_HEAD + len(self._head)] == self._head) or (
-            self._marks and self._has_nulls(data)
-        ):
+        if self._marks and self._has_nulls(data):
             return None
         row = dict(zip(self._names, numbers))  # noqa: B905 - a keyword takes a tenth of the time of a row
         for name, count in self._runs:
@@ -126,6 +119,23 @@ def format_to_row_decoder(form: Format) -> RowDecoder | None:
         return RowDecoder(form)
     except PbioError:
         return None
+
+
+def format_to_item_check(form: Format) -> Callable[[bytes | bytearray | memoryview], bool]:
+    """A quick test of whether some bytes are one data item, whose header passes `check_header`."""
+    (at, word), id_, origin = length_word(form), form.id, ITEM_HEAD + form.header_size
+    read, order = struct.Struct(f">Q{len(id_)}s{at - len(id_)}x{word}s").unpack_from, form.byte_order
+    least, most = (align(form.base_length), 2**31 - 1) if word else (form.base_length, form.base_length)
+
+    def is_whole(item: bytes | bytearray | memoryview) -> bool:
+        size = len(item) - origin
+        return least <= size <= most and read(item) == (
+            DATA_ITEM + len(item) - ITEM_HEAD,
+            id_,
+            size.to_bytes(word, order) if word else b"",
+        )
+
+    return is_whole
 
 
 def _is_plain(type_: pa.DataType) -> bool:

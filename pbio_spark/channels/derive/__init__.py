@@ -12,7 +12,9 @@
     deriver     derivations without order: in any task, as events are published
     ordered     derivations with order: by the committer, in each producer's order, with state
     derivatives what both make: events, and the reports for their commit
-    reports     reports of derivations, as rows
+    single      both, for one event of a live channel, without columns
+    reports     single      both, for one event of a live channel, without columns
+    reports of derivations, as rows
 
 Parameter values are arguments of the compiled programs, so a change costs only a commit.
 """

@@ -6,7 +6,7 @@ can call. Both behave alike: events come in order, and an event on which a progr
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, TypeAlias
 
@@ -33,7 +33,6 @@ from pbio_spark.columns import (
     RecordRoute,
     decode_apart,
     format_to_encoder,
-    one_by_one,
     runs_apart,
     samples_of,
     select_apart,
@@ -292,12 +291,6 @@ class NativeStep:
         """The bytes of an event before its record."""
         return ITEM_HEAD + self.format.header_size
 
-    def one_by_one(self, values: Mapping[str, Any]) -> Callable[[bytes | bytearray], bool | None]:
-        """For a step that `selects`, without state or services: `one_by_one` for data items, with these parameters."""
-        converter = self.given(values)
-        assert isinstance(converter, FilterConverter)
-        return one_by_one(converter, self.head)
-
     def is_apart(self, events: int) -> bool:
         """Whether it can process a number of events of all producers in one call, each with its state."""
         converter = self.converter
@@ -341,10 +334,12 @@ class NativeStep:
             converter = with_parameters(converter, values)
         if statics is not None:
             converter = with_state(converter, statics)
-        sampled = samples_of(converter)
-        if sampled:
-            converter = with_samples(converter, {f.name: f.call() for f in self.functions if f.name in sampled})
-        return converter
+        return with_samples(converter, self.sample()) if samples_of(converter) else converter
+
+    def sample(self) -> dict[str, float]:
+        """The current results of the sampled services that its programs call."""
+        sampled = samples_of(self.converter)
+        return {function.name: function.call() for function in self.functions if function.name in sampled}
 
     def _came(self, decoded: Decoded, ordinals: Int64s, tally: Tally) -> Came:
         rows = np.arange(len(ordinals)) if decoded.rows is None else decoded.rows

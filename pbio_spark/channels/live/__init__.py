@@ -3,6 +3,7 @@
     recording     a live channel -> a durable one
     subscription  `LiveSubscription`: a subscription whose feed is a socket
     feed          `SocketFeed`: the queue of one subscriber, its gaps, and the calls of its handlers
+    rows          the records of a small message -> the values that a subscriber wants
     source        `LiveSource`: submissions -> messages, through the code of derived channels
     backlog       events that wait at their source for `dequeue`
     inlet         a process as a sink: what it asks of sources and grants them, and where they stand

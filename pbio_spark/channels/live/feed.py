@@ -21,6 +21,7 @@ from pbio_spark.channels import lifetime
 from pbio_spark.channels.live.inlet import UNKNOWN, Inlet, Receipt
 from pbio_spark.channels.live.messages import OVERHEAD, Events, Refusal
 from pbio_spark.channels.live.node import PATIENCE, node_of
+from pbio_spark.channels.live.rows import FEW_EVENTS, RowReader, find_row_reader
 from pbio_spark.channels.live.tcp import LiveTcp
 from pbio_spark.channels.live.wakeup import Wakeup
 from pbio_spark.channels.log.state import ChannelInfo
@@ -31,8 +32,6 @@ from pbio_spark.channels.subscribe.delivered import Delivery, Event, new_event, 
 from pbio_spark.channels.subscribe.options import Start, seconds_of
 from pbio_spark.channels.subscribe.plan import split_place
 from pbio_spark.channels.times import to_datetime
-from pbio_spark.channels.types import stored_format
-from pbio_spark.columns import RowDecoder, format_to_row_decoder
 from pbio_spark.errors import PbioError
 from pbio_spark.quantities import Duration
 from pbio_spark.reading.parts import read_batches
@@ -122,7 +121,7 @@ class SocketFeed:
         self._arrival: Arrival | None = None
         """The one that these belong to."""
         self._error: Exception | None = None
-        self._decoders: dict[str, tuple[RowDecoder, str] | None] = {}
+        self._decoders: dict[str, RowReader | None] = {}
         self._stayed = time.monotonic()
         self._is_closed, self._is_dropped = False, consumer.history.channel(self._channel.id) is None
         self._check_dropped()
@@ -154,23 +153,34 @@ class SocketFeed:
 
     def events(self, timeout: Duration | None) -> Iterator[Event]:
         for _ in self._news(timeout, is_pulled=True):
-            while (event := self._next()) is not None:
+            while True:
+                with self._running:
+                    event = self._next()
                 try:
+                    if event is None:
+                        break
                     yield event
                 finally:
-                    if not (self._pending or self._batches):
-                        self._sign()
-            self._sign()  # of a message whose events were all left out
+                    self._sign_if_read()
 
     def deliveries(self, timeout: Duration | None) -> Iterator[Delivery]:
         for _ in self._news(timeout, is_pulled=True):
-            while not self._is_closed and (self._unread_batches() or self._decode_next(as_rows=False)):
+            while not self._is_closed:
+                with self._running:
+                    if not (self._unread_batches() or self._decode_next(as_rows=False)):
+                        break
+                    delivery = self._batches.popleft() if self._batches else None
                 try:
-                    if self._batches:
-                        yield self._batches.popleft()
+                    if delivery is not None:
+                        yield delivery
                 finally:
-                    if not self._batches:
-                        self._sign()
+                    self._sign_if_read()
+
+    def _sign_if_read(self) -> None:
+        if (arrival := self._arrival) is not None and arrival.receipt is not None:
+            with self._running:
+                if not (self._pending or self._batches):
+                    self._sign()
 
     def arrivals(self, timeout: Duration | None) -> Iterator[Arrival]:
         """The messages as they have come; the caller signs their receipts."""
@@ -225,8 +235,7 @@ class SocketFeed:
                     self._node.wake()
         finally:
             self._is_handling = False
-            if not (self._pending or self._batches):
-                self._sign()
+            self._sign_if_read()
 
     @contextmanager
     def replacing_code(self) -> Iterator[None]:
@@ -528,24 +537,24 @@ class SocketFeed:
         return True
 
     def _rows_to_events(self, events: Events) -> bool:
-        """Decode records of the wanted type itself without columns, if that is possible."""
+        """Decode a few events without columns; False if one of them needs these."""
+        if events.count > FEW_EVENTS or events.sequences or events.event_times:
+            return False
         if events.format not in self._decoders:
-            form = stored_format(events.format_id(), self._consumer.formats)
-            name = next((name for name, type_ in self._consumer.planner.types.items() if type_ == form.record), None)
-            decoder = None if name is None or self._consumer.options.filter is not None else format_to_row_decoder(form)
-            self._decoders[events.format] = None if name is None or decoder is None else (decoder, name)
-        if (known := self._decoders[events.format]) is None or events.sequences or events.event_times:
+            self._decoders[events.format] = find_row_reader(self._consumer, events.format_id())
+        if (reader := self._decoders[events.format]) is None:
             return False
-        (decoder, name), items, number, sequence = known, events.items, events.number, events.sequence
-        if events.count > decoder.few:
-            return False
+        (read, name), items, number, sequence = reader, events.items, events.number, events.sequence
         when = None if events.event_time is None else to_datetime(events.event_time)
         producer, sent, how = events.producer, to_datetime(events.time), events.derivation
         for item in (items,) if events.count == 1 else [items[start:end] for start, end in pairwise(events.offsets())]:
-            if (row := decoder.row(item)) is None:
+            if (row := read(item)) is None:
                 self._pending.clear()
                 return False
-            self._pending.append(new_event(new_position(0, 0, number), row, name, producer, sequence, when, sent, how))
+            if row is not False:
+                self._pending.append(
+                    new_event(new_position(0, 0, number), row, name, producer, sequence, when, sent, how)
+                )
             number, sequence = number + 1, None if sequence is None else sequence + 1
         return True
 

@@ -10,9 +10,9 @@ import math
 import threading
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 
@@ -26,7 +26,7 @@ from pbio_spark.channels.derive.control import making
 from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.ordered import Arrived, dequeue_in_order, derive_in_order
 from pbio_spark.channels.derive.services import ServiceCalls
-from pbio_spark.channels.derive.step import NativeStep
+from pbio_spark.channels.derive.single import SingleStep, find_steps
 from pbio_spark.channels.derive.timer import Period, PeriodTimer
 from pbio_spark.channels.live.backlog import MOST_BYTES, SourceBacklog
 from pbio_spark.channels.live.inlet import Inlet, Recipient, announce
@@ -56,8 +56,6 @@ _ONE = Published(None, 1, 0)
 _LOOK = 0.05
 """Seconds between two looks at whether a subscriber of this process has made room for a backlog."""
 
-_Keeps: TypeAlias = "Callable[[bytes | bytearray], bool | None]"
-
 
 @dataclass(slots=True)
 class _Flow:
@@ -66,7 +64,8 @@ class _Flow:
     Attributes:
         has_versions: whether its type has evolved.
         state: the channel and its descendants that lead to a subscriber; None if there are none.
-        filters: if all these are children with only a filter: each distinct filter, and its channels.
+        routes, parents: the routes of the descendants, and those that have some themselves.
+        steps: by channel and the ID of a format, what `find_steps` gives.
         writes: whether code of these assigns to a shared block.
         unheard_at: the node's epoch, if the channel itself has no subscriber, so that its events are only counted.
     """
@@ -78,9 +77,16 @@ class _Flow:
     route: Route
     has_versions: bool
     state: State | None = None
-    filters: list[tuple[_Keeps, list[tuple[ChannelInfo, Route]]]] | None = None
+    routes: dict[int, Route] = field(default_factory=dict)
+    parents: set[int] = field(default_factory=set)
+    steps: dict[tuple[int, str], tuple[list[SingleStep], list[ChannelInfo]]] = field(default_factory=dict)
     writes: bool = False
     unheard_at: int | None = None
+
+    def list_steps(self, state: State | None) -> list[SingleStep]:
+        """Those of the channels in a part of `state`."""
+        channels = {} if state is None else state.channels
+        return [step for steps, _ in self.steps.values() for step in steps if step.channels[0].id in channels]
 
 
 class _Sending:
@@ -151,18 +157,13 @@ class LiveSource:
         with route.lock:
             if self._adopted.get(flow.channel) is not flow:
                 self._adopt(flow, sending)
-            now, passed = times.now(), [] if flow.state is None else _passed(flow, item)
+            event = Events(flow.channel, 0, 1, flow.format_id, item, times.now(), producer)  # type: ignore[arg-type]
             if seconds is None and flow.unheard_at == self._node.epoch:
                 route.position = route.count[0] = route.count[0] + 1
             else:
-                self._send(route, Events(flow.channel, 0, 1, flow.format_id, item, now, producer), sending)  # type: ignore[arg-type]
-            if passed is None:
-                made = items_to_prepared(flow.format, item, np.array([0, len(item)]), flow.channel, producer)
-                self._derive(flow, [made], sending)
-            for child, own in passed or ():
-                events = Events(child.id, 0, 1, flow.format_id, item, now, producer, derivation=child.version)  # type: ignore[arg-type]
-                with own.lock:
-                    self._send(own, events, sending)
+                self._send(route, event, sending)
+            if flow.state is not None:
+                self._derive_single(flow, flow.format, event, sending)
         if sending.local or sending.awaited or sending.has_written:
             self._finish(sending, seconds)
         return _ONE
@@ -178,9 +179,12 @@ class LiveSource:
         flow, sending = self._flow(info) if seconds is None else self._sure_flow(info), _Sending(seconds is not None)
         with flow.route.lock:
             self._adopt(flow, sending)
-            for message in [message for one in events for message in prepared_to_messages(one, times.now())]:
+            messages = [message for one in events for message in prepared_to_messages(one, times.now())]
+            for message in messages:
                 self._send(flow.route, message, sending)
-            if flow.state is not None:
+            if flow.state is not None and len(events) == len(messages) == 1 == messages[0].count:
+                self._derive_single(flow, events[0].format, messages[0], sending)
+            elif flow.state is not None:
                 self._derive(flow, events, sending)
         self._finish(sending, seconds)
         return Published(None, sum(one.groups.events for one in events), 0)
@@ -216,14 +220,77 @@ class LiveSource:
 
     # Derived channels
 
-    def _derive(self, flow: _Flow, events: Sequence[Prepared], sending: _Sending, quiet: Sequence[Period] = ()) -> None:
+    def _derive_single(self, flow: _Flow, form: Format, event: Events, sending: _Sending) -> None:
+        """Derive the children of an event's channel, and theirs."""
+        state, key, item = flow.state, (event.channel, event.format), event.items
+        assert state is not None
+        steps, left = flow.steps.get(key) or flow.steps.setdefault(
+            key, find_steps(self._deriver, state, event.channel, form, flow.list_steps(state))
+        )
+        for step in steps:
+            count = flow.routes[step.channels[0].id].count
+            before = count[0]
+            try:
+                derived: Any = step.run(item, event.producer, event.time)
+                if derived is False:
+                    continue
+                if derived is None or len(derived) > LARGEST_EVENT:
+                    step.undo(item)
+                    left = left + step.channels
+                    continue
+                for child in step.channels:
+                    own = Events(
+                        child.id,
+                        0,
+                        1,
+                        step.format_id,
+                        derived,
+                        event.time,
+                        event.producer,
+                        0,
+                        None,
+                        event.event_time,
+                        child.version,
+                    )
+                    with (route := flow.routes[child.id]).lock:
+                        self._send(route, own, sending)
+                    if child.id in flow.parents:
+                        self._derive_single(flow, step.format, own, sending)
+            except BaseException:
+                if count[0] == before:  # or the state of the code would count an event that went nowhere
+                    step.undo(item)
+                raise
+        if left:
+            when = None if event.event_time is None else np.array([event.event_time])
+            batch = items_to_prepared(
+                form, bytes(item), np.array([0, len(item)]), event.channel, event.producer, None, when
+            )
+            self._derive(flow, [batch], sending, part=_part_of(state, event.channel, left))
+
+    def _derive(
+        self,
+        flow: _Flow,
+        events: Sequence[Prepared],
+        sending: _Sending,
+        quiet: Sequence[Period] = (),
+        part: State | None = None,
+    ) -> None:
+        """Derive all descendants as batches, or those in a part of the flow's state."""
         with lifetime.deferring_interrupt():  # or the state of the code would count events that went nowhere
-            self._send_made(flow, self._made_of(flow, events, quiet), sending)
+            steps = flow.list_steps(part or flow.state)
+            producers = {None, *(name for _, name in quiet), *(name for one in events for name in one.groups.producers)}
+            for step in steps:
+                step.give_back(producers)
+            self._send_made(flow, self._made_of(flow, events, quiet, part), sending)
+            for step in steps:
+                step.follow_reports()
             if self._backlogs:
                 self._dequeue(flow, sending, 0 if sending.is_sync else MOST_BYTES)
 
-    def _made_of(self, flow: _Flow, events: Sequence[Prepared], quiet: Sequence[Period] = ()) -> Derivatives:
-        state, deriver = flow.state, self._deriver
+    def _made_of(
+        self, flow: _Flow, events: Sequence[Prepared], quiet: Sequence[Period] = (), part: State | None = None
+    ) -> Derivatives:
+        state, deriver = part or flow.state, self._deriver
         assert state is not None
         made = deriver.derive(events, state)
         arrived = [Arrived(one) for one in (*events, *made.events)]
@@ -272,8 +339,6 @@ class LiveSource:
         for channel, waiting in made.waiting.items():
             self._backlogs.setdefault(channel, (state.channels[flow.channel], SourceBacklog()))[1].add(waiting)
         self._tell_refusals(state)
-        if made.traps:
-            flow.filters = None  # from now on the traps in a row are counted
         for message in messages:
             route = self._outlet.route(message.channel)
             with route.lock:
@@ -285,6 +350,8 @@ class LiveSource:
             return
         channels = {} if flow.state is None else flow.state.channels
         before = {} if former is None or former.state is None else former.state.channels
+        for step in () if former is None else former.list_steps(former.state):
+            step.give_back()
         if former is not None and any(
             number not in channels or making(channels[number].derivation) != making(before[number].derivation)
             for number in before.keys() & list(self._backlogs)
@@ -407,7 +474,7 @@ class LiveSource:
     def _forget_dropped(self, state: State) -> None:
         if self._control != state.control:
             self._control = state.control
-            for channel in {*self._derived.reports, *self._code} - state.channels.keys():
+            for channel in {*self._derived.reports, *self._derived.states, *self._code} - state.channels.keys():
                 self._derived.forget(channel)
                 self._code.pop(channel, None)
             for channel in (
@@ -427,7 +494,7 @@ class LiveSource:
             for one in (info, *wanted):
                 flow.state.add(replace(one, is_watched=True))
             flow.writes = any(child.derivation and child.derivation.writes for child in wanted)
-            flow.filters = self._filters(info, form, wanted)
+            flow.routes, flow.parents = {child.id: self._outlet.route(child.id) for child in wanted}, flow.state.parents
         return flow
 
     def _wanted(self, channel: int, known: State) -> list[ChannelInfo]:
@@ -456,39 +523,14 @@ class LiveSource:
                 self._derived.forget_states(child.id)
             self._code[child.id] = making(how), now
 
-    def _filters(
-        self, parent: ChannelInfo, form: Format, children: Iterable[ChannelInfo]
-    ) -> list[tuple[_Keeps, list[tuple[ChannelInfo, Route]]]] | None:
-        found: dict[tuple[int, str], tuple[_Keeps, list[tuple[ChannelInfo, Route]]]] = {}
-        for child in children:
-            how = child.derivation
-            report = self._derived.reports.get(child.id, {}).get(self._deriver.source.name)
-            is_troubled = report is not None and report.version == child.version and report.in_a_row
-            if how is None or how.parent != parent.id or how.is_ordered or how.services or is_troubled:
-                return None
-            try:
-                step = self._deriver.step(self._deriver.enqueue(parent, child), form)
-            except Exception:  # deriving reports it
-                return None
-            if not (isinstance(step, NativeStep) and step.selects):
-                return None
-            if (key := (id(step), how.parameters.text)) not in found:
-                found[key] = step.one_by_one(how.parameters.values), []
-            found[key][1].append((child, self._outlet.route(child.id)))
-        return list(found.values())
 
-
-def _passed(flow: _Flow, item: bytes | bytearray) -> list[tuple[ChannelInfo, Route]] | None:
-    """The derived channels whose filters keep an event; None if it takes more than that to tell."""
-    if flow.filters is None:
-        return None
-    passed = []
-    for keeps, channels in flow.filters:
-        if (is_kept := keeps(item)) is None:
-            return None
-        if is_kept:
-            passed += channels
-    return passed
+def _part_of(state: State, parent: int, children: Iterable[ChannelInfo]) -> State:
+    """A channel with only some of its children, and their descendants."""
+    part, numbers = State(state.space), sorted(child.id for child in children)
+    part.derived = state.derived
+    for channel in (parent, *numbers, *(number for number, _ in state.descendants(numbers))):
+        part.add(state.channels[channel])
+    return part
 
 
 def _root(channels: dict[int, ChannelInfo], channel: int) -> ChannelInfo | None:

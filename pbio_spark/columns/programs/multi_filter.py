@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import ctypes
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import TypeAlias
 
 import numpy as np
@@ -42,25 +41,6 @@ def select_together(filters: Sequence[FilterConverter], starts: Int64s, ends: In
         kept = every if passed.all() else np.flatnonzero(passed)
         selected.append((kept, one.programs.traps(result)))
     return selected
-
-
-def one_by_one(converter: FilterConverter, head: int) -> Callable[[bytes | bytearray], bool | None]:
-    """A function that tells whether a filter without state keeps one record, for one thread at a time; None if that
-    takes `select_together`.
-
-    Args:
-        head: the bytes before the base record.
-    """
-    places = np.zeros(2, np.int64)
-    again, place = converter.programs.begin(places[:1], places[1:]).repeater(), places.data
-
-    def keeps(record: bytes | bytearray) -> bool | None:
-        memory = record if type(record) is bytearray else bytearray(record)
-        first = ctypes.addressof(ctypes.c_char.from_buffer(memory))
-        place[0], place[1] = first + head, first + len(memory)
-        return again()
-
-    return keeps
 
 
 def runs_apart(converter: FilterConverter | ProgramConverter) -> bool:

@@ -1,0 +1,35 @@
+"""The records of a small message -> the values that a subscriber wants, without columns."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from morph import Rejection
+from pbio_spark.channels.subscribe.consumer import Consumer
+from pbio_spark.channels.types import stored_format
+from pbio_spark.columns import Item, SingleConverter, format_to_item_check, format_to_row_decoder
+
+FEW_EVENTS = 64
+"""The most events of a message that cost less one by one than as columns."""
+
+
+class RowReader(NamedTuple):
+    """`read` answers as `SingleConverter.convert` does; `type` is as in `Event`."""
+
+    read: Callable[[Item], Any]
+    type: str | None
+
+
+def find_row_reader(consumer: Consumer, format_id: str) -> RowReader | None:
+    """The reader of a format; None if its events are left out. Raises what planning raises."""
+    form = stored_format(format_id, consumer.formats)
+    name = next((name for name, type_ in consumer.planner.types.items() if type_ == form.record), None)
+    decoder = None if name is None or consumer.options.filter is not None else format_to_row_decoder(form)
+    if decoder is not None and decoder.is_flat:  # such a subscriber never waits for the compiler
+        return RowReader(decoder.row, name)
+    answer = consumer.planner.plan_of(format_id)
+    if answer is None or isinstance(converter := answer[0].converters[form.id], Rejection):
+        return None
+    is_whole, convert = format_to_item_check(form), SingleConverter(converter).convert
+    return RowReader(lambda item: convert(item) if is_whole(item) else None, answer[1])

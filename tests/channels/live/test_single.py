@@ -1,0 +1,139 @@
+"""Single events take no columns, and give what the batch path gives."""
+
+from contextlib import ExitStack
+from datetime import UTC, datetime
+from random import Random
+
+import pytest
+
+import ecode
+from pbio_spark import ChannelSpace, Modulator, PbioError, Source
+from pbio_spark.channels.derive.single import SingleStep
+from pbio_spark.channels.live import feed
+from pbio_spark.channels.live.node import note_change
+from pbio_spark.channels.live.source import LiveSource
+from tests.channels.live.conftest import SAMPLE, numbers, sample
+from tests.selection import LONG
+
+WIDER = {"sample": {"extra": "int16", **SAMPLE["sample"]}}
+TOTAL = {"total": {"n": "int64", "unwritten": "float32", "count": "int32", "ramp": "float64[count]", "mark": "char[2]"}}
+THIRD = "{ static int k = 0; return k++ % 3 == 0; }"
+SUM = """{
+    int i;
+    state.sum += input.n;
+    output.n = state.sum / input.n;
+    output.count = input.n * 10;
+    for (i = 0; i < output.count; i++) output.ramp[i] = i / 2.0;
+    output.mark[0] = input.n == 7 ? 255 : 65;
+    return 1;
+}"""
+"""Traps for 0, and makes what is no text for 7."""
+CHANGED = """#include <string.h>
+{ static string last = ""; int is_new = strcmp(last, input.text) != 0; last = input.text; return is_new; }"""
+CODES = {
+    "third": ("root", {"filter": THIRD}),
+    "sum": ("root", {"transform": SUM, "type": TOTAL, "state": {"sum": 0}}),
+    "sum of third": ("third", {"transform": SUM, "type": TOTAL, "state": {"sum": 0}}),
+    "changed": ("root", {"filter": CHANGED}),
+    "above": ("root", {"filter": "{ return input.n > param.least; }", "parameters": {"least": 3}}),
+    "also above": ("root", {"filter": "{ return input.n > param.least; }", "parameters": {"least": 3}}),
+    "fragile": ("root", {"filter": "{ return 1 / (input.n / 3); }", "max_traps": 4}),
+    "queued": ("third", {"dequeue": THIRD}),
+}
+
+
+def play(space, seed, caplog):
+    """All that the subscribers of a tree of derived channels get and are told."""
+    chance, root = Random(seed), space.create_channel("root", SAMPLE, live=True)
+    caplog.clear()
+    with ExitStack() as stack:
+        channels = [space.derive_channel(name, parent, **code) for name, (parent, code) in CODES.items()]
+        subscriptions = [stack.enter_context(channel.subscribe()) for channel in channels]
+        for _ in range(150):
+            rows = [sample(chance.randrange(9), chance.choice([1, 1, 2, 700])) for _ in range(3)]
+            producer, luck = chance.choice([None, "a", "b"]), chance.randrange(20)
+            if luck == 0:
+                space.set_parameters("above", {"least": chance.randrange(9)})
+            elif luck == 1:
+                note_change()
+            elif luck < 4:
+                root.submit(rows, producer=producer)
+            elif luck < 6:
+                root.submit(rows[0] | {"extra": 1}, format=WIDER, producer=producer)
+            else:
+                root.submit(
+                    rows[0], producer=producer, event_time=datetime(2020, 1, luck, tzinfo=UTC) if luck < 9 else None
+                )
+        events = [
+            [
+                (repr(event.values), event.position, event.producer, event.event_time, event.derivation)
+                for event in own.events()
+            ]
+            for own in subscriptions
+        ]
+        assert all(events)
+        return events, [own.refusals for own in subscriptions], sorted(caplog.messages)
+
+
+@pytest.mark.parametrize("seed", range(50 if LONG else 2))
+def test_derived_events_and_reports_are_those_of_the_batch_path(tmp_path, monkeypatch, caplog, seed):
+    single = play(ChannelSpace.create(tmp_path / "single"), seed, caplog)
+    monkeypatch.setattr(SingleStep, "run", lambda *_: None)
+    monkeypatch.setattr(feed, "FEW_EVENTS", 0)
+    assert single == play(ChannelSpace.create(tmp_path / "batch"), seed, caplog)
+
+
+@pytest.fixture
+def no_columns(monkeypatch):
+    for owner, method in ((LiveSource, "_derive"), (feed.SocketFeed, "_to_deliveries")):
+        monkeypatch.setattr(owner, method, lambda *_, **__: pytest.fail("the batch path was taken"))
+
+
+@pytest.mark.usefixtures("no_columns")
+@pytest.mark.parametrize(("name", "wanted"), [("third", [1, 4]), ("sum", [1, 1, 2, 2, 3]), ("changed", [1, 2, 4])])
+def test_code_with_state_needs_no_columns(live, name, wanted):
+    with live.subscribe(modulator=Modulator(**CODES[name][1])) as mine:
+        for n in range(1, 6):
+            live.submit(sample(n, 1 + n // 2))
+        assert numbers(mine.events()) == wanted
+
+
+def test_a_subscriber_gets_the_error_of_a_single_event_and_goes_on(live):
+    with live.subscribe(filter="{ return 2 / input.n; }") as mine:
+        for n in (0, 3, 1):
+            live.submit(sample(n))
+        with pytest.raises(PbioError, match="PBIO_TRAP"):
+            next(mine.events())
+        assert (numbers(mine.events()), mine.lost) == ([1], 1)
+
+
+def test_a_sampled_service_is_asked_for_each_event(space, live):
+    level = [0]
+    source = Source(services=[ecode.service("long level()", lambda: level[0], is_sampled=True)])
+    channel = ChannelSpace.open(space.root, source=source).channel("live")
+    with live.subscribe(modulator=Modulator(filter="{ return level() % 2; }", services=["long level()"])) as mine:
+        for level[0] in range(5):
+            channel.submit(sample(level[0]))
+        assert numbers(mine.events()) == [1, 3]
+
+
+def test_a_state_may_not_outgrow_what_its_source_allows(space, live):
+    channel = ChannelSpace.open(space.root, source=Source("small", max_state=100)).channel("live")
+    with live.subscribe(modulator=Modulator(filter=CHANGED)) as mine:
+        for size in (1, 200):
+            channel.submit(sample(size, size))
+        assert numbers(mine.events()) == [1]
+        assert "the source allows 100" in mine.refusals["small"]
+
+
+def test_the_state_forgets_an_event_that_ctrl_c_keeps_from_being_sent(live, monkeypatch):
+    def interrupted(*_):
+        raise KeyboardInterrupt
+
+    with live.subscribe(modulator=Modulator(filter=THIRD)) as mine:
+        with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):  # noqa: PT012
+            patch.setattr(LiveSource, "_send", interrupted)
+            live.submit(sample(0))
+        for n in range(1, 5):
+            live.submit(sample(n))
+        assert numbers(mine.events()) == [1, 4]

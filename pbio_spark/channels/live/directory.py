@@ -136,9 +136,9 @@ class Directory:
                     raise error.at(file=self._folder.path(path)) from None
         return None
 
-    def remove(self, process: str, *, with_files: bool) -> None:
+    def remove(self, process: str, *, with_files: bool, roles: tuple[Role, ...] = ROLES) -> None:
         """Remove the entries of a process; it enters again if it is still there."""
-        for role in ROLES:
+        for role in roles:
             with suppress(PbioError):
                 self._folder.remove(live_path(process, role))
         for path in (self.socket(process), self.counts(process)) if with_files else ():

@@ -23,10 +23,10 @@ from msgspec import MsgspecError, structs
 from ecode.errors import valid_text
 from pbio_spark.channels import lifetime
 from pbio_spark.channels.live.descriptors import PER_LINK, count_spare, disown_sockets
-from pbio_spark.channels.live.directory import MOST_CHANNELS, RENEWAL, Directory, Entry, Role, processes
+from pbio_spark.channels.live.directory import MOST_CHANNELS, RENEWAL, ROLES, Directory, Entry, Role, processes
 from pbio_spark.channels.live.messages import PACED, Answer, Bye, Events, Grant, Message, Ping, Want, decode, encode
 from pbio_spark.channels.live.sockets import Link, Receiver
-from pbio_spark.channels.live.tcp import LiveTcp
+from pbio_spark.channels.live.tcp import LiveTcp, is_port_closed
 from pbio_spark.channels.live.wakeup import Wakeup
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.root import read_id
@@ -436,7 +436,9 @@ class LiveNode:
             elif not self._is_lost(link):
                 self._ending.pop(link.id, None)
             elif self._ending.setdefault(link.id, self._reads) < drained:
-                self.directory.remove(link.id, with_files=link.is_local)
+                # A sink that is only out of reach keeps its entry, by which `sync` misses it.
+                is_dead = link.is_local or self.directory.is_forgotten(link.id) or is_port_closed(link.address)
+                self.directory.remove(link.id, with_files=link.is_local, roles=ROLES if is_dead else ("source",))
                 self._lose(link.id, "it has died" if link.is_local else "it cannot be reached", is_shunned=False)
         for part in list(self.parts.values()):
             part.tick()

@@ -238,11 +238,12 @@ class Outlet:
     def lose(self, process: str, reason: str) -> None:
         with self._lock:
             self._heard.discard(process)
-            self._unheard.pop(process, None)
             taps = self._taps.pop(process, {})
-            if reason and any(not tap.link.is_local for tap in taps.values()):
-                self._missed[process] = time.monotonic() + 3 * SURVEY
-                self._unheard[process] = frozenset(channel for channel in taps if taps[channel].seconds is not None)
+            wanted = self._unheard.pop(
+                process, frozenset(channel for channel in taps if taps[channel].seconds is not None)
+            )
+            if reason and (process in self._missed or any(not tap.link.is_local for tap in taps.values())):
+                self._missed[process], self._unheard[process] = time.monotonic() + 3 * SURVEY, wanted
             for channel, tap in taps.items():
                 self._switch(channel, tap, None)
             self._node.epoch += 1

@@ -82,3 +82,13 @@ class LiveTcp:
         if address.is_unspecified or type(self.port) is not int or not 0 <= self.port < 1 << 16:
             raise PbioError("PBIO_BAD_OPTION", f"no other machine can reach {self.host}:{self.port}", hint=hint)
         return f"tcp://{address if address.version == 4 else f'[{address}]'}:{self.port or '*'}"
+
+
+def is_port_closed(address: str) -> bool:
+    """Whether the machine of a peer answers at once that nothing listens at the peer's address."""
+    host, _, port = address.removeprefix("tcp://").rpartition(":")
+    try:
+        socket.create_connection((host.strip("[]"), int(port)), timeout=0.5).close()
+    except OSError as error:
+        return isinstance(error, ConnectionRefusedError)
+    return False

@@ -344,6 +344,25 @@ def test_events_cross_a_network_and_its_failure_is_a_gap(hosts, peer, runtime, t
     assert sink("[got, [gap.size for gap in mine.gaps]]") == [[*range(10), 15], [None, 5]]
 
 
+def test_sync_misses_a_subscriber_that_is_cut_off_but_not_one_that_has_died(space, hosts, peer, runtime, tmp_path):
+    (names, cable), key = hosts, LiveTcp.create_key(tmp_path / "key")
+    source, sink = (
+        peer(opening(f"10.99.0.{n}", key), ("ip", "netns", "exec", name), PBIO_RUNTIME_DIR=f"{runtime}{n}")
+        for n, name in enumerate(names, 1)
+    )
+    source("from pbio_spark.channels.live import outlet, sockets; sockets.SILENCE = 2.0; outlet.SURVEY = 0")
+    sink("node.SURVEY = 1e9; mine = live.subscribe(id, max_wait=0)")  # it cannot enter the directory again
+    source("live.submit(sample(0)); node.PATIENCE = 0.1")
+    cable("down")
+    source("while space.live._outlet.route(live.id).taps: threading.Event().wait(0.01)")
+    submit = "live.submit(sample(1), delivery='sync', sync_timeout=0.1).events"
+    assert [source(submit) for _ in range(3)] == ["PBIO_NOT_DELIVERED"] * 3
+    sink.process.kill()
+    cable("up")
+    until(lambda: source(submit) == 1)
+    assert entries(space) == [".source"]
+
+
 def test_a_process_leaves_when_its_last_user_has_gone(space, live):
     live.subscribe().close()
     until(lambda: not node._nodes and not entries(space))

@@ -13,6 +13,7 @@ from pbio_spark.channels.live.messages import LONGEST_WAIT, Events, Refusal
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.presence.subscribers import new_anonymous
 from pbio_spark.channels.presence.watch import PRESENCE, watch
+from pbio_spark.channels.subscribe.calls import refuse_async
 from pbio_spark.channels.subscribe.consumer import Demodulator, Handlers
 from pbio_spark.channels.subscribe.eager import EagerSubscription, present_consumer
 from pbio_spark.channels.subscribe.options import Start, SubscriptionOptions
@@ -131,6 +132,7 @@ def live_options(
         raise PbioError("PBIO_BAD_OPTION", reason, hint="give a larger capacity, or use a durable channel")
     if on_gap is not None and not callable(on_gap):
         raise PbioError("PBIO_BAD_OPTION", f"on_gap cannot be {on_gap!r:.80}", hint="give a function of a Gap")
+    on_gap = None if on_gap is None else refuse_async(on_gap, "on_gap")
     return LiveOptions(seconds, 16 << 20 if capacity is None else to_bytes(capacity, "capacity", least=1), on_gap)
 
 

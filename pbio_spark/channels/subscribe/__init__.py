@@ -10,6 +10,7 @@ plan          `SubscriberPlanner`: a subscriber's types and a format -> a compil
 unfilled      fields of a wanted type that no event can fill
 options       the options of a subscriber
 delivered     events as subscribers get them
+calls         refuses `async` handlers, and a second thread
 consumer      what every subscriber has: its channel, types, handlers and presence
 log_feed      `LogFeed`: follows one channel in the log, hands out its events, acknowledges them
 subscription  `Subscription`: a consumer with a feed, from the log or from a socket

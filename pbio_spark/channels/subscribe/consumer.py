@@ -17,6 +17,7 @@ from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.presence.watch import PRESENCE, release
+from pbio_spark.channels.subscribe.calls import ReadTurns, refuse_async
 from pbio_spark.channels.subscribe.delivered import Event
 from pbio_spark.channels.subscribe.options import SubscriptionOptions, check_handlers
 from pbio_spark.channels.subscribe.plan import SubscriberPlanner
@@ -73,11 +74,12 @@ class Consumer:
         self.name = name
         self.presence: str | None = None
         self.stages = [ChannelStage(info, 0, [(0, None)])]
-        self.closes, self.has_left = 0, False
+        self.closes, self.has_left, self.turns = 0, False, ReadTurns()
         self.refusals = CodeRefusals(info.name.partition(subscribers.ANONYMOUS)[0])
         self._presence_lock = fork_safe(threading.Lock())
         by_type = handlers if isinstance(handlers, Mapping) else {} if handlers is None else {None: handlers}
         check_handlers(by_type)
+        by_type = {type_: None if own is None else refuse_async(own, "a handler") for type_, own in by_type.items()}
         types = [type_ for type_ in by_type if type_ is not None]
         wanted = [
             type_ if isinstance(type_, Record) else event_format(resolve_label(type_, formats)) for type_ in types

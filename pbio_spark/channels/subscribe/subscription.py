@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Iterator
-from contextlib import AbstractContextManager
-from typing import Protocol, Self
+from contextlib import AbstractContextManager, nullcontext
+from typing import Protocol, Self, TypeVar
 
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
@@ -18,6 +18,8 @@ from pbio_spark.channels.subscribe.options import Start, SubscriptionOptions
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.quantities import Duration
+
+T = TypeVar("T")
 
 
 class EventFeed(Protocol):
@@ -99,15 +101,16 @@ class Subscription:
         Raises:
             PbioError: PBIO_UNKNOWN_CHANNEL when the channel has been dropped and all its events were delivered;
                     PBIO_REJECTED for events that reach none of the subscriber's types; PBIO_EVENTS_GONE for lost
-                    events; PBIO_BAD_OPTION after the subscription has ended; errors of the space.
+                    events; PBIO_BAD_OPTION after the subscription has ended, or if another thread reads it on a
+                    durable channel; errors of the space.
         """
         self._check_open(timeout)
-        yield from self._feed.deliveries(timeout)
+        yield from self._in_turn(self._feed.deliveries(timeout))
 
     def events(self, timeout: Duration | None = 0) -> Iterator[Event]:
         """The events from `position` on, one by one."""
         self._check_open(timeout)
-        yield from self._feed.events(timeout)
+        yield from self._in_turn(self._feed.events(timeout))
 
     def run(self, timeout: Duration | None = 0) -> int:
         """Pass the events to the handlers and acknowledge each batch; returns the number of events.
@@ -118,7 +121,8 @@ class Subscription:
         `run`, and the next call continues after an event whose handler has raised.
         """
         self._check_open(timeout)
-        return self._feed.run(timeout)
+        with nullcontext() if self.channel.is_live else self._consumer.turns.take():
+            return self._feed.run(timeout)
 
     def acknowledge(self, position: Position | None = None) -> None:
         """Store `position` durably under the subscriber's name: it resumes there. Without a name, do nothing.
@@ -150,6 +154,10 @@ class Subscription:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _in_turn(self, items: Iterator[T]) -> Iterator[T]:
+        """Threads can share the queue of a live channel, but not a position in the log."""
+        return items if self.channel.is_live else self._consumer.turns.iterate(items)
 
     def _check_open(self, timeout: Duration | None) -> None:
         """Up to 0.10.0, most subscriptions could be read after `close`; that still works if the read ends by itself."""

@@ -45,6 +45,7 @@ from ecode.exports import lazy_exports
 if TYPE_CHECKING:
     from pbio_spark.channels.batcher import Batcher as Batcher
     from pbio_spark.channels.channel import Channel as Channel
+    from pbio_spark.channels.channel import pin_version as pin_version
     from pbio_spark.channels.commits.checked import EARLIEST as EARLIEST
     from pbio_spark.channels.commits.checked import LATEST as LATEST
     from pbio_spark.channels.commits.checked import PUT_BACK as PUT_BACK
@@ -87,7 +88,6 @@ if TYPE_CHECKING:
     from pbio_spark.channels.publish.submission import Columns as Columns
     from pbio_spark.channels.publish.submission import Submission as Submission
     from pbio_spark.channels.publish.task import TaskWriter as TaskWriter
-    from pbio_spark.channels.publish.type_versions import find_redefined as find_redefined
     from pbio_spark.channels.space import ChannelSpace as ChannelSpace
     from pbio_spark.channels.subscribe.data_files import DataFiles as DataFiles
     from pbio_spark.channels.subscribe.delivered import Delivery as Delivery
@@ -113,5 +113,7 @@ if TYPE_CHECKING:
     from pbio_spark.channels.types import stored_format as stored_format
     from pbio_spark.channels.upkeep.check import leftovers as leftovers
     from pbio_spark.channels.upkeep.check import problems as problems
+    from pbio_spark.channels.versions import describe_event as describe_event
+    from pbio_spark.channels.versions import find_redefined as find_redefined
 else:
     __all__, __getattr__, __dir__ = lazy_exports(__name__)

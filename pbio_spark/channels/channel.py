@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping
+from copy import copy
 from dataclasses import is_dataclass, replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal, Unpack, overload
@@ -20,13 +21,15 @@ from pbio_spark.channels.presence.watch import PRESENCE, release, watch
 from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.delivery import SYNC_TIMEOUT, seconds_to_wait
 from pbio_spark.channels.publish.publisher import Published
+from pbio_spark.channels.publish.row_versions import RowVersions
 from pbio_spark.channels.publish.sender import Sender, SenderOptions, sole_sender
 from pbio_spark.channels.publish.submission import Columns, Submission, check_submission
 from pbio_spark.channels.subscribe.consumer import Demodulator, Handlers
 from pbio_spark.channels.subscribe.eager import EagerSubscription
 from pbio_spark.channels.subscribe.options import Start, Subscribing, SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Subscription
-from pbio_spark.channels.types import AnyType, channel_format, event_format, is_event_type
+from pbio_spark.channels.types import AnyType, channel_format, event_format, is_event_type, stored_format
+from pbio_spark.channels.versions import needs_step
 from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
@@ -60,8 +63,8 @@ class Channel:
         self.name = info.name
         self.is_live = info.is_live
         self._info = info
-        if not info.earlier:
-            space.preparer.versions.used[info.id] = info.format
+        self.binding = space.preparer.bind(info)
+        self._rows: tuple[ChannelInfo, RowVersions] | None = None
 
     @property
     def info(self) -> ChannelInfo:
@@ -110,6 +113,11 @@ class Channel:
             raise dropped_to_error(self.name, recreated=True).at(file=self.space.root)
         return info
 
+    def _row_versions(self, info: ChannelInfo) -> RowVersions:
+        if (known := self._rows) is None or known[0] is not info:
+            known = self._rows = info, self.space.preparer.row_versions(info, self.binding)
+        return known[1]
+
     def _to_format(self, type_: AnyType | None) -> Format | None:
         """The format that the keyword `format` gives, in any spelling. Raises PBIO_BAD_TYPE, PBIO_UNKNOWN_FORMAT."""
         if type_ is None:
@@ -153,13 +161,11 @@ class Channel:
                 seconds = seconds_to_wait(delivery, sync_timeout)
             is_one = type(events) is dict or is_dataclass(type(events))
             if is_one and format is None and sequence is None and event_time is None and columns is _NO_COLUMNS:
-                published = self.space.live.submit(self._info, events, producer, seconds)
-                if published is not None:
-                    return published
+                return self.space.live.submit(self._info, events, producer, seconds, self._row_versions)
             self.space.live.catch_up(self._info)
         form = self._to_format(format)
         rows = as_rows(events, lambda: form or self.format)
-        submission = Submission(self.name, rows, form, producer, sequence, event_time, columns)
+        submission = Submission(self, rows, form, producer, sequence, event_time, columns)
         if self.is_live:
             prepared = self.space.preparer.prepare_all([submission], self._find)
             return self.space.live.publish(self._info, prepared, seconds)
@@ -188,11 +194,11 @@ class Channel:
 
         Raises PBIO_BAD_OPTION, PBIO_UNKNOWN_CHANNEL; PBIO_REJECTED if `format` does not reach the channel's type.
         """
-        versions = self.space.preparer.versions
-        given = self._to_format(format)
-        form = self.format if given is None else versions.of_format(self.info, given)
+        given, preparer = self._to_format(format), self.space.preparer
+        info, first = self._find(self.info.name), sequence
+        versions = self._row_versions(info)
+        form = versions.own if given is None else preparer.as_version(info, given)
         check_submission(Submission(self.name, [], form, producer, sequence))
-        info, first = self._find(self.name), sequence
         if producer is not None and sequence is None:
             last = self.last_sequence(producer)
             first = 0 if last is None else last + 1
@@ -207,7 +213,7 @@ class Channel:
             return self.space.publisher.publish([events], unless=sole_sender(events[0]) if is_own else None)
 
         options = SenderOptions(form, producer, first, seconds, *sizes, math.inf if live is None else live.largest)
-        choose = (lambda event: versions.of_rows(info, [event])) if info.earlier and given is None else None
+        choose = versions.encode if info.earlier and given is None else None
         return Sender(info, options, publish, Admission(self.space.formats), choose)
 
     @overload
@@ -301,14 +307,14 @@ class Channel:
             from pbio_spark.channels.live.subscription import live_options, subscribe
 
             live = live_options(self._info, name, options.start, *queue)
-            return subscribe(self, handlers, options, modulator, demodulator, live)
+            return subscribe(self.space, as_seen(self), handlers, options, modulator, demodulator, live)
         if queue != (None, None, None):
             hint = "leave them out: the events of a durable channel wait in the log"
             raise PbioError("PBIO_BAD_OPTION", "max_wait, capacity and on_gap are for live channels", hint=hint)
         space = self.space
         if name is not None:
             subscribers.check_given(name)
-        now = self.info  # its type may have changed
+        now = as_seen(self, name if modulator is None else None)
         expiry = options.expire_after if name else PRESENCE
         if modulator is not None:
             info, presence, is_new = space.attach(now, modulator, name, expiry)
@@ -333,6 +339,28 @@ class Channel:
             subscribers.forget(space.folder, id_, name)
         for id_ in codes if self.info.derivation is None else (self.id, *codes):
             release(space.history, space.folder, id_)
+
+
+def as_seen(channel: Channel, subscriber: str | None = None) -> ChannelInfo:
+    """A channel in the version that a subscription or code gets through a handle.
+
+    That is the current one, unless the handle named a superseded one, or the subscriber has stored one. A handle that
+    names a later version than the stored one belongs to a program that has moved on.
+    """
+    info, binding, space = channel.info, channel.binding, channel.space
+    stored = None if subscriber is None else subscribers.read(space.folder, info.id, subscriber)
+    version = binding.version if binding.is_superseded else (stored and stored.format) or info.format
+    kept = info.as_of(version)
+    if kept.format != version and needs_step(stored_format(version, space.formats), channel.format, space.formats):
+        kept = replace(info, format=version, earlier=(), later=(info.format,))  # its code has been replaced
+    return info.as_of(binding.version) if binding.is_named and binding.version in kept.later else kept
+
+
+def pin_version(channel: Channel, subscriber: str | None = None) -> tuple[Channel, Format]:
+    """A handle whose subscriptions all get the version that one would get now, and that version."""
+    pinned, version, store = copy(channel), as_seen(channel, subscriber).format, channel.space.formats
+    pinned.binding = replace(channel.binding, version=version, is_named=True, is_superseded=True)
+    return pinned, with_history(stored_format(version, store), store.get)
 
 
 def _is_watched(info: ChannelInfo) -> bool:

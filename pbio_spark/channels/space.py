@@ -4,19 +4,20 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from datetime import timedelta
 from functools import partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Literal, Self, Unpack
 
-from pbio_spark.channels.channel import Channel
+from pbio_spark.channels.channel import Channel, as_seen
 from pbio_spark.channels.commits.checked import Keep, check_name, check_transaction, keep_to_value
 from pbio_spark.channels.commits.commit import Create, Drop
 from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.concentrator.client import TIMEOUT
 from pbio_spark.channels.concentrator.publisher import ConcentratorPublisher, Use
 from pbio_spark.channels.datafiles.prepared import Prepared, channels_of
-from pbio_spark.channels.derive.control import Control, check_unevolved, current, making
+from pbio_spark.channels.derive.control import Control, current, input_of, making
 from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.derive.modulator import Modulator, ModulatorOptions, to_modulator
 from pbio_spark.channels.derive.reports import DerivationReport, state_to_reports
@@ -41,6 +42,7 @@ from pbio_spark.channels.publish.submission import Submission, in_pieces
 from pbio_spark.channels.types import AnyType, event_format, is_format_of, stored_format
 from pbio_spark.channels.upkeep.evolution import Evolution
 from pbio_spark.channels.upkeep.retention import Removed, compact, vacuum
+from pbio_spark.channels.versions import load_versions
 from pbio_spark.columns import checksum_kernel
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -219,8 +221,12 @@ class ChannelSpace:
         source = self.channel(parent)
         modulator = to_modulator(modulator, options)
         known = self.history.channel_named(name) if exist_ok and isinstance(name, str) else None
-        info = source.info.as_of(None if known is None else known.input)
-        form, checked = self._control.derivation(info, modulator)
+        seen = (
+            as_seen(parent if isinstance(parent, Channel) else source)
+            if known is None
+            else source.info.as_of(known.input)
+        )
+        info, form, checked = self._control.bind(seen, modulator, is_new=known is None)
         type_ = form if modulator.type is None else modulator.type
         return self._create(name, type_, (info, checked.derivation), keep, exist_ok, source.is_live)
 
@@ -240,6 +246,10 @@ class ChannelSpace:
         Raises PBIO_BAD_PROGRAM, PBIO_UNKNOWN_CHANNEL, and PBIO_BAD_OPTION if the channel is not derived.
         """
         return self._announced(self._control.replace(name, to_modulator(modulator, options)))
+
+    def _replace_own_code(self, name: AnyChannel, modulator: Modulator) -> int:
+        """`replace_channel` for a subscriber, whose new code sees the same version as its old code."""
+        return self._announced(self._control.replace(name, modulator, keeps_input=True))
 
     @suggesting
     def evolve_channel(
@@ -270,9 +280,11 @@ class ChannelSpace:
         version = evolution.commit(None if keep is None else keep_to_value(keep))
         if version is not None:
             self._announced(version)
-            if form is not None:  # this program knows both versions, so its earlier rows say nothing of later ones
-                self.preparer.versions.used.pop(channel.id, None)
-        return self.channel(channel)
+        if form is not None:  # this program knows both versions; only the new handle means one of them
+            self.preparer.meant.pop(channel.id, None)
+        channel = self.channel(channel)
+        channel.binding = replace(channel.binding, meant=evolution.version or channel.binding.meant)
+        return channel
 
     def _create(
         self,
@@ -309,26 +321,33 @@ class ChannelSpace:
             if name in state.names:
                 known = state.named(name)
                 is_alike = making(known.derivation) == making(derivation) and known.is_live == live
-                if exist_ok and is_alike and (version := self._find_version(known, type_)):
-                    self.preparer.versions.used[known.id] = version
+                if exist_ok and is_alike and self._find_version(known, type_):
                     return None
                 raise self._exists(known, exist_ok)
-            if parent is not None:
-                check_unevolved(parent, state)
-            return Create(name, form.id.hex(), derivation and current(derivation, state), kept)
+            return Create(
+                name,
+                form.id.hex(),
+                derivation and current(derivation, state),
+                kept,
+                input_of(parent, state) if parent else None,
+            )
 
         self.history.commit(create)
-        return self.channel(name)
+        channel = self.channel(name)
+        info = channel.info
+        channel.binding = self.preparer.bind(info, self._find_version(info, type_) if info.earlier else info.format)
+        return channel
 
     def _find_version(self, info: ChannelInfo, type_: AnyType) -> str | None:
         """The ID of the format of that version of a channel's type which is a given type."""
         created = self.history.entry(info.id)
         is_old = created is not None and created.prior is None
-        for version in reversed(info.types):
+        for version in info.types:
             stored = stored_format(version, self.formats)
             if is_format_of(type_, stored, is_of_first_release=is_old and version == info.types[0]):
                 return version
-        return None
+        equal = load_versions(info.types, self.formats).find(form := event_format(type_))
+        return equal.id.hex() if equal is not None and equal.machine == form.machine else None
 
     def _exists(self, info: ChannelInfo, is_other: bool) -> PbioError:
         """PBIO_CHANNEL_EXISTS; with `is_other`, for a channel that differs from the one to be created."""

@@ -26,7 +26,8 @@ from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, new_anonymous
 from pbio_spark.channels.presence.watch import watch
-from pbio_spark.channels.types import channel_format
+from pbio_spark.channels.types import channel_format, stored_format
+from pbio_spark.channels.versions import load_versions, needs_step
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
@@ -99,31 +100,68 @@ class Control:
                 raise
         return own, self.deriver.check(form, own, replace(derivation, writes=True))
 
-    def replace(self, name: AnyChannel, modulator: Modulator) -> int:
+    def bind(
+        self,
+        seen: ChannelInfo,
+        modulator: Modulator,
+        *,
+        is_new: bool = True,
+        is_temporary: bool = False,
+        when: When = "always",
+    ) -> tuple[ChannelInfo, Format, Checked]:
+        """The version of a channel that code gets, and its `derivation`.
+
+        New code gets the current version if it suits only that; or if that merely has more fields, so that the space
+        stays open to release 1.1.0.
+        """
+        now = self.history.state.channels.get(seen.id, seen) if is_new else seen
+        first, *others = [now] if self._only_adds(now, seen.format) else [seen, now]
+        try:
+            return first, *self.derivation(first, modulator, is_temporary=is_temporary, when=when)
+        except PbioError:
+            for other in others:
+                with suppress(PbioError):
+                    return other, *self.derivation(other, modulator, is_temporary=is_temporary, when=when)
+            raise
+
+    def _only_adds(self, info: ChannelInfo, earlier: str) -> bool:
+        pair = stored_format(earlier, self.formats), channel_format(info, self.formats)
+        return earlier in info.types and load_versions(info.lineage, self.formats).only_adds(*pair)
+
+    def replace(self, name: AnyChannel, modulator: Modulator, *, keeps_input: bool = False) -> int:
         """Replace the code of a channel from the next commit on; returns the version of that commit.
 
-        State is kept if the programs declare the same state.
+        State is kept if the programs declare the same state. The new code sees the parent's type, unless it
+        `keeps_input`.
         """
         with self.history.lock:
             state = self.history.catch_up()
             info = self.named(name, state)
             known = self._derivation(info)
-            parent = state.channels[known.parent]
-        own, made = self.derivation(parent, modulator, is_temporary=known.is_temporary, when=known.when)
+            parent = state.channels[known.parent].as_of(info.input if keeps_input else None)
+        parent, own, made = self.bind(parent, modulator, is_temporary=known.is_temporary, when=known.when)
         self.formats.put(own)
 
         def change(state: State) -> Replace:
             now = self.named(name, state)
             if now.id != info.id:
                 raise dropped_to_error(info.name, recreated=True)
-            check_unevolved(parent, state)
-            form = channel_format(parent.as_of(now.input), self.formats)
+            form = channel_format(state.channels[parent.id].as_of(now.input), self.formats)
             # If another program has replaced the code meanwhile, this replaces that.
-            return Replace(info.id, own.id.hex(), current(made.derivation, state), self._kept(form, now) == made.kept)
+            code = own.id.hex(), current(made.derivation, state), self._kept(form, now) == made.kept
+            return Replace(info.id, *code, input_of(parent, state), self._is_step(now, own, state) or None)
 
         version = self.history.commit(change)
         assert version is not None
         return version
+
+    def _is_step(self, info: ChannelInfo, new: Format, state: State) -> bool:
+        """Whether the code below a channel must go on seeing its version when the channel gets another type."""
+        if not (children := state.children(info.id)) or any(child.input for child in children):
+            return bool(children)
+        if new.id.hex() in info.lineage:
+            return not self._only_adds(info.as_of(new.id.hex()), info.format)
+        return needs_step(channel_format(info, self.formats), new, self.formats)
 
     def _kept(self, parent: Format, info: ChannelInfo) -> tuple[tuple[str, str], ...] | None:
         """The state of a channel's code; None if it no longer compiles because its parent was replaced."""
@@ -232,14 +270,18 @@ class Control:
             subscriber: its name; None for one that is forgotten when it leaves.
             is_moving: whether it will leave its present code by itself.
         """
-        parent = self._as_attached(folder, parent, modulator, subscriber)
-        own, checked = self.derivation(parent, modulator, is_temporary=True)
+        seen, attached = (
+            parent.format,
+            self._find_attached(folder, parent, modulator, subscriber) if subscriber else None,
+        )
+        name, parent = attached or ("", parent)
+        parent, own, checked = self.bind(parent, modulator, is_new=not attached, is_temporary=True)
         derivation = checked.derivation
         self.formats.put(own)
         presence = subscriber or new_anonymous()
         # Static variables of its programs are state, too. A live source finds equal code by itself.
         is_shared = modulator.is_shared and not derivation.is_ordered and not parent.is_live
-        name = _own_name(parent, own, derivation, presence, is_shared=is_shared)
+        name = name or _own_name(parent, own, derivation, presence, is_shared=is_shared)
         if is_shared and self._is_replaced(folder, name, derivation, presence):
             name = _own_name(parent, own, derivation, presence, is_shared=False)
 
@@ -249,8 +291,7 @@ class Control:
             keep: Keep = "never" if parent.is_live else "always"
             if name in state.names:
                 return None
-            check_unevolved(parent, state)
-            return Create(name, own.id.hex(), current(derivation, state), keep)
+            return Create(name, own.id.hex(), current(derivation, state), keep, input_of(parent, state))
 
         while True:
             self.history.commit(create)
@@ -267,23 +308,30 @@ class Control:
                         parent.name,
                         subscriber,
                     )
-                return info, presence, is_new
+                return info.as_of(seen) if self._only_adds(info, seen) else info, presence, is_new
 
-    def _as_attached(
-        self, folder: Folder, parent: ChannelInfo, modulator: Modulator, subscriber: str | None
-    ) -> ChannelInfo:
-        """A channel with the version of its type for which a returning subscriber has given the same code."""
-        for before in map(parent.as_of, parent.earlier if subscriber else ()):
-            try:
-                own, checked = self.derivation(before, modulator, is_temporary=True)
-            except PbioError:
-                continue
-            for is_shared in (True, False):
-                name = _own_name(before, own, checked.derivation, subscriber or "", is_shared=is_shared)
-                info = self.history.channel_named(name)
-                if info is not None and subscribers.read(folder, info.id, subscriber or "") is not None:
-                    return before
-        return parent
+    def _find_attached(
+        self, folder: Folder, parent: ChannelInfo, modulator: Modulator, subscriber: str
+    ) -> tuple[str, ChannelInfo] | None:
+        """The name of a returning subscriber's channel that has its code, or began with it, and the parent as seen."""
+        parent, attached = self.history.channel(parent.id) or parent, None
+        channels = {stored.channel for stored in subscribers.of_name(folder, subscriber)}
+        for child in self.history.children(parent.id):
+            if child.id in channels and (how := self._derivation(child)).is_temporary:
+                with suppress(PbioError):  # the code is for another version
+                    own, checked = self.derivation(seen := parent.as_of(child.input), modulator, is_temporary=True)
+                    given = checked.derivation
+                    if child.name in (
+                        _own_name(seen, own, given, subscriber, is_shared=flag) for flag in (True, False)
+                    ):
+                        return child.name, seen
+                    if making(given) == making(how) and (own.id.hex(), given.max_cost, given.max_traps) == (
+                        child.format,
+                        how.max_cost,
+                        how.max_traps,
+                    ):
+                        attached = child.name, seen
+        return attached
 
     def derived_format(self, parent: ChannelInfo, modulator: Modulator) -> Format:
         """The format of what code derives from a channel, or else from an earlier version, as it may still do."""
@@ -360,11 +408,10 @@ def _own_name(parent: ChannelInfo, own: Format, how: Derivation, presence: str, 
     return f"{parent.name[:_LONGEST_PARENT]}{ANONYMOUS}{digest}{whose}"
 
 
-def check_unevolved(parent: ChannelInfo, state: State) -> None:
-    """Raise PBIO_BAD_PROGRAM if a channel has a later type than the one against which code was checked."""
-    if parent.format in state.channels[parent.id].earlier:
-        reason = f"the type of the channel {parent.name!r} has evolved since the code was checked"
-        raise PbioError("PBIO_BAD_PROGRAM", reason, hint="give the code again, if it suits the new type")
+def input_of(seen: ChannelInfo, state: State) -> str | None:
+    """The version against which code was checked, if it is not the parent's type."""
+    parent = state.channels[seen.id]
+    return seen.format if seen.format != parent.format and seen.format in parent.lineage else None
 
 
 def current(derivation: Derivation, state: State) -> Derivation:

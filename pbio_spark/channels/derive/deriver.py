@@ -180,7 +180,7 @@ class Deriver:
         parent = parent.as_of(child.input)
         parent_format, own = channel_format(parent, self._formats), channel_format(child, self._formats)
         stage = self._enqueue(parent_format, own, child.derivation)
-        return replace(stage, takes_earlier=True) if parent.earlier else stage
+        return replace(stage, lineage=parent.lineage) if parent.earlier or parent.later else stage
 
     def dequeue(self, child: ChannelInfo) -> Stage | None:
         """The stage that sees each event as it is committed to the log, if any."""
@@ -192,7 +192,7 @@ class Deriver:
             stage = self._stage(own, own, how, None, with_copy(how.dequeue))
         else:
             stage = self._stage(own, None, how, how.dequeue, None)
-        return replace(stage, takes_earlier=bool(child.earlier))
+        return replace(stage, lineage=child.lineage) if child.earlier or child.later else stage
 
     def step(self, stage: Stage, form: Format) -> StageStep:
         """A stage, compiled for events of a format. Raises what `compiled` raises."""

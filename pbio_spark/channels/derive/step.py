@@ -20,6 +20,7 @@ from pbio_spark.channels.commits.derivation import ParameterBlock, block_to_reco
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.derive.plain import PlainProgram
 from pbio_spark.channels.types import WHOLE
+from pbio_spark.channels.versions import load_versions
 from pbio_spark.columns import (
     BLANK,
     AnyConverter,
@@ -81,7 +82,7 @@ class Stage:
         work: units of work that the programs may take for an event.
         is_ordered: whether each producer's events come in order, so that programs may keep state.
         is_tight: whether the source allows less than was checked when the channel was derived.
-        takes_earlier: whether events may have an earlier version of `input`, which lacks some of its fields.
+        lineage: the versions that events may have, if there are several.
     """
 
     input: Format
@@ -94,7 +95,7 @@ class Stage:
     work: int
     is_ordered: bool
     is_tight: bool = False
-    takes_earlier: bool = False
+    lineage: tuple[str, ...] = ()
 
     @property
     def parameters_type(self) -> Record | None:
@@ -113,7 +114,7 @@ class Stage:
         return ReadRequest(
             Selection(columns),
             reader_types=(self.input,),
-            policy=replace(WHOLE, mismatch_threshold=1.0) if self.takes_earlier else WHOLE,
+            policy=replace(WHOLE, mismatch_threshold=1.0) if self.lineage else WHOLE,
             filter=self.filter,
             transform=self.transform,
             context=context,
@@ -217,7 +218,8 @@ def compiled(stage: Stage, form: Format, formats: FormatStore) -> StageStep:
         schema = record_to_arrow(stage.output.record)
         encoder = format_to_encoder(stage.output, schema, null_value=BLANK, wrap=True)
     is_plain = any(function.native is None and not function.is_sampled for function in stage.functions)
-    planner = ReadPlanner(stage.request(schema), Catalogue([form, stage.input], formats))
+    described = load_versions(stage.lineage, formats).describe([form]) if stage.lineage and form != stage.input else ()
+    planner = ReadPlanner(stage.request(schema), Catalogue([form, stage.input, *described], formats))
     route = planner.resolve(form)
     if isinstance(route, Rejection):
         raise rejection_to_error(route)

@@ -24,7 +24,7 @@ class RowReader(NamedTuple):
 def find_row_reader(consumer: Consumer, format_id: str) -> RowReader | None:
     """The reader of a format; None if its events are left out. Raises what planning raises."""
     form = stored_format(format_id, consumer.formats)
-    name = next((name for name, type_ in consumer.planner.types.items() if type_ == form.record), None)
+    name = next((name for name, type_ in consumer.planner.wanted.items() if type_ == form), None)
     decoder = None if name is None or consumer.options.filter is not None else format_to_row_decoder(form)
     if decoder is not None and decoder.is_flat:  # such a subscriber never waits for the compiler
         return RowReader(decoder.row, name)

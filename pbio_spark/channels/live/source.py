@@ -46,6 +46,7 @@ from pbio_spark.channels.log.root import look
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.publish.delivery import NotDeliveredError
 from pbio_spark.channels.publish.publisher import Published, Publisher
+from pbio_spark.channels.publish.row_versions import RowVersions
 from pbio_spark.columns import RowWriter, with_row
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -62,7 +63,7 @@ class _Flow:
     """What happens to the events of a channel, until the log or the subscribers change.
 
     Attributes:
-        has_versions: whether its type has evolved.
+        evolved: the channel, if its type has several versions.
         state: the channel and its descendants that lead to a subscriber; None if there are none.
         routes, parents: the routes of the descendants, and those that have some themselves.
         steps: by channel and the ID of a format, what `find_steps` gives.
@@ -75,7 +76,7 @@ class _Flow:
     format_id: str
     writer: RowWriter
     route: Route
-    has_versions: bool
+    evolved: ChannelInfo | None
     state: State | None = None
     routes: dict[int, Route] = field(default_factory=dict)
     parents: set[int] = field(default_factory=set)
@@ -138,18 +139,28 @@ class LiveSource:
         """Read the log, if another program has announced a change to channels. Raises PBIO_UNKNOWN_CHANNEL."""
         self._flow(info)
 
-    def submit(self, info: ChannelInfo, row: Any, producer: str | None, seconds: float | None) -> Published | None:
-        """Send one event of the channel's own format, without columns if its code allows. Raises as `publish` does.
-
-        Returns None, with nothing sent, if the event may have another version of the type.
-        """
+    def submit(
+        self,
+        info: ChannelInfo,
+        row: Any,
+        producer: str | None,
+        seconds: float | None,
+        versions_of: Callable[[ChannelInfo], RowVersions],
+    ) -> Published:
+        """Send one event in the version that it means, without columns if its code allows. Raises as `publish` does."""
         flow = self._flow(info) if seconds is None else self._sure_flow(info)
-        if flow.has_versions:
-            return None
         if producer is not None:
             check_name(producer, "producer")
         try:
-            item = flow.writer.quick_item(row) or flow.writer.item(row)
+            if flow.evolved is None:
+                form, format_id, item = (
+                    flow.format,
+                    flow.format_id,
+                    flow.writer.quick_item(row) or flow.writer.item(row),
+                )
+            else:
+                form, item = versions_of(flow.evolved).encode(row)
+                format_id = form.id.hex()
         except PbioError as error:
             raise with_row(error, [row]) from None
         check_size(len(item))
@@ -157,13 +168,13 @@ class LiveSource:
         with route.lock:
             if self._adopted.get(flow.channel) is not flow:
                 self._adopt(flow, sending)
-            event = Events(flow.channel, 0, 1, flow.format_id, item, times.now(), producer)  # type: ignore[arg-type]
+            event = Events(flow.channel, 0, 1, format_id, item, times.now(), producer)  # type: ignore[arg-type]
             if seconds is None and flow.unheard_at == self._node.epoch:
                 route.position = route.count[0] = route.count[0] + 1
             else:
                 self._send(route, event, sending)
             if flow.state is not None:
-                self._derive_single(flow, flow.format, event, sending)
+                self._derive_single(flow, form, event, sending)
         if sending.local or sending.awaited or sending.has_written:
             self._finish(sending, seconds)
         return _ONE
@@ -486,7 +497,9 @@ class LiveSource:
         form = self._deriver.format_of(info)
         if form not in self._writers:
             self._writers[form] = RowWriter(form)
-        flow = _Flow(info.id, form, info.format, self._writers[form], self._outlet.route(info.id), bool(info.earlier))
+        flow = _Flow(
+            info.id, form, info.format, self._writers[form], self._outlet.route(info.id), info if info.earlier else None
+        )
         flow.unheard_at = None if self._has_subscribers(info.id) else self._epoch
         if wanted := self._wanted(info.id, known):
             flow.state = State(known.space)

@@ -21,7 +21,6 @@ from pbio_spark.errors import PbioError
 from pbio_spark.quantities import Duration, Size, to_bytes, to_seconds
 
 if TYPE_CHECKING:
-    from pbio_spark.channels.channel import Channel
     from pbio_spark.channels.space import ChannelSpace
 
 
@@ -137,7 +136,8 @@ def live_options(
 
 
 def subscribe(
-    channel: Channel,
+    space: ChannelSpace,
+    info: ChannelInfo,
     handlers: Handlers | None,
     options: SubscriptionOptions,
     modulator: Modulator | None,
@@ -145,7 +145,7 @@ def subscribe(
     live: LiveOptions,
 ) -> LiveSubscription:
     """`Channel.subscribe` for a live channel."""
-    space, info, presence = channel.space, channel.info, new_anonymous()
+    presence = new_anonymous()
     if modulator is not None:
         info, presence, _ = space.attach(info, modulator, None, PRESENCE)
     elif info.derivation is not None and info.derivation.is_temporary:

@@ -13,7 +13,18 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from pbio_spark.channels.commits.checked import MOST, Number, Time, a_name, a_position, bad, check_name, parse, typed
+from pbio_spark.channels.commits.checked import (
+    MOST,
+    FormatId,
+    Number,
+    Time,
+    a_name,
+    a_position,
+    bad,
+    check_name,
+    parse,
+    typed,
+)
 from pbio_spark.channels.layout import SUBSCRIBERS, is_subscriber_named, missing_path, name_to_channel, subscriber_path
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
@@ -43,6 +54,8 @@ class Subscriber:
         position: of the first event that it has not acknowledged.
         seen: when it was last present, by its own clock, in microseconds since 1970 UTC.
         expires_after: how long it may stay away before it expires, in microseconds.
+        format: the ID of the version in which it reads. Releases up to 1.1.0 ignore this and the next, and store none.
+        after: the ID of the channel that it reads up to `position`, because it has replaced the code of that.
     """
 
     channel: Number
@@ -50,6 +63,8 @@ class Subscriber:
     position: Position
     seen: Time
     expires_after: Annotated[int, Meta(ge=1, le=MOST)]
+    format: FormatId | None = None
+    after: Number | None = None
 
     @property
     def is_anonymous(self) -> bool:
@@ -79,7 +94,14 @@ def read(folder: Folder, channel: int, name: str) -> Subscriber | None:
 
 
 def acknowledge(
-    folder: Folder, channel: int, name: str, position: Position, expire_after: Duration = EXPIRE_AFTER
+    folder: Folder,
+    channel: int,
+    name: str,
+    position: Position,
+    expire_after: Duration = EXPIRE_AFTER,
+    *,
+    version: str | None = None,
+    after: int | None = None,
 ) -> Subscriber:
     """Record durably that a subscriber has finished all events before a position, and that it is present.
 
@@ -94,10 +116,15 @@ def acknowledge(
     expires_after = span_to_microseconds(expire_after, "expire_after", is_positive=True)
     if known is not None:
         position = max(position, known.position)
-        if (position, expires_after) == (known.position, known.expires_after) and not is_due(known, now):
+        version, after = version or known.format, after or (known.after if position == known.position else None)
+        if Subscriber(channel, name, position, known.seen, expires_after, version, after) == known and not is_due(
+            known, now
+        ):
             return known
-    made = Subscriber(channel, name, position, now, expires_after)
-    said = SUBSCRIBER.marked(asdict(made)) | {"position": str(position)}
+    made = Subscriber(channel, name, position, now, expires_after, version, after)
+    said = SUBSCRIBER.marked({key: value for key, value in asdict(made).items() if value is not None}) | {
+        "position": str(position)
+    }
     folder.replace(_path(channel, name), json.dumps(said).encode())
     return made
 

@@ -14,11 +14,12 @@ from cachetools import LRUCache
 from ecode.types import Field, Record, references
 from morph import Rejection, field_fits
 from morph.evolution.edits import Insert, Move, Update, edit_script
+from morph.explain import FIELDS_SHOWN
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.grouping import column_of
-from pbio_spark.channels.publish.type_versions import TypeVersions, some
 from pbio_spark.channels.types import WHOLE, channel_format
+from pbio_spark.channels.versions import ChannelVersions, load_versions
 from pbio_spark.columns import Encoded
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -33,6 +34,7 @@ from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.request import ReadRequest, Selection
 
 _FOREIGN_PLANS = 64
+_LINK = "give their format a transform to its version: pbio_spark.evolve(version, format, changes={})"
 
 
 class Admission:
@@ -53,7 +55,6 @@ class Admission:
         self._plans: MutableMapping[tuple[tuple[str, ...], frozenset[Format]], list[ReadPlan]]
         self._plans = LRUCache(_FOREIGN_PLANS) if is_foreign else {}
         self._stored: set[Format] = set()
-        self._versions: dict[tuple[str, tuple[str, ...]], TypeVersions] = {}
 
     def admit(
         self, info: ChannelInfo, forms: Sequence[Format], encoded: Encoded, columns: Sequence[str] = ()
@@ -63,7 +64,7 @@ class Admission:
         Raises what `plans`, `read_batches` and the format store raise, and PBIO_UNKNOWN_COLUMN.
         """
         found = []
-        if self._is_foreign or list(forms) != [channel_format(info, self.formats)]:
+        if self._is_foreign or not all(self.is_safe(info, form) for form in forms):
             plans = self.plans(info, forms)
             # A part never begins at offset 0, where a file has its magic.
             data = b"".join((b"\0", encoded.buffer))
@@ -83,15 +84,15 @@ class Admission:
         for one in events:
             for channel in set(one.groups.rows["channel"].tolist()):
                 info = channels.get(channel)
-                if info is not None and info.earlier and one.format.id.hex() != info.format:
+                if info is not None and info.earlier and not self.is_safe(info, one.format):
                     self.admit(info, [one.format], one.encoded.take(one.of_channels([channel]).groups.ordinals))
 
-    def versions(self, info: ChannelInfo) -> TypeVersions:
-        """The versions of a channel's type."""
-        key = info.name, info.types
-        if key not in self._versions:
-            self._versions[key] = TypeVersions(info, self.formats)
-        return self._versions[key]
+    def is_safe(self, info: ChannelInfo, form: Format) -> bool:
+        """Whether events need no check: none can fail as the channel's type, or a live one has them as a version."""
+        own = channel_format(info, self.formats)
+        if form.id.hex() not in info.earlier:
+            return form == own
+        return info.is_live or load_versions(info.lineage, self.formats).only_adds(form, own)
 
     def store(self, form: Format) -> None:
         """Store a format and its history for readers, before its first event."""
@@ -107,11 +108,15 @@ class Admission:
         foreign = forms if self._is_foreign else ()
         for form in chain.from_iterable(map(oldest_first, foreign)):
             self._check_id(form)
-        key = info.types, frozenset(forms)
+        key = (info.format, *info.lineage), frozenset(forms)
         if key in self._plans:
             return self._plans[key]
         own = channel_format(info, self.formats)
-        plans = [self._plan_of_versions(info, forms, own) if info.earlier else self._plan(info, forms, own)]
+        versions = load_versions(info.lineage, self.formats)
+        for form in forms:
+            if form not in versions.formats:
+                self._check_format(info.name, versions, form)
+        plans = [plan_as(own, versions, forms, self.formats)]
         for form in foreign:
             if form.record != own.record:
                 with suppress(PbioError):  # it has no columns, so no reader reads it as a whole
@@ -120,26 +125,21 @@ class Admission:
         self._plans[key] = plans
         return plans
 
-    def _plan(self, info: ChannelInfo, forms: Sequence[Format], own: Format) -> ReadPlan:
-        planner = ReadPlanner(ReadRequest.of_type(own, policy=WHOLE), Catalogue([*forms, own], self.formats))
-        for form in forms:
-            route = planner.resolve(form)
-            if isinstance(route, Rejection):
-                raise _rejected(route, form, own, info.name)
-        return planner.plan(InputSummary(forms))
-
-    def _plan_of_versions(self, info: ChannelInfo, forms: Sequence[Format], own: Format) -> ReadPlan:
-        """Events may also have an earlier version of the type, and then lack the fields that were added since."""
-        versions = self.versions(info)
-        for form in forms:
-            version = versions.version_of(form)
-            if version is None:
-                route = versions.route(form, own)
-                assert isinstance(route, Rejection)
-                raise _rejected(route, form, own, info.name)
-            versions.check(form, version)
-        request = ReadRequest.of_type(own, on_unfilled="ignore")
-        return ReadPlanner(request, Catalogue([*forms, own], self.formats)).plan(InputSummary(forms, channel=own))
+    def _check_format(self, channel: str, versions: ChannelVersions, form: Format) -> None:
+        """Raise PBIO_REJECTED unless events fill one version, from which steps lead to the others."""
+        if (version := versions.find_relative(form)) is None:
+            filled = versions.find_filled(versions.find_root(form)) or versions.find_filled(form)
+            version, *others = filled or versions.formats[-1:]
+            for other in others:
+                if paths := versions.find_redefined(version, other):
+                    raise ambiguity_to_error(channel, versions, (version, other), paths, _LINK)
+        catalogue = Catalogue([form, version, *versions.describe([form])], self.formats)
+        route = ReadPlanner(ReadRequest.of_type(version, policy=WHOLE), catalogue).resolve(form)
+        if isinstance(route, Rejection):
+            raise _rejected(route, form, version, channel)
+        if not versions.reaches_all(form):
+            reason = f"no transform leads from the events to the other versions of the channel {channel!r}"
+            raise PbioError("PBIO_REJECTED", reason, format=f"{form.name} ({form.id.hex()})", hint=_LINK)
 
     def _check_id(self, form: Format) -> None:
         """Raise PBIO_BAD_ID or PBIO_FORMAT_CONFLICT for a format that has another format's ID."""
@@ -155,6 +155,30 @@ class Admission:
                 format=f"{form.name} ({form.id.hex()})",
                 hint="have the sender register its format again, so that the ID is the hash of the body",
             )
+
+
+def plan_as(version: Format, versions: ChannelVersions, forms: Sequence[Format], store: FormatStore) -> ReadPlan:
+    """How the subscribers of a version read events of some formats. Raises what `ReadPlanner.plan` raises."""
+    planner = ReadPlanner(ReadRequest.of_type(version), Catalogue(store=store))
+    return planner.plan(InputSummary(forms, versions.describe(forms), channel=version))
+
+
+def ambiguity_to_error(
+    channel: str, versions: ChannelVersions, pair: tuple[Format, Format], paths: list[str], hint: str
+) -> PbioError:
+    first, second = map(versions.label, sorted(pair, key=versions.number))
+    reason = f"the events fit the versions {first} and {second} of the type of the channel {channel!r}, in which "
+    return PbioError("PBIO_REJECTED", f"{reason}{some(paths)} has different meanings", hint=hint)
+
+
+def some(paths: list[str]) -> str:
+    """A few names, and how many more there are.
+
+    >>> some(["a", "b"])
+    'a, b'
+    """
+    more = f" and {len(paths) - FIELDS_SHOWN} more" if len(paths) > FIELDS_SHOWN else ""
+    return f"{', '.join(paths[:FIELDS_SHOWN])}{more}"
 
 
 def _rejected(route: Rejection, form: Format, own: Format, channel: str) -> PbioError:

@@ -12,15 +12,17 @@ import numpy as np
 import pyarrow as pa
 
 from morph import MorphError
+from morph.versions import record_to_shape
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.datafiles.prepared import Prepared, by_channel, split
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.grouping import Find, column_of, group, in_runs, named_channels, names_of, one_group
-from pbio_spark.channels.publish.row_versions import RowVersions
+from pbio_spark.channels.publish.row_versions import Binding, RowVersions
 from pbio_spark.channels.publish.submission import Columns, Submission, check_submission
-from pbio_spark.channels.types import channel_format, stored_format
+from pbio_spark.channels.types import channel_format
+from pbio_spark.channels.versions import load_versions
 from pbio_spark.columns import (
     Encoders,
     NullValue,
@@ -36,6 +38,9 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls, nulls_in
 from pbio_spark.formats.evolve import evolve
+from pbio_spark.formats.formats_to_graph import carries_transforms
+from pbio_spark.formats.history import with_history
+from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.transform_text import TransformText
@@ -64,7 +69,7 @@ class Preparer:
 
     Attributes:
         encoders: of the formats of events.
-        versions: of rows for channels whose types have evolved.
+        meant: by the ID of a channel, the version that this program last named, or that was its only one.
     """
 
     def __init__(
@@ -91,11 +96,39 @@ class Preparer:
         self._null_value = null_value
         self.encoders = Encoders()
         self._admission = Admission(formats)
-        self.versions = RowVersions(self._admission)
+        self.meant: dict[int, str] = {}
+        self._row_versions: dict[tuple[int, tuple[str, ...], Binding], RowVersions] = {}
         self._evolved: dict[int, ChannelInfo] = {}
         self._warm: set[tuple[int, bytes, Columns]] = set()
         self._writers: dict[Format, RowWriter] = {}
         self._written: dict[tuple[object, ...], tuple[Format, list[str]]] = {}
+
+    def __getstate__(self) -> dict[str, object]:
+        return vars(self) | {"_row_versions": {}}
+
+    def bind(self, info: ChannelInfo, named: str | None = None) -> Binding:
+        """The version of a handle that is opened now."""
+        if named or not info.earlier:
+            self.meant[info.id] = named or info.format
+        return Binding(named or info.format, bool(named), named in info.earlier, self.meant.get(info.id))
+
+    def row_versions(self, info: ChannelInfo, binding: Binding | None = None) -> RowVersions:
+        """What encodes the rows of a handle, until the channel evolves again."""
+        key = info.id, info.types, binding or self.bind(info)
+        if key not in self._row_versions:
+            versions = load_versions(info.types, self._formats)
+            self._row_versions[key] = RowVersions(info.name, versions, key[-1], self._writer_of)
+        return self._row_versions[key]
+
+    def _writer_of(self, form: Format) -> RowWriter:
+        return self._writers.get(form) or self._writers.setdefault(form, RowWriter(form))
+
+    def as_version(self, info: ChannelInfo, form: Format) -> Format:
+        """A given format; in place of a version's bare type, the version."""
+        if not info.earlier or carries_transforms(form):
+            return form
+        version = load_versions(info.types, self._formats).find(form)
+        return version if version is not None and version.machine == form.machine else form
 
     def prepare(self, submission: Submission, find: Find) -> list[Prepared]:
         """Encode the events of a submission, for all channels of one type together.
@@ -119,20 +152,16 @@ class Preparer:
         return events
 
     def _in_version(self, info: ChannelInfo, submission: Submission) -> ChannelInfo:
-        """A channel as if it had only that version of its type to which some columns belong."""
+        """A channel in that version of its type to which some columns belong."""
         assert isinstance(submission.events, pa.RecordBatch | pa.Table)
         if not info.earlier:
-            self.versions.used[info.id] = info.format
+            self.meant[info.id] = info.format
             return info
         self._evolved[info.id] = info
-        if submission.format is not None:
-            version = self._admission.versions(info).version_of(submission.format)
-        elif self._transforms:
-            led_to = (self._admission.versions(info).version_of(prior) for prior, _ in self._transforms)
-            version = next(filter(None, led_to), None)
-        else:
-            version = self.versions.of_columns(info, submission.events.schema)
-        return replace(info, format=info.format if version is None else version.id.hex(), earlier=())
+        if submission.format is not None or self._transforms:
+            return info
+        version = self.row_versions(info, _binding_of(submission, info)).of_columns(submission.events.schema)
+        return info.as_of(version.id.hex())
 
     def prepare_all(self, submissions: Iterable[Submission], find: Find) -> list[Prepared]:
         """The events of a program's submissions, for one data file. Raises what `prepare` raises."""
@@ -166,7 +195,7 @@ class Preparer:
             return own
         nothing = _Alike([info], [0], rows_to_batch(events, None).slice(0, 0), np.empty(0, np.int64))
         form = self._of_columns(nothing, submission)[0].format
-        if evolved is not None:
+        if evolved is not None and not self._admission.is_safe(evolved, form):
             self._admission.plans(evolved, [form])
         if form == own:
             self._warm.add(key)
@@ -177,18 +206,18 @@ class Preparer:
         rows = list(submission.events)
         if not rows:
             return []
-        if submission.format is not None:
-            form = self.versions.of_format(info, submission.format)
-        elif info.earlier:
-            form = self.versions.of_rows(info, rows)
+        if submission.format is None:
+            runs = self.row_versions(info, _binding_of(submission, info)).encode_all(rows)
         else:
-            form, self.versions.used[info.id] = channel_format(info, self._formats), info.format
-        if form not in self._writers:
-            self._writers[form] = RowWriter(form)
-        groups = one_group(info.id, len(rows), submission)
-        encoded = self._writers[form].items(rows)
-        self._admission.admit(info, [form], encoded)
-        return split(encoded, groups, [form])
+            runs = [(form := self.as_version(info, submission.format), self._writer_of(form).items(rows))]
+        events, count = [], 0
+        for form, encoded in runs:
+            if count and submission.sequence is not None:
+                submission = replace(submission, sequence=submission.sequence + count)
+            groups = one_group(info.id, count := len(encoded.offsets) - 1, submission)
+            self._admission.admit(info, [form], encoded)
+            events += split(encoded, groups, [form])
+        return events
 
     def _of_columns(self, part: _Alike, submission: Submission) -> list[Prepared]:
         form, fields = self._format_of(part.infos[0], part.rows.schema, submission)
@@ -212,30 +241,23 @@ class Preparer:
     def _format_of(self, info: ChannelInfo, schema: pa.Schema, submission: Submission) -> tuple[Format, list[str]]:
         """The format that columns are written in for a channel, and those of them that are its fields."""
         own, columns = channel_format(info, self._formats), submission.columns
-        evolved = self._evolved.get(info.id)
-        key = own, submission.format, schema_key(schema), columns, evolved and evolved.types
+        key = own, submission.format, schema_key(schema), columns, info.lineage
         if key not in self._written:
-            form = submission.format or self._made_format(_fields(schema, own, columns), own)
-            if evolved is not None:
-                form = (
-                    self._linked(form, own, evolved)
-                    if submission.format is None
-                    else self.versions.of_format(evolved, form)
-                )
+            if submission.format is not None:
+                form = self.as_version(info, submission.format)
+            else:
+                form = self._link(self._made_format(_fields(schema, own, columns), own), own, info)
             self._written[key] = form, _fields(schema, form, columns).names
         return self._written[key]
 
-    def _linked(self, form: Format, version: Format, info: ChannelInfo) -> Format:
-        """A format made from columns, with transforms if it needs them to reach the other versions than its own."""
-        try:
-            self._admission.versions(info).check(form, version)
-        except PbioError:
+    def _link(self, form: Format, version: Format, info: ChannelInfo) -> Format:
+        """A format made from columns, with transforms that say which of several versions it means."""
+        if form != version and len(info.lineage) > 1 and not self._transforms:
             with suppress(PbioError, MorphError):  # admission says what the columns lack
-                if form.record != version.record:
+                if record_to_shape(form.record) == record_to_shape(version.record):
+                    return KnownVersions([with_history(version, self._formats.get)]).inherit(form, version)
+                if version in load_versions(info.lineage, self._formats).find_filled(form):
                     return evolve(version, form, changes={})
-                for link in version.transforms:  # the same type for another machine
-                    prior = stored_format(link.prior.hex(), self._formats)
-                    form = evolve(prior, form, link.ecode, upgrade=dict(link.upgrade) or None)
         return form
 
     def _made_format(self, schema: pa.Schema, own: Format) -> Format:
@@ -294,6 +316,12 @@ class Preparer:
             else:
                 alone.append([info])
         return [*filter(None, of_shape.values()), *alone]
+
+
+def _binding_of(submission: Submission, info: ChannelInfo) -> Binding | None:
+    """That of the handle through which events are submitted to a channel."""
+    handle = submission.channel
+    return getattr(handle, "binding", None) if getattr(handle, "id", None) == info.id else None
 
 
 def _fields(schema: pa.Schema, form: Format, columns: Columns) -> pa.Schema:

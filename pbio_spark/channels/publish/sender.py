@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import datetime
+from functools import cache, partial
 from itertools import accumulate, groupby
 from typing import Any, Self, TypeAlias
 
@@ -13,6 +13,7 @@ import numpy as np
 
 from pbio_spark.channels import lifetime
 from pbio_spark.channels.batcher import Batcher
+from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.publish.admission import Admission
@@ -26,8 +27,8 @@ from pbio_spark.storage.errors import UNKNOWN
 from pbio_spark.values.record_to_row import Shown
 from pbio_spark.wire import ITEM_HEAD, decode
 
-_Item: TypeAlias = "bytes | bytearray | tuple[bytes | bytearray, int]"
-"""A data item, with its event time if it has one."""
+_Item: TypeAlias = "bytes | bytearray | tuple[bytes | bytearray, int | None, Format]"
+"""A data item; with its event time and its format, if it has a time or another format than the sender."""
 
 _TRIES = 3
 _FORKED = Exception()
@@ -57,12 +58,13 @@ class NotStoredError(PbioError):
     def events(self) -> Iterator[dict[str, Any]]:
         """The values of the events that are not stored, for another sender, which keeps their event times."""
         form, items = self._lost
-        shown = Shown(form)
+        shown = cache(Shown)
         for item in items:
-            values = shown.shown(decode(form, _data(item)[ITEM_HEAD:], empty=True))
-            if isinstance(item, tuple):
+            data, time, version = item if isinstance(item, tuple) else (item, None, form)
+            values = shown(version).shown(decode(version, bytes(data[ITEM_HEAD:]), empty=True))
+            if time is not None:
                 values = _TimedValues(values)
-                values.event_time = to_datetime(item[1])
+                values.event_time = to_datetime(time)
             yield values
 
 
@@ -96,18 +98,19 @@ class Sender:
         options: SenderOptions,
         publish: Callable[[list[Prepared], bool], Published],
         admission: Admission,
-        choose: Callable[[Any], Format] | None = None,
+        choose: Callable[[Any], tuple[Format, bytes | bytearray]] | None = None,
     ) -> None:
         """
         Args:
             publish: is told whether no earlier attempt can have stored the batch.
-            choose: gives the format of all events by the first one, in place of that of `options`.
+            choose: encodes an event in the version that it means, in place of the format of `options`.
         """
         self.stored = self.known = 0
         self._info, self._options, self._publish = info, options, publish
         self._largest, self._admission = options.largest, admission
-        self._choose, self._choosing = choose, threading.Lock()
-        self._use(options.format)
+        self._choose, self._format, self._writer = choose, options.format, RowWriter(options.format)
+        self._quick_item, self._is_safe = self._writer.quick_item, cache(partial(_admit_format, admission, info))
+        self._is_plain = self._is_safe(options.format)
         self._failure: Exception | None = None
         self._lost: list[_Item] = []
         self._is_told = False
@@ -122,21 +125,6 @@ class Sender:
     def _disown(self) -> None:
         self._failure = _FORKED
 
-    def _use(self, form: Format) -> None:
-        self._admission.store(form)
-        self._is_own = form.id.hex() == self._info.format
-        if not self._is_own:
-            self._admission.plans(self._info, [form])
-        self._options, self._writer = replace(self._options, format=form), RowWriter(form)
-        self._quick_item = self._writer.quick_item
-
-    def _choose_format(self, event: Any) -> None:
-        with self._choosing:
-            if self._choose is not None:
-                self._use(self._choose(event))
-                self._writer.item(event)  # one that is refused decides nothing
-                self._choose = None
-
     def send(self, event: Any, *, event_time: datetime | None = None) -> None:
         """Queue one event; blocks only while the queue is full.
 
@@ -149,17 +137,19 @@ class Sender:
         if type(event) is _TimedValues:
             event, event_time = dict(event), event_time or event.event_time
         try:
-            if self._choose is not None:
-                self._choose_format(event)
-            item = self._quick_item(event) or self._writer.item(event)
+            if self._choose is None:
+                form, item = self._format, self._quick_item(event) or self._writer.item(event)
+            else:
+                form, item = self._choose(event)
         except PbioError as error:
             raise with_row(error, [event]) from None
         if len(item) > self._largest:
             reason = f"the event has {len(item)} bytes, and the channel takes {self._largest}"
             raise PbioError("PBIO_BAD_VALUE", reason, hint="divide it, or use a durable channel")
-        if not self._is_own:
-            self._admission.admit(self._info, [self._options.format], self._prepared([item], None).encoded)
-        room = self._batcher.add(item if event_time is None else (item, to_microseconds(event_time)), len(item))
+        if not (self._is_plain if form is self._format else self._is_safe(form)):
+            self._admission.admit(self._info, [form], self._prepared([item], form, None).encoded)
+        time = None if event_time is None else to_microseconds(event_time)
+        room = self._batcher.add(item if time is None and form is self._format else (item, time, form), len(item))
         if room is not None and not self._batcher.is_caller:
             room.result()
         if self._is_last and not self._batcher.is_caller:
@@ -216,8 +206,8 @@ class Sender:
 
     def _published(self, items: list[_Item]) -> Published:
         events, sequence, backoff = [], self._sequence, Backoff(0.1, 1)
-        for _, together in groupby(items, tuple.__instancecheck__):
-            events.append(self._prepared(run := list(together), sequence))
+        for run, form, times in self._split(items):
+            events.append(self._prepared(run, form, sequence, times))
             sequence = None if sequence is None else sequence + len(run)
         doubt: PbioError | None = None
         for left in reversed(range(1 if sequence is None else _TRIES)):  # numbered events can be repeated
@@ -231,13 +221,21 @@ class Sender:
                 backoff.sleep()
         return published if doubt is None else Published(published.version, len(items), 0)
 
-    def _prepared(self, run: list[Any], sequence: int | None) -> Prepared:
-        """Items that all have a time, or all have none."""
-        items, times = zip(*run, strict=True) if isinstance(run[0], tuple) else (run, None)
+    def _split(self, items: list[Any]) -> Iterator[tuple[Sequence[Any], Format, Int64s | None]]:
+        """Runs of data items of one format, which all have a time, or all have none."""
+        for is_tagged, together in groupby(items, tuple.__instancecheck__):
+            if not is_tagged:
+                yield list(together), self._format, None
+                continue
+            for (is_timeless, form), run in groupby(together, lambda item: (item[1] is None, item[2])):
+                data, times, _ = zip(*run, strict=True)
+                yield data, form, None if is_timeless else np.array(times, np.int64)
+
+    def _prepared(
+        self, items: Sequence[bytes | bytearray], form: Format, sequence: int | None, times: Int64s | None = None
+    ) -> Prepared:
         offsets = np.fromiter(accumulate(map(len, items), initial=0), np.int64, len(items) + 1)
-        own = None if times is None else np.array(times, np.int64)
-        form, producer = self._options.format, self._options.producer
-        return items_to_prepared(form, b"".join(items), offsets, self._info.id, producer, sequence, own)
+        return items_to_prepared(form, b"".join(items), offsets, self._info.id, self._options.producer, sequence, times)
 
     def _not_stored(self, cause: Exception) -> NotStoredError:
         known = cause if isinstance(cause, PbioError) else PbioError(UNKNOWN, repr(cause))
@@ -267,5 +265,9 @@ def sole_sender(first: Prepared) -> Unless:
     return check
 
 
-def _data(item: _Item) -> bytes:
-    return bytes(item[0] if isinstance(item, tuple) else item)
+def _admit_format(admission: Admission, info: ChannelInfo, form: Format) -> bool:
+    """Store a format; returns whether its events need no check. Raises PBIO_REJECTED."""
+    admission.store(form)
+    if not (is_safe := admission.is_safe(info, form)):
+        admission.plans(info, [form])
+    return is_safe

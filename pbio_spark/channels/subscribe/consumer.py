@@ -85,7 +85,9 @@ class Consumer:
             type_ if isinstance(type_, Record) else event_format(resolve_label(type_, formats)) for type_ in types
         ]
         self._is_typed = bool(types)
-        self.planner = SubscriberPlanner(info, formats, wanted, options, takes_rest=None in by_type)
+        self.planner = SubscriberPlanner(
+            info, formats, wanted, options, takes_rest=None in by_type, look_up=history.channel
+        )
         named = zip([*self.planner.types, None], [*(types or [None]), None], strict=True)
         self.handlers = {name: handler for name, type_ in named if (handler := by_type.get(type_)) is not None}
 
@@ -141,7 +143,9 @@ class Consumer:
         with self._presence_lock:
             if self.has_left:
                 return None
-            return subscribers.acknowledge(self.folder, self.channel.id, name, position, self.options.expire_after)
+            return subscribers.acknowledge(
+                self.folder, self.channel.id, name, position, self.options.expire_after, version=self.planner.version
+            )
 
     def renew_presence(self) -> None:
         """Keep `vacuum` from taking a subscriber without a name for dead, and removing its code."""

@@ -14,6 +14,7 @@ from pbio_spark.channels.subscribe.consumer import ChannelStage, Consumer, Demod
 from pbio_spark.channels.subscribe.log_feed import LogFeed
 from pbio_spark.channels.subscribe.options import SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Subscription
+from pbio_spark.channels.types import channel_format
 from pbio_spark.quantities import Duration
 
 if TYPE_CHECKING:
@@ -39,7 +40,23 @@ class EagerSubscription(Subscription):
         """
         self._space = space
         self._consumer = present_consumer(space, info, handlers, presence, options, demodulator)
+        self._resume_stages(demodulator)
         self._feed = LogFeed(self._consumer)
+
+    def _resume_stages(self, demodulator: Demodulator | None) -> None:
+        """A subscriber that has left shared code first reads what that code had made for it."""
+        consumer = self._consumer
+        stored = (
+            {known.channel: known for known in subscribers.of_name(consumer.folder, self.name)} if self.name else {}
+        )
+        while (
+            (own := stored.pop(consumer.channel.id, None))
+            and own.after in stored
+            and (left := consumer.history.channel(own.after))
+        ):
+            later = consumer.stages[0]._replace(first=own.position.version)
+            consumer.stages[:1] = ChannelStage(left, 0, [(0, demodulator)]), later
+            consumer.follow_type(channel_format(left, consumer.formats))
 
     def replace(
         self,
@@ -66,7 +83,7 @@ class EagerSubscription(Subscription):
             if how is not None and how.is_temporary and len(subscribers.files(consumer.folder, {last.channel.id})) > 1:
                 version = self._leave_shared(how.parent, to_modulator(modulator, options), demodulator)
             else:
-                version = self._space.replace_channel(last.channel.name, modulator, **options)
+                version = self._space._replace_own_code(last.channel.name, to_modulator(modulator, options))
                 last.demodulators.append((version, demodulator))
             consumer.follow_type(self._space.channel(consumer.stages[-1].channel).format)
         return version
@@ -74,14 +91,16 @@ class EagerSubscription(Subscription):
     def _leave_shared(self, parent_id: int, modulator: Modulator, demodulator: Demodulator | None) -> int:
         """Read the next commits from a channel with other code; returns the version of that code."""
         consumer = self._consumer
-        parent = consumer.history.channel(parent_id)
-        if parent is None:
+        parent, left = map(consumer.history.channel, (parent_id, consumer.stages[-1].channel.id))
+        if parent is None or left is None:
             raise consumer.dropped_to_error()
         expiry = consumer.options.expire_after if self.name else PRESENCE
-        info, presence, _ = self._space.attach(parent, modulator, consumer.presence, expiry, is_moving=True)
+        info, presence, _ = self._space.attach(
+            parent.as_of(left.input), modulator, consumer.presence, expiry, is_moving=True
+        )
         first = consumer.history.last_version() + 1
         if all(stage.channel.id != info.id for stage in consumer.stages):
-            subscribers.acknowledge(consumer.folder, info.id, presence, Position(first), expiry)
+            subscribers.acknowledge(consumer.folder, info.id, presence, Position(first), expiry, after=left.id)
         consumer.stages.append(ChannelStage(info, first, [(0, demodulator)]))
         return info.version
 

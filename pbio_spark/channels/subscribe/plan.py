@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -17,6 +17,7 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.subscribe.options import SubscriptionOptions
 from pbio_spark.channels.subscribe.unfilled import refuse_unfilled
 from pbio_spark.channels.types import channel_format, stored_format
+from pbio_spark.channels.versions import describe_event, load_versions
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
@@ -44,6 +45,7 @@ class SubscriberPlanner:
     Attributes:
         channel: the channel that is being read.
         types: the subscriber's types by name; the channel's own type if it has asked for none.
+        wanted: the same, as formats if they are versions.
     """
 
     def __init__(
@@ -54,17 +56,18 @@ class SubscriberPlanner:
         options: SubscriptionOptions,
         *,
         takes_rest: bool,
+        look_up: Callable[[int], ChannelInfo | None],
     ) -> None:
         """Raises PBIO_UNFILLED, PBIO_REJECTED, PBIO_BAD_OPTION and PBIO_BAD_PROGRAM for what no event can satisfy.
 
         Args:
             wanted: the subscriber's types; a format brings its transforms along.
             takes_rest: whether events that reach none of `wanted` are delivered in their own type.
+            look_up: gives the present state of a channel, which may have evolved since.
         """
         self.channel = channel
-        self.types = dict(records_to_targets(type_.record if isinstance(type_, Format) else type_ for type_ in wanted))
-        self._own_formats = [type_ for type_ in wanted if isinstance(type_, Format) and carries_transforms(type_)]
-        self._formats, self._options = formats, options
+        self._formats, self._options, self._look_up = formats, options, look_up
+        self._name_types(list(map(self._as_version, wanted)))
         self._takes_rest = takes_rest and bool(self.types)
         self._plans: dict[str, tuple[ReadPlan, str | None] | None] = {}
         self._planners: dict[str, ReadPlanner] = {}
@@ -73,23 +76,51 @@ class SubscriberPlanner:
         if options.on_unfilled in (None, "fail"):
             is_strict = options.on_unfilled == "fail"
             unreached = [
-                refuse_unfilled(*type_, own, formats, partial(self._unfilled, type_[1], own), is_strict=is_strict)
+                refuse_unfilled(*type_, own, formats, partial(self._unfilled, type_[0], own), is_strict=is_strict)
                 for type_ in self.types.items()
             ]
             if unreached and all(unreached) and unreached[0] and options.on_reject == "fail" and not self._takes_rest:
                 raise unreached[0]
         if not self.types:
-            self.types[own.name] = own.record
+            self._name_types([own])
         if options.filter is not None and len(self.types) > 1:
             hint = "subscribe once for each type, each with its filter"
             raise PbioError("PBIO_BAD_OPTION", "a filter needs one type, but the handlers have several", hint=hint)
         if options.filter is not None:
             check_filter(options.filter, *self.types.values())
 
+    @property
+    def version(self) -> str:
+        """The ID of the version that a named subscriber returns to: the latest that it names, or else its channel's."""
+        named = {form.id.hex() for form in self._own_formats}
+        return next((key for key in reversed(self.channel.lineage) if key in named), self.channel.format)
+
+    def _as_version(self, type_: Record | Format) -> Record | Format:
+        """A bare type is the channel's earliest version that has it, and a format with transforms is its own."""
+        if isinstance(type_, Format) and carries_transforms(type_):
+            return type_
+        record = type_.record if isinstance(type_, Format) else type_
+        versions = load_versions(self.channel.lineage, self._formats).formats
+        return next((version for version in versions if version.record == record), record)
+
+    def _name_types(self, wanted: Sequence[Record | Format]) -> None:
+        self.types: dict[str, Record] = dict(
+            records_to_targets(type_.record if isinstance(type_, Format) else type_ for type_ in wanted)
+        )
+        self.wanted = dict(zip(self.types, wanted, strict=True))
+        self._own_formats = [type_ for type_ in wanted if isinstance(type_, Format)]
+
+    def _describe(self, form: Format) -> tuple[Format, ...]:
+        """The channel's history, as far as events of a format need it."""
+        if [form] == list(self.wanted.values()):
+            return ()
+        has_steps = any(map(carries_transforms, self._own_formats))
+        return describe_event(self.channel, form, self._formats, self._look_up, has_steps=has_steps)
+
     def also_take(self, form: Format) -> None:
         """Add the type of a format to `types`, and plan all formats again."""
-        if form.record not in self.types.values():
-            self.types = dict(records_to_targets([*self.types.values(), form.record]))
+        if form not in self.wanted.values():
+            self._name_types([*self.wanted.values(), form])
         self._plans.clear()
 
     def plan_of(self, format_id: str) -> tuple[ReadPlan, str | None] | None:
@@ -100,21 +131,20 @@ class SubscriberPlanner:
 
     def _find_plan(self, form: Format) -> tuple[ReadPlan, str | None] | None:
         own = channel_format(self.channel, self._formats)
-        any_type = ReadRequest(
-            reader_types=tuple(map(self._as_given, self.types.values())), has_threshold=self._takes_rest
-        )
-        route = ReadPlanner(any_type, Catalogue(self._own_formats, self._formats)).resolve(form, own)
+        any_type = ReadRequest(reader_types=tuple(self.wanted.values()), has_threshold=self._takes_rest)
+        described = self._describe(form)
+        route = ReadPlanner(any_type, Catalogue([*self._own_formats, *described], self._formats)).resolve(form, own)
         if isinstance(route, Rejection):
             if self._takes_rest:
-                return self._new_planner(form.record, is_wanted=False).plan(InputSummary([form])), None
+                return self._new_planner(form.record, None).plan(InputSummary([form])), None
             if self._options.on_reject == "drop":
                 return None
             raise rejection_to_error(route)
         type_ = route.target
         assert type_ is not None
         if type_ not in self._planners:
-            self._planners[type_] = self._new_planner(self.types[type_], is_wanted=True)
-        plan = self._planners[type_].plan(InputSummary([form], channel=own))
+            self._planners[type_] = self._new_planner(self.types[type_], self.wanted[type_])
+        plan = self._planners[type_].plan(InputSummary([form], described, channel=own))
         converter = plan.converters[form.id]
         lacking = sorted(() if isinstance(converter, Rejection) else converter_to_unfilled(converter))
         if lacking and self._options.on_unfilled != "ignore":
@@ -125,24 +155,20 @@ class SubscriberPlanner:
             )
         return plan, type_
 
-    def _as_given(self, record: Record) -> Record | Format:
-        """A bare type is the earliest version that has it, and a format is its own."""
-        return next((form for form in self._own_formats if form.record == record), record)
-
-    def _new_planner(self, record: Record, *, is_wanted: bool) -> ReadPlanner:
+    def _new_planner(self, record: Record, wanted: Record | Format | None) -> ReadPlanner:
         """The planner for events as one of the subscriber's types, or, for the rest, as their own."""
         columns = record_to_arrow(record).append(PLACE if self.channel.is_live else PLACES)
         request = ReadRequest(Selection(columns, metadata_column=PLACE.name), errors=ErrorPolicy(self._options.mode))
-        if is_wanted:
-            request = replace(request, reader_types=(self._as_given(record),), filter=self._options.filter)
+        if wanted is not None:
+            request = replace(request, reader_types=(wanted,), filter=self._options.filter)
         return ReadPlanner(request, Catalogue(self._own_formats, self._formats))
 
-    def _unfilled(self, type_: Record, own: Format, form: Format) -> frozenset[str] | Rejection:
+    def _unfilled(self, type_: str, own: Format, form: Format) -> frozenset[str] | Rejection:
         """The fields of a type that events of a format leave null; or why they do not reach the type."""
         planner = ReadPlanner(
-            ReadRequest.of_type(self._as_given(type_), on_reject="drop"), Catalogue(self._own_formats, self._formats)
+            ReadRequest.of_type(self.wanted[type_], on_reject="drop"), Catalogue(self._own_formats, self._formats)
         )
-        converter = planner.plan(InputSummary([form], channel=own)).converters[form.id]
+        converter = planner.plan(InputSummary([form], self._describe(form), channel=own)).converters[form.id]
         return converter if isinstance(converter, Rejection) else converter_to_unfilled(converter)
 
 

@@ -6,10 +6,11 @@ those that come later are checked by their publishers (`Draft`).
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
+from functools import cache
 
-from morph import Rejection
+from morph import PAPER, Policy, Rejection
 from pbio_spark.channels.commits.checked import Keep
 from pbio_spark.channels.commits.commit import Evolve
 from pbio_spark.channels.derive.check import check_derivation
@@ -17,25 +18,34 @@ from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.position import Position
-from pbio_spark.channels.publish.admission import Admission
-from pbio_spark.channels.publish.type_versions import TypeVersions, some
+from pbio_spark.channels.publish.admission import plan_as, some
 from pbio_spark.channels.subscribe.data_files import DataFiles
 from pbio_spark.channels.subscribe.follower import LogFollower
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.reading import EventRange, FileRange
-from pbio_spark.channels.types import channel_format, stored_format
+from pbio_spark.channels.types import WHOLE, channel_format, stored_format
+from pbio_spark.channels.versions import ChannelVersions
+from pbio_spark.columns import RecordRoute
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore, MemoryStore
+from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.column_paths import is_below
+from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.reading.planner import ReadPlanner
+from pbio_spark.reading.request import ReadRequest
 
 _OF_VALUES = ("PBIO_REJECTED", "PBIO_TRAP", "PBIO_VALUE_BEYOND_TYPE", "PBIO_UNEXPECTED_NULL", "PBIO_INCOMPATIBLE_TYPE")
 """The errors of events that are due to the new type, rather than to the space."""
 
 
 class Evolution:
-    """One request to evolve a channel."""
+    """One request to evolve a channel.
+
+    Attributes:
+        version: after `commit`, the ID under which the channel has the given type.
+    """
 
     def __init__(
         self, folder: Folder, history: History, formats: FormatStore, info: ChannelInfo, form: Format | None
@@ -44,7 +54,7 @@ class Evolution:
         self._folder, self._history, self._formats, self._info, self._form = folder, history, formats, info, form
         # A type that is refused must not be stored: it would be the `latest` version for readers.
         self._trial = MemoryStore([*formats, *form.history, form] if form is not None else ())
-        self._admission = Admission(self._trial)
+        self.version: str | None = None
         self._checked: tuple[tuple[str, ...], int] = (), 0
         """The versions that were checked, and the first commit whose events were not."""
 
@@ -59,6 +69,7 @@ class Evolution:
             if form is not None:
                 self._formats.put(form)
             made = Evolve(info.id, info.format if form is None else form.id.hex(), info.keep if keep is None else keep)
+            self.version = made.format if self._form else None
             return None if (made.format, made.keep) == (info.format, info.keep) else made
 
         state = self._history.snapshot()
@@ -75,24 +86,33 @@ class Evolution:
             raise self._refusal("it is derived, so its code decides its type", hint)
         for format_id in info.types:  # another program may have added one
             self._trial.put(stored_format(format_id, self._formats))
-        if any(_is_version(form, stored_format(one, self._trial)) for one in info.earlier):
-            raise self._refusal("that is an earlier version of its type", "publishers and subscribers can still use it")
         evolved = replace(info, format=form.id.hex(), earlier=info.types)
-        versions = self._admission.versions(evolved)
+        earlier = [stored_format(format_id, self._trial) for format_id in info.types]
+        if any(_is_version(form, version) for version in earlier):
+            raise self._refusal("that is an earlier version of its type", "publishers and subscribers can still use it")
+        versions = ChannelVersions([*earlier, form], self._trial)
         if self._checked[0] != evolved.types:
-            for old in reversed(versions.formats[:-1]):
-                self._check_version(versions, old, form)
+            self._check_step(versions, earlier[-1], form)
             self._checked = evolved.types, 0
         self._check_derivations(info, state, versions)
         if not info.is_live:
-            self._check_events(evolved, Position(max(info.first, self._checked[1])), Position(state.version + 1))
+            self._check_events(versions, Position(max(info.first, self._checked[1])), Position(state.version + 1))
         self._checked = evolved.types, state.version + 1
         return form
 
-    def _check_version(self, versions: TypeVersions, old: Format, new: Format) -> None:
-        """Publishers and subscribers of an earlier version may still be running."""
-        name, link = f"version {versions.number(old)} ({old.id.hex()})", "evolve(channel.format, new, changes=...)"
-        down, up = versions.route(new, old), versions.unfilled(old, new)
+    def _resolve(
+        self, source: Format, target: Format, known: Iterable[Format], policy: Policy = PAPER
+    ) -> RecordRoute | Rejection:
+        planner = ReadPlanner(ReadRequest.of_type(target, policy=policy), Catalogue(known, self._trial))
+        return planner.resolve(source, target)
+
+    def _check_step(self, versions: ChannelVersions, old: Format, new: Format) -> None:
+        """Publishers and subscribers of the present version may still be running; the others go through it."""
+        if versions.only_adds(old, new):
+            return
+        name, link = f"version {versions.label(old)}", "evolve(channel.format, new, changes=...)"
+        # Without the implied step, which must convert nothing that a match by name would refuse.
+        down, up = self._resolve(new, old, versions.formats, WHOLE), self._resolve(old, new, versions.describe())
         if isinstance(down, Rejection):
             reason = f"subscribers of {name} could not read the new events\n{replace(down, hint='').explain()}"
             raise self._refusal(reason, f"say what changes: {link}")
@@ -100,23 +120,25 @@ class Evolution:
         if isinstance(up, Rejection):
             reason = f"events of {name} could not be read as the new type\n{replace(up, hint='').explain()}"
             raise self._refusal(reason, upgrade)
-        effects = versions.graph.effects(down).values() if down else ()
-        sources = {".".join(path) for effect in effects for path in effect.sources}
-        if lost := sorted(path for path in up if any(is_below(source, {path}) for source in sources)):
+        effects = [source.effect for source in down.plan.sources.values()] if down.plan else []
+        sources, empty = ({".".join(path) for path in effect.sources} for effect in effects), _list_empty(up)
+        if lost := sorted(
+            {path for paths in sources if all(is_below(path, empty) for path in paths) for path in paths}
+        ):
             reason = f"events of {name} would lose values: their fields are made from {some(lost)}, and not the reverse"
             raise self._refusal(reason, upgrade)
 
-    def _check_derivations(self, info: ChannelInfo, state: State, versions: TypeVersions) -> None:
+    def _check_derivations(self, info: ChannelInfo, state: State, versions: ChannelVersions) -> None:
         """Code goes on seeing the version that it was written for; the new events must fill what it reads."""
         for parent, child in _with_same_events(info, state):
             assert child.derivation is not None
             seen = channel_format(parent.as_of(child.input), self._formats)
-            unfilled = versions.unfilled(versions.formats[-1], seen)
-            if not unfilled:
-                continue
-            if isinstance(unfilled, Rejection):
+            route = self._resolve(versions.formats[-1], seen, versions.describe())
+            if isinstance(route, Rejection):
                 reason = f"the derived channel {child.name!r} could not read the new events"
                 raise self._refusal(reason, "replace its code, or drop it")
+            if not (unfilled := _list_empty(route)):
+                continue
             programs = check_derivation(seen, channel_format(child, self._formats), child.derivation).programs
             if child.derivation.transform is not None:
                 programs = {what: program for what, program in programs.items() if what != "dequeue"}
@@ -125,16 +147,25 @@ class Evolution:
                 reason = f"the derived channel {child.name!r} reads {some(lost)}, which the new events leave empty"
                 raise self._refusal(reason, "fill it in the transform; or first replace that code, or drop the channel")
 
-    def _check_events(self, evolved: ChannelInfo, start: Position, end: Position) -> None:
+    def _check_events(self, versions: ChannelVersions, start: Position, end: Position) -> None:
         """Read the kept events as the new type. Those that `vacuum` removes meanwhile do not matter."""
         follower = LogFollower(self._folder, self._history, [self._info], fail_on_loss=False)
         files = DataFiles(self._folder, self._history, fail_on_loss=False)
+
+        @cache
+        def plan_of(format_id: str) -> ReadPlan | None:
+            self._trial.put(form := stored_format(format_id, self._formats))
+            if versions.only_adds(*versions.formats[-2:]) and form in versions.formats:
+                return None
+            if not versions.reaches_all(form):
+                raise PbioError("PBIO_REJECTED", "no transform leads there", hint="link the formats")
+            return plan_as(versions.formats[-1], versions, [form], self._trial)
+
         for piece in follower.pieces(LogOffset(start), end):
             follower.forget(piece.version)
-            self._trial.put(form := stored_format(piece.group.format, self._formats))
             try:
-                plan = self._admission.plans(evolved, [form])[0]
-                for _ in files.read(plan, FileRange.of([piece], {evolved.id: evolved.name})):
+                plan = plan_of(piece.group.format)
+                for _ in files.read(plan, FileRange.of([piece], {self._info.id: self._info.name})) if plan else ():
                     pass
             except PbioError as error:
                 if error.code not in _OF_VALUES:
@@ -153,6 +184,11 @@ class Evolution:
     def _refusal(self, reason: str, hint: str) -> PbioError:
         reason = f"the channel {self._info.name!r} cannot evolve: {reason}"
         return PbioError("PBIO_CANNOT_EVOLVE", reason, file=self._folder.root, hint=hint)
+
+
+def _list_empty(route: RecordRoute) -> set[str]:
+    """The fields that are null in all events of a route."""
+    return {".".join(path) for path, default in (route.plan.unwritten if route.plan else {}).items() if default is None}
 
 
 def _is_version(form: Format, version: Format) -> bool:

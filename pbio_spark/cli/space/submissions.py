@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import cache
-from itertools import chain, groupby, islice
+from itertools import groupby
 
 import pyarrow as pa
 
@@ -48,12 +48,15 @@ def files_to_submissions(paths: Sequence[str], channel: Channel, said: Submissio
 
 
 def _lines(path: str, channel: Channel) -> Iterator[tuple[pa.RecordBatch, Format]]:
-    """JSON lines, in that version of the channel's type whose fields the first one names."""
-    lines, info, own = iter(lines_of([path])), channel.info, channel.format
-    first = list(islice(lines, 1))
-    if first and info.earlier:
-        own = channel.space.preparer.versions.of_names(info, first[0].row)
-    return ((batch, own) for batch, _ in lines_to_records(chain(first, lines), own))
+    """JSON lines, each in the version of the channel's type whose fields it names."""
+    info, lines = channel.info, iter(lines_of([path]))
+    versions = channel.space.preparer.row_versions(info, channel.binding)
+    runs = (
+        groupby(lines, lambda line: versions.of_keys(versions.list_keys(line.row)))
+        if info.earlier
+        else [(channel.format, lines)]
+    )
+    return ((batch, version) for version, run in runs for batch, _ in lines_to_records(run, version))
 
 
 def _records(paths: list[str], channel: Channel, units: dict[Path, str]) -> Iterator[tuple[pa.RecordBatch, Format]]:

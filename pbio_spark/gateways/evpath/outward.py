@@ -16,7 +16,7 @@ from contextlib import closing
 
 import pyarrow as pa
 
-from pbio_spark.channels import Channel, Delivery, Start, Subscription
+from pbio_spark.channels import Channel, Delivery, Start, Subscription, pin_version
 from pbio_spark.columns import Encoder, format_to_encoder
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.evpath.link import OutwardLink, StoppedError
@@ -41,7 +41,7 @@ _PASSING = ("PBIO_NOT_LISTENING", "PBIO_DISCONNECTED")
 
 
 class ThinSender:
-    """Sends the events of a channel, in the channel's own format, to a stone of a thin listener.
+    """Sends the events of a channel, in one version of its type, to a stone of a thin listener.
 
     Attributes:
         name: of the subscriber: a sender of this name resumes where the last one left off.
@@ -77,13 +77,12 @@ class ThinSender:
             )
         self.name = name or f"evpath {address[0]}:{address[1]} stone {stone}"
         self.sent = 0
-        self._channel = channel
+        self._channel, self._format = pin_version(channel, self.name)
         self._address = address
         self._stone = stone
         self._start = start
         self._filter = filter
         self._tls = tls
-        self._format = channel.format
         self._encoders: dict[pa.Schema, Encoder] = {}
         # Errors of these are reported before anything is sent.
         if filter is not None:

@@ -16,7 +16,6 @@ from pbio_spark.channels import (
     channel_format,
     json_to_offset,
     offset_to_json,
-    stored_format,
 )
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
@@ -90,12 +89,7 @@ class ChannelFollower(Follower):
 
     def _keep_types(self, log: ChannelLog, offset: Mapping[str, Any] | None) -> bool:
         """Whether a channel has returned to the type of an offset. Later types still say how to fill their columns."""
-        if self._types.types:
-            return False
-        later = keep_types(log, offset, is_projection=self._request.is_projection)
-        bodies = (*self._options.format_bodies, *(stored_format(key, log.space.formats) for key in later))
-        self._options = replace(self._options, format_bodies=bodies)
-        return bool(later)
+        return not self._types.types and keep_types(log, offset, is_projection=self._request.is_projection)
 
     def _start_planning(self, log: ChannelLog, offset: Mapping[str, Any]) -> ChannelTasks:
         """The planner, for the reader types that an offset has fixed, or else for those of today."""

@@ -19,16 +19,15 @@ def types_to_json(log: ChannelLog, offset: LogOffset) -> dict[str, Any]:
     return {TYPES: {str(channel): log.infos[channel].format for channel in channels}}
 
 
-def keep_types(log: ChannelLog, stored: object, *, is_projection: bool) -> list[str]:
+def keep_types(log: ChannelLog, stored: object, *, is_projection: bool) -> bool:
     """Return each channel of a log to the type that an offset has, if a field has got another meaning since.
 
-    Returns the IDs of the later types of these channels. Raises PBIO_CANNOT_MERGE if the columns were inferred from
-    such a type.
+    Returns whether any has. Raises PBIO_CANNOT_MERGE if the columns were inferred from the later type.
     """
-    later: list[str] = []
+    has_returned = False
     types = stored.get(TYPES) if isinstance(stored, Mapping) else None  # it may be of another source
     if not isinstance(types, Mapping):
-        return later
+        return has_returned
     for info in list(log.infos.values()):
         kept = info.as_of(types.get(str(info.id)))
         if paths := find_redefined(info, kept.format, log.space.formats):
@@ -42,5 +41,5 @@ def keep_types(log: ChannelLog, stored: object, *, is_projection: bool) -> list[
                     f".schema(...); or change to the new one with readerFormat={info.format}",
                 )
             log.infos[info.id] = kept
-            later += info.types[len(kept.types) :]
-    return later
+            has_returned = True
+    return has_returned

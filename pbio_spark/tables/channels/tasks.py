@@ -17,10 +17,13 @@ from pbio_spark.channels import (
     EventRange,
     FileRange,
     Footers,
+    describe_event,
     neighbours,
     stored_format,
 )
 from pbio_spark.columns import BlockFilter
+from pbio_spark.formats import Format
+from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.options.options import Options
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.plan import ReadPlan, plan_to_block_filter
@@ -77,6 +80,7 @@ class ChannelTasks:
         self._log, self._options = log, options
         self._planner = ReadPlanner(request, Catalogue(options.format_bodies, log.space.formats))
         self._footers = Footers(log.space.folder, logging.INFO)
+        self._described: set[tuple[int, str]] = set()
         self._announced: set[str] = set()
         self.plans: dict[str, ReadPlan] = {}
         if request.is_stream:  # report before the first event what the channels' types leave null
@@ -127,9 +131,11 @@ class ChannelTasks:
             sizes[self._type_of(piece)][piece.group.format] += piece.bytes
         with_events = set() if self._planner.request.is_stream else {piece.group.channel for piece in ranges}
         awaited = {info.format for info in infos if info.id not in with_events}
+        described = self._describe(ranges)
         summaries = [
             InputSummary(
                 [stored_format(format_id, store) for format_id in by_format],
+                described.get(type_id, ()),
                 size=by_format.total(),
                 channel=stored_format(type_id, store),
                 awaits_events=type_id in awaited,
@@ -137,6 +143,20 @@ class ChannelTasks:
             for type_id, by_format in sizes.items()
         ]
         self.plans = dict(zip(sizes, self._planner.plan_together(summaries), strict=True))
+
+    def _describe(self, ranges: Sequence[EventRange]) -> dict[str, list[Format]]:
+        """By the type in which channels are read, their histories; they may have evolved since the query began."""
+        space, request = self._log.space, self._planner.request
+        events = {(piece.group.channel, piece.group.format) for piece in ranges}
+        new = (events | {(info.id, info.format) for info in self._log.infos.values()}) - self._described
+        self._described |= new
+        has_steps = any(map(carries_transforms, self._planner.catalogue.formats)) or bool(request.transforms)
+        described: dict[str, list[Format]] = {}
+        for channel, format_id in sorted(new):
+            info, form = self._log.infos[channel], stored_format(format_id, space.formats)
+            history = describe_event(info, form, space.formats, space.history.channel, has_steps=has_steps)
+            described.setdefault(info.format, []).extend(history)
+        return described
 
     def _type_of(self, piece: EventRange) -> str:
         return self._log.infos[piece.group.channel].format

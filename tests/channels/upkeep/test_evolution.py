@@ -141,10 +141,14 @@ def test_further_columns_reach_all_versions(space, sensors):
     assert values(sensors)[1:] == [row(2, 2, None), row(2, 2)]
 
 
-def test_events_that_would_fail_old_subscribers_are_refused(space, sensors):
+def test_an_unlinked_type_joins_the_version_that_it_fills(space, sensors):
+    old, hot = sensors.subscribe(), space.derive_channel("hot", sensors, filter=HOT)
+    sensors.submit(pa.Table.from_pylist([row(1, 2) | dict.fromkeys("abcdefg", 7)]))
     space.evolve_channel(sensors, V2)
-    with pytest.raises(pbio.PbioError, match=r"PBIO_REJECTED.*do not reach version 1"):
-        sensors.submit(row(2, 2) | {"more": 7}, format={"sensor": PLAIN_V2["sensor"] | {"more": "int32"}})
+    sensors.submit(row(2, 3) | {"more": 7}, format={"probe": PLAIN_V2["sensor"] | {"more": "int32"}})
+    assert taken(old) == values(hot) == [row(1, 2), row(1, 3)]
+    table = pbio.read_arrow(space.root, channel="sensors")
+    assert values(sensors) == table.to_pylist() == [row(2, 1, None), row(2, 2, None), row(2, 3)]
 
 
 @pytest.mark.parametrize(
@@ -230,8 +234,9 @@ def test_of_two_evolutions_the_second_must_serve_the_first(space, sensors, monke
 
 def test_code_that_loses_the_race_does_not_get_another_meaning(space, sensors, monkeypatch):
     before(monkeypatch, type(space.history), "append", lambda: again(space).evolve_channel("sensors", ONLY_UNIT))
-    with pytest.raises(pbio.PbioError, match="has evolved since"):
-        space.derive_channel("hot", sensors, filter=HOT)
+    hot = space.derive_channel("hot", sensors, filter=HOT)
+    sensors.submit(row(1, 2) | {"temp": 100.0}, format=ONLY_UNIT)
+    assert values(hot) == [row(1, 2)]
 
 
 def test_versions_outlast_checkpoints_compaction_and_vacuum(space, sensors):

@@ -16,6 +16,7 @@ from itertools import groupby
 from pbio_spark.channels import Batcher, Channel, ChannelSpace, Columns, Submission
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.bindings.commit_watcher import News
+from pbio_spark.gateways.grid.bindings.versions import ProducerVersion
 from pbio_spark.gateways.grid.peers.events import node_to_event
 from pbio_spark.gateways.grid.peers.receipt import Handed
 from pbio_spark.gateways.grid.peers.subscriptions import Incoming, Item
@@ -42,6 +43,7 @@ class Inflow:
 
     Attributes:
         channel: for its events.
+        version: of its events.
         producer: the name of their producer.
         refused: how many events could not be read, and the first reason.
         dropped: how many elements have no field in the channel's type.
@@ -53,6 +55,7 @@ class Inflow:
     """
 
     channel: Channel
+    version: ProducerVersion
     producer: str
     refused: int = 0
     reason: str = ""
@@ -246,8 +249,10 @@ def rows_to_submissions(inflow: Inflow, rows: Sequence[ReceivedEvent]) -> list[S
 
     from pbio_spark.values.rows import rows_to_batch
 
-    form, made = inflow.channel.format, []
-    for is_numbered, some in groupby(rows, key=lambda row: row.sequence is not None):
+    usual, made = inflow.version.format, []
+    for (is_numbered, form), some in groupby(
+        rows, lambda row: (row.sequence is not None, getattr(row, "format", usual))
+    ):
         own = list(some)
         batch = rows_to_batch([row.values for row in own], form)
         times = pa.array([row.time for row in own], pa.timestamp("us", "UTC"))
@@ -257,5 +262,5 @@ def rows_to_submissions(inflow: Inflow, rows: Sequence[ReceivedEvent]) -> list[S
             names.append(_SEQUENCE)
         columns = Columns(sequence=_SEQUENCE if is_numbered else None, event_time=_TIME)
         table = pa.RecordBatch.from_arrays(arrays, names=names)
-        made.append(Submission(inflow.channel.name, table, producer=inflow.producer, columns=columns))
+        made.append(Submission(inflow.channel.name, table, form, producer=inflow.producer, columns=columns))
     return made

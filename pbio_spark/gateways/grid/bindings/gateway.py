@@ -7,7 +7,7 @@ import logging
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from pbio_spark.channels import Channel, ChannelSpace, Position
+from pbio_spark.channels import Channel, ChannelSpace, Position, pin_version
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.bindings.archive import Archive, Inflow, is_other, other_to_error
 from pbio_spark.gateways.grid.bindings.catalog import DIRECTORY, Catalog, node_to_record
@@ -17,6 +17,7 @@ from pbio_spark.gateways.grid.bindings.feed import Feed
 from pbio_spark.gateways.grid.bindings.named import NamedSubscribers
 from pbio_spark.gateways.grid.bindings.readings import SharedReadings, open_reading
 from pbio_spark.gateways.grid.bindings.requests import SubscriptionRequest, node_to_wish
+from pbio_spark.gateways.grid.bindings.versions import ProducerVersion
 from pbio_spark.gateways.grid.peers.answers import Role, none_yet
 from pbio_spark.gateways.grid.peers.connecting import serve_session
 from pbio_spark.gateways.grid.peers.receipt import Handed
@@ -25,7 +26,7 @@ from pbio_spark.gateways.grid.peers.subscriptions import Incoming, Item, Outgoin
 from pbio_spark.gateways.grid.protocol.messages import Event, EventName, QueryRequest, SubscribeRequest
 from pbio_spark.gateways.grid.protocol.nodes import XmlElement, parse
 from pbio_spark.gateways.grid.settings import GridSettings
-from pbio_spark.gateways.grid.values.reading import ReceivedEvent, read_event
+from pbio_spark.gateways.grid.values.reading import ReceivedEvent
 from pbio_spark.gateways.text import one_line
 
 if TYPE_CHECKING:
@@ -113,7 +114,8 @@ class GridGateway(Role):
         if wish.filter is not None or wish.after is not None or wish.subscriber is not None or wish.others:
             reason = "a query takes no parameters but Fields; Period and Count are ignored"
             raise PbioError("PBIO_REFUSED", reason, hint="subscribe, to filter events or to resume after one")
-        writer = self._catalog.writer(name, channel.format.record, wish.fields)
+        channel, version = pin_version(channel)
+        writer = self._catalog.writer(name, version.record, wish.fields)
         info = channel.info
         last = None
         if info.last:
@@ -189,8 +191,7 @@ class GridGateway(Role):
         """A subscription of a peer that may be a producer."""
         producer = f"{session.link.name}/{theirs}"
         channel = await asyncio.to_thread(self._channel, name)
-        plan = None if channel is None else self._catalog.plan(name, channel.format.record)
-        incoming = Incoming(name, own, theirs, plan)
+        incoming = Incoming(name, own, theirs)
         either = _Either(self, session, incoming, producer, channel)
         incoming.take, incoming.settle = either.take, either.settle
         incoming.context = either
@@ -253,6 +254,8 @@ class _Either:
         self._inflow: Inflow | None = None
         self._producer = producer
         self._channel = channel
+        self._version = None if channel is None else ProducerVersion(gateway._catalog, incoming.name, channel)
+        incoming.plan = None if self._version is None else self._version.plan
         self.waiting: asyncio.Task[None] | None = None
         self._others = 0
         """How many events of other names arrived before the channel existed."""
@@ -279,7 +282,7 @@ class _Either:
         if self.waiting is not None:
             self.waiting.cancel()
             self.waiting = None
-        if self._channel is None:
+        if self._channel is None or self._version is None:
             if not isinstance(item, Event) or item.event is None:
                 return
             if is_other(item.event, self._incoming):
@@ -287,17 +290,20 @@ class _Either:
                 self._reason = self._reason or other_to_error(item.event, self._incoming).reason
                 return
             self._channel = await asyncio.to_thread(self._gateway.create, self._incoming.name, item.event)
-            self._incoming.plan = self._gateway._catalog.plan(self._incoming.name, self._channel.format.record)
-            self._session.add(self._incoming)
+            self._version = ProducerVersion(self._gateway._catalog, self._incoming.name, self._channel)
         if self._inflow is None:
-            self._inflow = Inflow(self._channel, self._producer, self._others, self._reason, failed=self._failed)
-        plan, event = self._incoming.plan, item.event if isinstance(item, Event) else None
-        if plan is not None and event is not None and not is_other(event, self._incoming):
+            self._inflow = Inflow(
+                self._channel, self._version, self._producer, self._others, self._reason, failed=self._failed
+            )
+        if isinstance(item, Event) and item.event is not None and not is_other(item.event, self._incoming):
             try:
-                item = await asyncio.to_thread(read_event, plan, event)
+                item = await asyncio.to_thread(self._version.read, item.event)
             except PbioError as error:
                 self._inflow.refuse(error)
                 return
+            if self._incoming.plan is None and self._session.subscriptions.get(self._incoming.own) is self._incoming:
+                self._incoming.plan = self._version.plan
+                self._session.add(self._incoming)
         if isinstance(item, ReceivedEvent) and item.sequence is not None and self._inflow.error is None:
             # Other programs may have the same name, for instance on one host, but their numbers would collide.
             try:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from cachetools import LRUCache
 
-from pbio_spark.channels import Channel, Modulator, Position, Subscription
+from pbio_spark.channels import Channel, Modulator, Position, Subscription, pin_version
 from pbio_spark.channels import Event as ChannelEvent
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.bindings.catalog import Catalog
@@ -61,7 +61,14 @@ class ChannelReading:
         wish = self.wish
         # A named subscriber itself acknowledges the events that its filter passes over.
         alone = self.subscription.name if wish.filter is not None else None
-        return self.subscription.channel.id, self.writer, wish.filter, wish.has_positions, alone
+        return (
+            self.subscription.channel.id,
+            self.subscription.channel.format,
+            self.writer,
+            wish.filter,
+            wish.has_positions,
+            alone,
+        )
 
     def read(self, start: Position, version: int) -> Serialised:
         """Some events of a log that has at least a version. Blocks. Raises PbioError if no more will come."""
@@ -154,7 +161,8 @@ def open_reading(
 
     Raises PbioError for a request that cannot be fulfilled.
     """
-    record, settings = channel.format.record, catalog.settings
+    channel, version = pin_version(channel, name)
+    record, settings = version.record, catalog.settings
     writer = catalog.writer(event, record, wish.fields)
     if wish.filter is not None:
         check_filter(wish.filter, record, settings)

@@ -106,6 +106,7 @@ class EventPlan:
         record: the record type of its values.
         group: the same as a tree.
         is_stored: whether events that are read will be stored, and later sent with the attributes of their type.
+        foreign: the fields that only other versions of the type have; it is not for events with such elements.
     """
 
     name: str
@@ -113,6 +114,7 @@ class EventPlan:
     record: Record
     group: ElementGroup
     is_stored: bool = False
+    foreign: frozenset[tuple[str, ...]] = frozenset()
 
     @property
     def members(self) -> dict[str, FieldPlan]:

@@ -74,6 +74,14 @@ def read_event(plan: EventPlan, node: XmlElement) -> ReceivedEvent:
     return ElementReader(plan, node_to_value).event(node)
 
 
+def list_elements(event: XmlElement) -> list[tuple[tuple[str, ...], XmlElement]]:
+    """The elements below that of an event, in its name space, with their paths."""
+    waiting: list[tuple[tuple[str, ...], XmlElement]] = [((), event)]
+    for path, node in waiting:  # grows while it is walked
+        waiting += [((*path, child.name), child) for child in node.children if child.namespace == event.namespace]
+    return waiting[1:]
+
+
 def read_time(node: XmlElement) -> datetime:
     """The time of an event of whatever type. Raises PBIO_BAD_VALUE if it has none."""
     found = [child for child in node.children if (child.name, child.namespace) == (TIME, node.namespace)]

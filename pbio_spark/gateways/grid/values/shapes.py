@@ -23,6 +23,7 @@ from pbio_spark.gateways.grid.values.plan import SEQUENCE, TIME, EventPlan
 from pbio_spark.gateways.grid.values.reading import (
     ElementReader,
     ReceivedEvent,
+    list_elements,
     node_to_value,
     read_event,
     text_to_sequence,
@@ -114,6 +115,8 @@ class ShapeReader:
         plan = self.plans.get(made.subscription_id)
         if plan is None or (plan.name, plan.namespace) != (made.event.name, made.event.namespace):
             return made  # a subscriber to another name refuses it
+        if plan.foreign and not plan.foreign.isdisjoint(dict(list_elements(made.event))):
+            return made
         try:
             read = read_event(plan, made.event)
         except PbioError as error:

@@ -14,7 +14,10 @@ from pbio_spark.channels import ChannelSpace
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.grid.bindings import archive as module
 from pbio_spark.gateways.grid.bindings.archive import Archive, Inflow
+from pbio_spark.gateways.grid.bindings.catalog import Catalog
 from pbio_spark.gateways.grid.bindings.commit_watcher import News
+from pbio_spark.gateways.grid.bindings.versions import ProducerVersion
+from pbio_spark.gateways.grid.protocol.messages import EventName
 from pbio_spark.gateways.grid.settings import GridSettings
 from pbio_spark.gateways.grid.values.reading import ReceivedEvent
 from tests.channels.spaces import COUNT
@@ -37,7 +40,8 @@ def test_events_whose_commit_may_have_happened_are_never_there_twice(
     monkeypatch.setattr(space, "publish", uncertain)
     monkeypatch.setattr(module, "_PAUSE", 0.0)
     now = datetime.now(UTC)
-    inflows = {name: Inflow(channel, name) for name in "pq"}
+    version = ProducerVersion(Catalog(channel.space, GridSettings()), EventName(channel.name), channel)
+    inflows = {name: Inflow(channel, version, name) for name in "pq"}
     taken = [(one, [ReceivedEvent({"n": 7}, now, 0 if name in numbered else None)]) for name, one in inflows.items()]
 
     async def commit() -> None:

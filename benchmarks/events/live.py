@@ -1,7 +1,8 @@
-"""Live channels and senders, beside pyzmq with raw bytes between the same processes.
+"""Live channels and senders, beside pyzmq with raw bytes between the same processes, and beside lxml.
 
-All figures are wall time until the last receiver has the values of the last event, the best of three turns; a rejected
-event is CPU time of the source. pyzmq uses PUSH and PULL over Unix sockets, and a socket for each sink.
+Apart from those of `single`, figures are wall time until the last receiver has the values of the last event, the best
+of three turns; those of modulators are CPU time of the source. pyzmq uses PUSH and PULL over Unix sockets, and
+a socket for each sink.
 """
 
 from __future__ import annotations
@@ -12,12 +13,14 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from multiprocessing.connection import Connection
 from typing import Any
 
 import zmq
 
 from benchmarks import Row
+from benchmarks.events import single
 from pbio_spark import Channel, ChannelSpace, Modulator
 
 TYPE = {"sample": {"t": "int64", "data": "binary"}}
@@ -33,6 +36,8 @@ def rows() -> Iterator[Row]:
     with tempfile.TemporaryDirectory(prefix="live") as folder:
         os.environ["PBIO_RUNTIME_DIR"] = f"{folder}/run"
         bench = Bench(folder)
+        yield from single.compare_with_plain(bench.space)
+        yield from single.compare_with_xml(bench.space)
         yield from bench.pipelines()
         yield from bench.rates()
         yield from bench.filters()
@@ -169,14 +174,28 @@ class Bench:
                 yield Row(what, PZ, *times, count, "events", goal)
 
     def filters(self, count: int = 20_000) -> Iterator[Row]:
-        channel, modulator = self.channel(), Modulator(filter="{ return input.t != 1; }")
-        with process(sink, self.space.root, [channel.name], None, modulator) as pipe:
-            times = best(
-                lambda: burst([channel], SMALL, count, [pipe], t=1),
-                lambda: burst([channel], SMALL, count, [pipe]),
-                time.process_time,
-            )
-        yield Row("100 B that the subscriber's filter rejects", "a sent event", *times, count, "events", 2)
+        """Beside a channel whose subscriber takes all events."""
+        plain = self.channel()
+        with process(sink, self.space.root, [plain.name], None, None) as plain_pipe:
+            for what, code in (
+                ("all", "{ return input.t < 0; }"),
+                ("nine of ten", "{ static int k = 0; return k++ % 10 == 0 || input.t < 0; }"),
+            ):
+                channel = self.channel()
+                with process(sink, self.space.root, [channel.name], None, Modulator(filter=code)) as pipe:
+                    bursts = (
+                        partial(burst, [channel], SMALL, count, [pipe]),
+                        partial(burst, [plain], SMALL, count, [plain_pipe]),
+                    )
+                    times = best(*bursts, time.process_time)
+                yield Row(
+                    f"100 B, a modulator rejects {what}",
+                    "sending all",
+                    *times,
+                    count,
+                    "events",
+                    2 if what == "all" else 1,
+                )
 
     def sinks(self, count: int = 3000) -> Iterator[Row]:
         with ExitStack() as stack:
@@ -215,9 +234,9 @@ class Bench:
 
 
 def burst(
-    channels: Sequence[Channel], size: int, count: int, pipes: Sequence[Connection], is_sender: bool = False, t: int = 0
+    channels: Sequence[Channel], size: int, count: int, pipes: Sequence[Connection], is_sender: bool = False
 ) -> None:
-    one = event(size, t)
+    one = event(size)
     with ExitStack() as stack:
         sends: list[Any] = [stack.enter_context(own.sender()).send if is_sender else own.submit for own in channels]
         for _ in range(count // len(sends) - 1):

@@ -175,27 +175,18 @@ class Bench:
 
     def filters(self, count: int = 20_000) -> Iterator[Row]:
         """Beside a channel whose subscriber takes all events."""
-        plain = self.channel()
+        tenth, plain = "{ static int k = 0; return k++ % 10 == 0 || input.t < 0; }", self.channel()
         with process(sink, self.space.root, [plain.name], None, None) as plain_pipe:
-            for what, code in (
-                ("all", "{ return input.t < 0; }"),
-                ("nine of ten", "{ static int k = 0; return k++ % 10 == 0 || input.t < 0; }"),
+            for what, code, send, events, goal in (
+                ("all, in a burst", "{ return input.t < 0; }", burst, count, 2),
+                ("nine of ten, in a burst", tenth, burst, count, 1),
+                ("nine of ten, with pauses", tenth, trickle, count // 10, 1),
             ):
                 channel = self.channel()
                 with process(sink, self.space.root, [channel.name], None, Modulator(filter=code)) as pipe:
-                    bursts = (
-                        partial(burst, [channel], SMALL, count, [pipe]),
-                        partial(burst, [plain], SMALL, count, [plain_pipe]),
-                    )
-                    times = best(*bursts, time.process_time)
-                yield Row(
-                    f"100 B, a modulator rejects {what}",
-                    "sending all",
-                    *times,
-                    count,
-                    "events",
-                    2 if what == "all" else 1,
-                )
+                    ours = partial(send, [channel], SMALL, events, [pipe])
+                    times = best(ours, partial(send, [plain], SMALL, events, [plain_pipe]), time.process_time)
+                yield Row(f"100 B, a modulator rejects {what}", "sending all", *times, events, "events", goal)
 
     def sinks(self, count: int = 3000) -> Iterator[Row]:
         with ExitStack() as stack:
@@ -246,6 +237,14 @@ def burst(
             send(one)
         sends[-1](event(size, LAST))
     wait(pipes)
+
+
+def trickle(channels: Sequence[Channel], size: int, count: int, pipes: Sequence[Connection]) -> None:
+    """Some thousands a second, so that ZeroMQ cannot write several events at once."""
+    for _ in range(count - 1):
+        channels[0].submit(event(size))
+        time.sleep(1e-4)
+    burst(channels, size, 1, pipes)
 
 
 def wait(pipes: Sequence[Connection]) -> None:

@@ -23,7 +23,7 @@ from pbio_spark.channels.publish.delivery import SYNC_TIMEOUT, seconds_to_wait
 from pbio_spark.channels.publish.publisher import Published
 from pbio_spark.channels.publish.row_versions import RowVersions
 from pbio_spark.channels.publish.sender import Sender, SenderOptions, sole_sender
-from pbio_spark.channels.publish.submission import Columns, Submission, check_submission
+from pbio_spark.channels.publish.submission import SEQUENCES, Columns, Submission, check_submission
 from pbio_spark.channels.subscribe.consumer import Demodulator, Handlers
 from pbio_spark.channels.subscribe.eager import EagerSubscription
 from pbio_spark.channels.subscribe.options import Start, Subscribing, SubscriptionOptions
@@ -160,8 +160,9 @@ class Channel:
             if delivery != "async" or sync_timeout is not SYNC_TIMEOUT:
                 seconds = seconds_to_wait(delivery, sync_timeout)
             is_one = type(events) is dict or is_dataclass(type(events))
-            if is_one and format is None and sequence is None and event_time is None and columns is _NO_COLUMNS:
-                return self.space.live.submit(self._info, events, producer, seconds, self._row_versions)
+            is_sound = sequence is None or (type(sequence) is int and sequence in SEQUENCES and producer is not None)
+            if is_one and is_sound and columns is _NO_COLUMNS:
+                return self.space.live.submit(self._info, events, producer, seconds, self, format, sequence, event_time)
             self.space.live.catch_up(self._info)
         form = self._to_format(format)
         rows = as_rows(events, lambda: form or self.format)

@@ -5,14 +5,15 @@ It takes the events that need no report. All others it leaves to `Deriver` and `
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Literal
 
 import pyarrow as pa
 
+from pbio_spark.channels import times
 from pbio_spark.channels.commits.commit import Held
 from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.derive.deriver import Deriver
@@ -55,9 +56,12 @@ class SingleStep:
         rivals: the steps of these channels for all formats.
     """
 
-    def __init__(self, step: NativeStep, how: Derivation, source: Source, derived: Derived) -> None:
+    def __init__(
+        self, step: NativeStep, how: Derivation, source: Source, derived: Derived, rivals: list[SingleStep]
+    ) -> None:
         self.channels: list[ChannelInfo] = []
-        self.rivals: list[SingleStep] = []
+        self.rivals = rivals
+        rivals.append(self)
         self.format = step.format if step.encoder is None else step.encoder.plan.format
         self.format_id = self.format.id.hex()
         self._step, self._how, self._source, self._derived = step, how, source, derived
@@ -71,14 +75,17 @@ class SingleStep:
         self._timed: set[str] = set()
         self._before: tuple[Item, memoryview, bytes] | None = None
 
-    def run(self, item: Item, producer: str | None, now: int) -> Item | Literal[False] | None:
+    def run(self, item: Item, producer: str | None) -> Item | Literal[False] | None:
         """The derived event; False if the code refuses the item; None if it is left to the batch path, after `undo`."""
         holder = producer or self._holder if self._is_ordered else ""
         try:
             if (loan := self._loans.get(holder) or self._borrow(holder)) is None:
                 return None
             if self._is_ordered:
-                if self._how.period is not None and due(loan.held.ran, self._how.every, now) != (False, loan.held.ran):
+                if self._how.period is not None and due(ran := loan.held.ran, self._how.every, times.now()) != (
+                    False,
+                    ran,
+                ):
                     return None
                 self._before = item, loan.statics, loan.statics.tobytes()
             if self._is_sampled:
@@ -144,36 +151,42 @@ class SingleStep:
         return self._loans[holder]
 
 
-def find_steps(
-    deriver: Deriver, state: State, channel: int, form: Format, known: Sequence[SingleStep]
-) -> tuple[list[SingleStep], list[ChannelInfo]]:
-    """The steps of a channel's children for events of a format, and the children that always need the batch path.
+@dataclass(slots=True)
+class Fork:
+    """What becomes of a channel's single events of one format.
 
-    Args:
-        known: the steps for other formats, with which the new ones take turns at the states.
+    Attributes:
+        others: the children that always need the batch path.
+        below: of the other children that have some themselves.
     """
-    steps: dict[object, SingleStep] = {}
-    others = []
+
+    channel: int
+    format: Format
+    steps: list[SingleStep] = field(default_factory=list)
+    others: list[ChannelInfo] = field(default_factory=list)
+    below: dict[int, Fork] = field(default_factory=dict)
+
+
+def plan_fork(deriver: Deriver, state: State, channel: int, form: Format, known: list[SingleStep]) -> Fork:
+    """`known` has the steps for other formats, with which the new ones take turns at the states; it grows."""
+    fork, alike = Fork(channel, form), dict[object, SingleStep]()
+    rivals = {single.channels[0].id: single.rivals for single in known}
     for child in state.children(channel):
         how, step = child.derivation, None
         assert how is not None
         with suppress(Exception):  # the batch path reports it
             step = deriver.step(deriver.enqueue(state.channels[channel], child), form)
-        if (
-            not isinstance(step, NativeStep)
-            or isinstance(step.converter, Converter)
-            or how.dequeue is not None
-            or how.writes
-        ):
-            others.append(child)
+        if how.dequeue or how.writes or not isinstance(step, NativeStep) or isinstance(step.converter, Converter):
+            fork.others.append(child)
             continue
-        key = child.id if how.is_ordered else (id(step), how.parameters.text)
-        if key not in steps:
-            steps[key] = SingleStep(step, how, deriver.source, state.derived)
-            steps[key].rivals = next((other.rivals for other in known if other.channels[0] is child), [])
-            steps[key].rivals.append(steps[key])
-        steps[key].channels.append(child)
-    return list(steps.values()), others
+        if (key := child.id if how.is_ordered else (id(step), how.parameters.text)) not in alike:
+            alike[key] = SingleStep(step, how, deriver.source, state.derived, rivals.get(child.id, []))
+        alike[key].channels.append(child)
+        if state.children(child.id):
+            fork.below[child.id] = plan_fork(deriver, state, child.id, alike[key].format, known)
+    fork.steps += alike.values()
+    known += fork.steps
+    return fork
 
 
 class _RowsAsEvents:

@@ -5,6 +5,7 @@
     feed          `SocketFeed`: the queue of one subscriber, its gaps, and the calls of its handlers
     rows          the records of a small message -> the values that a subscriber wants
     source        `LiveSource`: submissions -> messages, through the code of derived channels
+    given         single rows with `format=` -> data items that their channel admits
     backlog       events that wait at their source for `dequeue`
     inlet         a process as a sink: what it asks of sources and grants them, and where they stand
     outlet        a process as a source: who wants which channel, and the numbering of events

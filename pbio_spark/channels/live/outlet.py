@@ -91,6 +91,8 @@ class Outlet:
             raise self._cannot_count(error) from None
 
     def route(self, channel: int) -> Route:
+        if channel in self._routes:
+            return self._routes[channel]
         with self._lock:
             if channel not in self._routes:
                 try:

@@ -11,11 +11,13 @@ import threading
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from functools import partial
-from typing import Any
+from datetime import datetime
+from functools import cache, partial
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 import numpy as np
 
+from ecode.types import Record
 from pbio_spark.channels import lifetime, times
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.commits.commit import Data
@@ -26,9 +28,10 @@ from pbio_spark.channels.derive.control import making
 from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.ordered import Arrived, dequeue_in_order, derive_in_order
 from pbio_spark.channels.derive.services import ServiceCalls
-from pbio_spark.channels.derive.single import SingleStep, find_steps
+from pbio_spark.channels.derive.single import Fork, SingleStep, plan_fork
 from pbio_spark.channels.derive.timer import Period, PeriodTimer
 from pbio_spark.channels.live.backlog import MOST_BYTES, SourceBacklog
+from pbio_spark.channels.live.given import GivenFormat
 from pbio_spark.channels.live.inlet import Inlet, Recipient, announce
 from pbio_spark.channels.live.messages import (
     LARGEST_EVENT,
@@ -44,12 +47,16 @@ from pbio_spark.channels.live.tcp import LiveTcp
 from pbio_spark.channels.log.derived import ACCEPTED, Derived
 from pbio_spark.channels.log.root import look
 from pbio_spark.channels.log.state import ChannelInfo, State
+from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.delivery import NotDeliveredError
 from pbio_spark.channels.publish.publisher import Published, Publisher
-from pbio_spark.channels.publish.row_versions import RowVersions
-from pbio_spark.columns import RowWriter, with_row
+from pbio_spark.channels.types import AnyType
+from pbio_spark.columns import Item, RowWriter, with_row
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+
+if TYPE_CHECKING:
+    from pbio_spark.channels.channel import Channel
 
 log = logging.getLogger("pbio_spark.channels")
 
@@ -57,37 +64,33 @@ _ONE = Published(None, 1, 0)
 _LOOK = 0.05
 """Seconds between two looks at whether a subscriber of this process has made room for a backlog."""
 
+_Stamp: TypeAlias = tuple[int, str | None, int | None]
+"""What derived events take over: when the event was sent, or 0 if it was not; its producer; its event time."""
+
 
 @dataclass(slots=True)
 class _Flow:
     """What happens to the events of a channel, until the log or the subscribers change.
 
     Attributes:
-        evolved: the channel, if its type has several versions.
+        given: by the spellings of `format=`.
         state: the channel and its descendants that lead to a subscriber; None if there are none.
-        routes, parents: the routes of the descendants, and those that have some themselves.
-        steps: by channel and the ID of a format, what `find_steps` gives.
+        forks, steps: for single events: what becomes of them, by the ID of their format, and the steps in all these.
         writes: whether code of these assigns to a shared block.
         unheard_at: the node's epoch, if the channel itself has no subscriber, so that its events are only counted.
     """
 
     channel: int
     format: Format
-    format_id: str
     writer: RowWriter
     route: Route
-    evolved: ChannelInfo | None
+    info: ChannelInfo
+    given: dict[object, GivenFormat] = field(default_factory=dict)
     state: State | None = None
-    routes: dict[int, Route] = field(default_factory=dict)
-    parents: set[int] = field(default_factory=set)
-    steps: dict[tuple[int, str], tuple[list[SingleStep], list[ChannelInfo]]] = field(default_factory=dict)
+    forks: dict[str, Fork] = field(default_factory=dict)
+    steps: list[SingleStep] = field(default_factory=list)
     writes: bool = False
     unheard_at: int | None = None
-
-    def list_steps(self, state: State | None) -> list[SingleStep]:
-        """Those of the channels in a part of `state`."""
-        channels = {} if state is None else state.channels
-        return [step for steps, _ in self.steps.values() for step in steps if step.channels[0].id in channels]
 
 
 class _Sending:
@@ -116,7 +119,7 @@ class LiveSource:
     def __init__(self, publisher: Publisher, space: str, tcp: LiveTcp | None) -> None:
         self._folder, self._history, self._deriver = publisher.folder, publisher.history, publisher.deriver
         self._space, self._tcp = space, tcp
-        self._writers: dict[Format, RowWriter] = {}
+        self._writer_of, self._admission = cache(RowWriter), Admission(publisher.formats)
         self._timer = PeriodTimer(self._run_periods)
         self._reset()
         lifetime.reset_in_child(self._reset)
@@ -145,22 +148,23 @@ class LiveSource:
         row: Any,
         producer: str | None,
         seconds: float | None,
-        versions_of: Callable[[ChannelInfo], RowVersions],
+        handle: Channel,
+        type_: AnyType | None,
+        sequence: int | None,
+        event_time: datetime | None,
     ) -> Published:
         """Send one event in the version that it means, without columns if its code allows. Raises as `publish` does."""
         flow = self._flow(info) if seconds is None else self._sure_flow(info)
         if producer is not None:
             check_name(producer, "producer")
+        when = None if event_time is None else times.to_microseconds(event_time)
         try:
-            if flow.evolved is None:
-                form, format_id, item = (
-                    flow.format,
-                    flow.format_id,
-                    flow.writer.quick_item(row) or flow.writer.item(row),
-                )
+            if type_ is not None:
+                form, item = self._find_given(flow, handle, type_).encode(row)
+            elif flow.info.earlier:
+                form, item = handle._row_versions(flow.info).encode(row)
             else:
-                form, item = versions_of(flow.evolved).encode(row)
-                format_id = form.id.hex()
+                form, item = flow.format, flow.writer.quick_item(row) or flow.writer.item(row)
         except PbioError as error:
             raise with_row(error, [row]) from None
         check_size(len(item))
@@ -168,16 +172,28 @@ class LiveSource:
         with route.lock:
             if self._adopted.get(flow.channel) is not flow:
                 self._adopt(flow, sending)
-            event = Events(flow.channel, 0, 1, format_id, item, times.now(), producer)  # type: ignore[arg-type]
+            format_id, now = flow.info.format if form is flow.format else form.id.hex(), 0
             if seconds is None and flow.unheard_at == self._node.epoch:
                 route.position = route.count[0] = route.count[0] + 1
             else:
+                event = Events(flow.channel, 0, 1, format_id, item, now := times.now(), producer, 0, sequence, when)  # type: ignore[arg-type]
                 self._send(route, event, sending)
             if flow.state is not None:
-                self._derive_single(flow, form, event, sending)
+                self._derive_single(
+                    flow, flow.forks.get(format_id) or self._fork(flow, form), item, (now, producer, when), sending
+                )
         if sending.local or sending.awaited or sending.has_written:
             self._finish(sending, seconds)
         return _ONE
+
+    def _find_given(self, flow: _Flow, handle: Channel, type_: AnyType) -> GivenFormat:
+        """Making a format of its spelling takes much longer than an event."""
+        is_key = isinstance(type_, (Format, Record, str, type))
+        key = type_ if is_key else (repr(type_),) if type(type_) is dict else handle._to_format(type_)
+        if (given := flow.given.get(key)) is None:
+            form = handle.space.preparer.as_version(flow.info, handle._to_format(type_) or flow.format)
+            given = flow.given[key] = GivenFormat(flow.info, form, self._writer_of(form), self._admission)
+        return given
 
     def publish(self, info: ChannelInfo, events: Sequence[Prepared], seconds: float | None = None) -> Published:
         """Send the events of a channel.
@@ -194,7 +210,10 @@ class LiveSource:
             for message in messages:
                 self._send(flow.route, message, sending)
             if flow.state is not None and len(events) == len(messages) == 1 == messages[0].count:
-                self._derive_single(flow, events[0].format, messages[0], sending)
+                fork = flow.forks.get(message.format) or self._fork(flow, events[0].format)
+                self._derive_single(
+                    flow, fork, message.items, (message.time, message.producer, message.event_time), sending
+                )
             elif flow.state is not None:
                 self._derive(flow, events, sending)
         self._finish(sending, seconds)
@@ -231,52 +250,41 @@ class LiveSource:
 
     # Derived channels
 
-    def _derive_single(self, flow: _Flow, form: Format, event: Events, sending: _Sending) -> None:
+    def _fork(self, flow: _Flow, form: Format) -> Fork:
+        assert flow.state is not None
+        fork = flow.forks[form.id.hex()] = plan_fork(self._deriver, flow.state, flow.channel, form, flow.steps)
+        return fork
+
+    def _derive_single(self, flow: _Flow, fork: Fork, item: Item, stamp: _Stamp, sending: _Sending) -> None:
         """Derive the children of an event's channel, and theirs."""
-        state, key, item = flow.state, (event.channel, event.format), event.items
-        assert state is not None
-        steps, left = flow.steps.get(key) or flow.steps.setdefault(
-            key, find_steps(self._deriver, state, event.channel, form, flow.list_steps(state))
-        )
-        for step in steps:
-            count = flow.routes[step.channels[0].id].count
-            before = count[0]
+        (now, producer, when), left = stamp, fork.others
+        for step in fork.steps:
+            event = None
             try:
-                derived: Any = step.run(item, event.producer, event.time)
+                derived: Any = step.run(item, producer)
                 if derived is False:
                     continue
                 if derived is None or len(derived) > LARGEST_EVENT:
-                    step.undo(item)
                     left = left + step.channels
+                    step.undo(item)
                     continue
                 for child in step.channels:
-                    own = Events(
-                        child.id,
-                        0,
-                        1,
-                        step.format_id,
-                        derived,
-                        event.time,
-                        event.producer,
-                        0,
-                        None,
-                        event.event_time,
-                        child.version,
+                    now, route = now or times.now(), self._outlet.route(child.id)
+                    event = Events(
+                        child.id, -1, 1, step.format_id, derived, now, producer, 0, None, when, child.version
                     )
-                    with (route := flow.routes[child.id]).lock:
-                        self._send(route, own, sending)
-                    if child.id in flow.parents:
-                        self._derive_single(flow, step.format, own, sending)
+                    with route.lock:
+                        self._send(route, event, sending)
+                    if child.id in fork.below:
+                        self._derive_single(flow, fork.below[child.id], derived, stamp, sending)
             except BaseException:
-                if count[0] == before:  # or the state of the code would count an event that went nowhere
+                if event is None or event.number < 0:  # or the state of the code would count an event that went nowhere
                     step.undo(item)
                 raise
-        if left:
-            when = None if event.event_time is None else np.array([event.event_time])
-            batch = items_to_prepared(
-                form, bytes(item), np.array([0, len(item)]), event.channel, event.producer, None, when
-            )
-            self._derive(flow, [batch], sending, part=_part_of(state, event.channel, left))
+        if left and flow.state is not None:
+            offsets, instants = np.array([0, len(item)]), None if when is None else np.array([when])
+            batch = items_to_prepared(fork.format, bytes(item), offsets, fork.channel, producer, None, instants)
+            self._derive(flow, [batch], sending, part=_part_of(flow.state, fork.channel, left))
 
     def _derive(
         self,
@@ -288,7 +296,7 @@ class LiveSource:
     ) -> None:
         """Derive all descendants as batches, or those in a part of the flow's state."""
         with lifetime.deferring_interrupt():  # or the state of the code would count events that went nowhere
-            steps = flow.list_steps(part or flow.state)
+            steps = [step for step in flow.steps if part is None or step.channels[0].id in part.channels]
             producers = {None, *(name for _, name in quiet), *(name for one in events for name in one.groups.producers)}
             for step in steps:
                 step.give_back(producers)
@@ -361,7 +369,7 @@ class LiveSource:
             return
         channels = {} if flow.state is None else flow.state.channels
         before = {} if former is None or former.state is None else former.state.channels
-        for step in () if former is None else former.list_steps(former.state):
+        for step in () if former is None else former.steps:
             step.give_back()
         if former is not None and any(
             number not in channels or making(channels[number].derivation) != making(before[number].derivation)
@@ -495,11 +503,7 @@ class LiveSource:
 
     def _make_flow(self, info: ChannelInfo, known: State) -> _Flow:
         form = self._deriver.format_of(info)
-        if form not in self._writers:
-            self._writers[form] = RowWriter(form)
-        flow = _Flow(
-            info.id, form, info.format, self._writers[form], self._outlet.route(info.id), info if info.earlier else None
-        )
+        flow = _Flow(info.id, form, self._writer_of(form), self._outlet.route(info.id), info)
         flow.unheard_at = None if self._has_subscribers(info.id) else self._epoch
         if wanted := self._wanted(info.id, known):
             flow.state = State(known.space)
@@ -507,7 +511,6 @@ class LiveSource:
             for one in (info, *wanted):
                 flow.state.add(replace(one, is_watched=True))
             flow.writes = any(child.derivation and child.derivation.writes for child in wanted)
-            flow.routes, flow.parents = {child.id: self._outlet.route(child.id) for child in wanted}, flow.state.parents
         return flow
 
     def _wanted(self, channel: int, known: State) -> list[ChannelInfo]:

@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 import ecode
-from pbio_spark import ChannelSpace, Modulator, PbioError, Source
+from pbio_spark import ChannelSpace, Modulator, PbioError, Source, evolve
 from pbio_spark.channels.derive.single import SingleStep
 from pbio_spark.channels.live import feed
 from pbio_spark.channels.live.node import note_change
@@ -49,6 +49,7 @@ def play(space, seed, caplog):
     with ExitStack() as stack:
         channels = [space.derive_channel(name, parent, **code) for name, (parent, code) in CODES.items()]
         subscriptions = [stack.enter_context(channel.subscribe()) for channel in channels]
+        root.submit(sample(4))
         for _ in range(150):
             rows = [sample(chance.randrange(9), chance.choice([1, 1, 2, 700])) for _ in range(3)]
             producer, luck = chance.choice([None, "a", "b"]), chance.randrange(20)
@@ -137,3 +138,44 @@ def test_the_state_forgets_an_event_that_ctrl_c_keeps_from_being_sent(live, monk
         for n in range(1, 5):
             live.submit(sample(n))
         assert numbers(mine.events()) == [1, 4]
+
+
+@pytest.mark.usefixtures("no_columns")
+def test_programs_of_two_versions_keep_their_units(space):
+    fahrenheit, celsius = ({"reading": {"temp": {"type": "float64", "units": unit}}} for unit in ("degF", "degC"))
+    old = space.create_channel("reading", fahrenheit, live=True)
+    with old.subscribe() as before, old.subscribe(modulator=Modulator(filter="{ return input.temp > 100; }")) as alarm:
+        new = space.evolve_channel("reading", evolve(fahrenheit, celsius, changes={}))
+        with new.subscribe() as after:
+            for channel, temp in ((old, 50.0), (new, 100.0), (old, 32.0)):
+                channel.submit({"temp": temp})
+            new.submit({"temp": 122.0}, format=fahrenheit)
+            temps = [[round(event.values["temp"], 9) for event in own.events()] for own in (before, alarm, after)]
+    assert temps == [[50, 212, 32, 122], [212, 122], [10, 100, 0, 50]]
+
+
+@pytest.mark.parametrize(
+    ("row", "options"),
+    [
+        (sample(1) | {"extra": 2}, {"format": WIDER}),
+        (sample(2**63), {"format": {"sample": {"n": "uint64", "text": "string"}}}),
+        ({"n": 1}, {"format": {"sample": {"n": "int64"}}}),
+        (sample("one"), {"format": SAMPLE}),
+        (sample(1), {"format": ["no type"]}),
+        (sample(1), {"producer": "a", "sequence": 7, "event_time": datetime(2020, 1, 1, tzinfo=UTC)}),
+        (sample(1), {"producer": "a", "sequence": -1}),
+        (sample(1), {"sequence": 7}),
+        (sample(1), {"event_time": "noon"}),
+    ],
+)
+def test_a_row_is_sent_or_refused_as_a_list_of_it_is(live, row, options):
+    def submit(events):
+        try:
+            live.submit(events, **options)
+        except PbioError as error:
+            return str(error)
+        (event,) = mine.events()
+        return event.values, event.producer, event.sequence, event.event_time
+
+    with live.subscribe() as mine:
+        assert submit(row) == submit([row])

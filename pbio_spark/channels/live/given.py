@@ -1,0 +1,40 @@
+"""`GivenFormat`: single rows that are submitted with `format=` -> data items that their channel admits."""
+
+from __future__ import annotations
+
+import threading
+from functools import cached_property
+from typing import Any
+
+from morph import Rejection
+from pbio_spark.channels.log.state import ChannelInfo
+from pbio_spark.channels.publish.admission import Admission
+from pbio_spark.columns import RowWriter, SingleConverter
+from pbio_spark.formats import Format
+
+
+class GivenFormat:
+    """For a channel as it is at one time. Threads may share one."""
+
+    def __init__(self, info: ChannelInfo, form: Format, writer: RowWriter, admission: Admission) -> None:
+        self._info, self._format, self._writer, self._admission = info, form, writer, admission
+        self._lock = threading.Lock()
+
+    def encode(self, row: Any) -> tuple[Format, bytes | bytearray]:
+        """Raises what `RowWriter.item` and `Admission.admit` raise."""
+        item = self._writer.quick_item(row) or self._writer.item(row)
+        with self._lock:
+            if self._as_channel is not None and self._as_channel.convert(item) is None:
+                self._admission.admit(self._info, [self._format], self._writer.items([row]))
+        return self._format, item
+
+    @cached_property
+    def _as_channel(self) -> SingleConverter | None:
+        """Reads an item as the channel's type; None if that cannot fail."""
+        form, admission = self._format, self._admission
+        converter = (
+            None if admission.is_safe(self._info, form) else admission.plans(self._info, [form])[0].converters[form.id]
+        )
+        assert not isinstance(converter, Rejection)  # planning raises for it
+        admission.store(form)
+        return None if converter is None else SingleConverter(converter, has_views=True)

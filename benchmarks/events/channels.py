@@ -22,6 +22,7 @@ import numpy as np
 import pyarrow as pa
 
 from benchmarks import Row, side_by_side
+from benchmarks.events.versions import time_first_events
 from benchmarks.spark.idle import Idle
 from benchmarks.spark.spark_scan import session
 from ecode.types import FLOAT64, INT32, INT64, STRING, Field, record
@@ -55,6 +56,7 @@ def rows() -> Iterator[Row]:
         yield from for_subscribers()
         yield from python_latency(folder)
         yield from start(folder)
+        yield from time_first_events()
         spark = session()
         try:
             yield from spark_channels(spark, folder)

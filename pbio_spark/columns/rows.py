@@ -33,7 +33,11 @@ class RowWriter:
     def items(self, rows: Rows) -> Encoded:
         """Rows as the data items of a file. Raises what `rows_to_batch`, `Encoders.find` and `Encoder.encode` raise."""
         is_few = isinstance(rows, list) and len(rows) <= FEW_ROWS
-        if is_few and self._of_few is not None and (encoded := self._of_few.encode(rows)) is not None:
+        if (
+            is_few
+            and self._of_few is not None
+            and (encoded := self._of_few.encode(list(map(self._complete, rows)))) is not None
+        ):
             return encoded
         batch = rows_to_batch(rows, self.format)
         if not isinstance(rows, list):
@@ -42,7 +46,15 @@ class RowWriter:
 
     def item(self, row: Any) -> bytes | bytearray:
         """One row as a data item. Raises what `items` raises."""
-        return self.quick_item(as_mapping(row)) or bytes(self.items([row]).buffer)
+        return self.quick_item(self._complete(as_mapping(row))) or bytes(self.items([row]).buffer)
+
+    def _complete(self, row: Any) -> Any:
+        """A row with None for the fields that it leaves out."""
+        return self._blank | row if type(row) is dict and len(row) < len(self._blank) else row
+
+    @cached_property
+    def _blank(self) -> dict[str, None]:
+        return {field.name: None for field in self.format.record.fields if not field.notes.hidden}
 
     @cached_property
     def quick_item(self) -> Callable[[Any], bytearray | None]:

@@ -39,7 +39,7 @@ from pbio_spark.channels.publish.packed import pack_all
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.channels.publish.submission import Submission, in_pieces
-from pbio_spark.channels.types import AnyType, event_format, is_format_of, stored_format
+from pbio_spark.channels.types import AnyType, event_format, is_format_of, stored_format, successor_format
 from pbio_spark.channels.upkeep.evolution import Evolution
 from pbio_spark.channels.upkeep.retention import Removed, compact, vacuum
 from pbio_spark.channels.versions import load_versions
@@ -275,7 +275,11 @@ class ChannelSpace:
         if new_format is None and keep is None:
             raise PbioError("PBIO_BAD_OPTION", "nothing is to change", hint="give a new format, keep=, or both")
         channel = self.channel(name)
-        form = None if new_format is None else event_format(resolve_label(new_format, self.formats))
+        form = (
+            None
+            if new_format is None
+            else successor_format(resolve_label(new_format, self.formats), channel.info, self.formats)
+        )
         evolution = Evolution(self.folder, self.history, self.formats, channel.info, form)
         version = evolution.commit(None if keep is None else keep_to_value(keep))
         if version is not None:
@@ -346,7 +350,7 @@ class ChannelSpace:
             stored = stored_format(version, self.formats)
             if is_format_of(type_, stored, is_of_first_release=is_old and version == info.types[0]):
                 return version
-        equal = load_versions(info.types, self.formats).find(form := event_format(type_))
+        equal = load_versions(info.types, self.formats).find(form := successor_format(type_, info, self.formats))
         return equal.id.hex() if equal is not None and equal.machine == form.machine else None
 
     def _exists(self, info: ChannelInfo, is_other: bool) -> PbioError:

@@ -13,10 +13,12 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import NOTE_KEYS, notes_to_metadata
+from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
 from pbio_spark.formats.body.opt_info import Nulls, nulls_in
+from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.python_types import is_python_type
-from pbio_spark.formats.spellings import RecordType, is_spelling, type_to_format
+from pbio_spark.formats.spellings import DEFAULT_NAME, RecordType, is_spelling, type_to_format
 from pbio_spark.formats.store import FormatStore
 
 
@@ -30,6 +32,8 @@ class SparkSchema(Protocol):
 AnyType: TypeAlias = "RecordType | SparkSchema"
 """What the type of events may be given as. In a space, a string may also be `name@version` or a format ID."""
 
+_NAME = "event"
+"""Of the type that a schema gives."""
 
 WHOLE = Policy(mismatch_threshold=0.0, same_name=False, unwritten_is_missing=False)
 """What a channel requires of an event: all fields of its type, directly or by the transforms of the event's format.
@@ -68,7 +72,16 @@ def event_format(type_: AnyType, nulls: Nulls = "mask") -> Format:
             hint = 'a record type is JSON, {"stock": {"price": "float64"}}; StructType.fromDDL(...) makes a schema'
         raise PbioError("PBIO_BAD_OPTION", f"not a type of events: {str(type_)[:80]!r}", hint=hint)
     spelling = type_ if is_spelling(type_) else spark_json_to_arrow(cast("SparkSchema", type_).jsonValue())
-    return type_to_format(cast("RecordType", spelling), name="event", nulls=nulls)
+    return type_to_format(cast("RecordType", spelling), name=_NAME, nulls=nulls)
+
+
+def successor_format(type_: AnyType, info: ChannelInfo, formats: FormatStore) -> Format:
+    """`event_format` for a later version. Schemas that went through `evolve` get a channel's name and nulls back."""
+    form = event_format(type_)
+    is_of_schemas = form.name == DEFAULT_NAME and form.history and channel_format(info, formats).name == _NAME
+    if not is_of_schemas or form.id.hex() in info.types:
+        return form
+    return evolve(form, event_format(record_to_arrow(form.record)), changes={})
 
 
 def is_event_type(value: object) -> bool:

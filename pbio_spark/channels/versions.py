@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from dataclasses import replace
-from functools import cached_property, lru_cache
+from functools import cache, cached_property, lru_cache
 from itertools import pairwise
 
 from morph import MorphError, Route
@@ -38,10 +38,12 @@ class ChannelVersions:
 
     def __init__(self, formats: Iterable[Format], store: FormatStore) -> None:
         self.formats, self._store = tuple(formats), store
+        self._numbers = {version.id: number for number, version in enumerate(self.formats, 1)}
+        self._adds_to = cache(lambda number: _only_adds(*self.formats[number - 1 : number + 1]))
 
     def number(self, version: Format) -> int:
         """From 1."""
-        return self.formats.index(version) + 1
+        return self._numbers[version.id]
 
     def label(self, version: Format) -> str:
         return f"{self.number(version)} ({version.id.hex()})"
@@ -94,8 +96,8 @@ class ChannelVersions:
 
     def only_adds(self, old: Format, new: Format) -> bool:
         """Whether the evolutions from one version to a later one do nothing but add empty fields."""
-        between = self.formats[self.number(old) - 1 : self.number(new)]
-        return bool(between) and all(_only_adds(*pair) for pair in pairwise(between))
+        first, last = self.number(old), self.number(new)
+        return first <= last and all(map(self._adds_to, range(first, last)))
 
     @cached_property
     def _matcher(self) -> Matcher:

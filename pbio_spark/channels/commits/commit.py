@@ -223,6 +223,7 @@ class Data:
             changed.
         states_file: the file that has the states, if they are long; `states` is then empty when the commit is read.
         writes: the shared blocks that modulators have assigned to.
+        lost: derived channels, with how many events their code could not read in its version; release 1.1.0 ignores it.
     """
 
     control: Number
@@ -238,6 +239,7 @@ class Data:
     states: tuple[tuple[int, str, Held], ...] = ()
     states_file: DataFile | None = None
     writes: tuple[Change, ...] = ()
+    lost: tuple[tuple[Number, Number], ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

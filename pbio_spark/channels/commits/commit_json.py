@@ -132,6 +132,7 @@ def _data_to_json(data: Data) -> Object:
         "transaction": data.transaction and _transaction_to_json(data.transaction),
         "source": data.source,
         "refused": data.refused,
+        "lost": data.lost,
         "suspended": data.suspended,
         "made": [_made_to_json(one) for one in data.made],
         "states": None if data.states_file else states_to_json(data.states),

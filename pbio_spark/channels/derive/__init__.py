@@ -11,6 +11,7 @@
     timer       runs it for quiet producers
     deriver     derivations without order: in any task, as events are published
     ordered     derivations with order: by the committer, in each producer's order, with state
+    losses      events that the version of some code cannot hold
     derivatives what both make: events, and the reports for their commit
     single      both, for one event of a live channel, without columns
     reports     single      both, for one event of a live channel, without columns

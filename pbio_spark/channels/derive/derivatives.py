@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
 from pbio_spark.channels.commits.commit import Change, Data, Held, Made
@@ -11,6 +12,7 @@ from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.step import Tally
 from pbio_spark.channels.log.state import ChannelInfo, State
+from pbio_spark.errors import PbioError
 
 log = logging.getLogger("pbio_spark.channels")
 
@@ -23,6 +25,7 @@ class Derivatives:
         refused: why a channel's events could not be derived.
         made: how many events were seen and made.
         traps: the reason of the first trap of a program.
+        lost: how many events the version that its code sees cannot hold.
         states: by channel and producer, the states after deriving in order.
         basis: the states before, on which the result depends.
         due: by channel and producer, when `period` is to run next, in microseconds since 1970 UTC.
@@ -34,6 +37,7 @@ class Derivatives:
     refused: dict[int, str] = field(default_factory=dict)
     made: dict[int, Made] = field(default_factory=dict)
     traps: dict[int, str] = field(default_factory=dict)
+    lost: Counter[int] = field(default_factory=Counter)
     states: list[tuple[int, str, Held]] = field(default_factory=list)
     basis: list[tuple[int, str, Held]] = field(default_factory=list)
     due: dict[tuple[int, str], int] = field(default_factory=dict)
@@ -63,11 +67,18 @@ class Derivatives:
                 tally.reason,
             )
 
+    def refuse(self, child: ChannelInfo, error: Exception, events: Iterable[Prepared]) -> None:
+        """Note why nothing was derived from some events."""
+        self.refused[child.id] = str(error) or repr(error)
+        if isinstance(error, PbioError) and error.code == "PBIO_REJECTED":
+            self.lost[child.id] += sum(one.groups.events for one in events)
+
     def add(self, other: Derivatives) -> None:
         """Add what was derived from later events."""
         self.events += other.events
         self.refused |= other.refused
         self.traps |= other.traps
+        self.lost += other.lost
         self.states += other.states
         self.writes |= other.writes
         for one in other.made.values():
@@ -80,8 +91,15 @@ class Derivatives:
             for channel, count in state.derived.exhausted(self.made.values(), source, state.channels)
         )
         data = Data(state.control, (), Groups(), refused=tuple(self.refused.items()), suspended=suspended)
-        data = replace(data, writes=tuple(self.writes.values()))
+        data = replace(data, writes=tuple(self.writes.values()), lost=tuple(self._list_lost(state).items()))
         return replace(data, source=source, made=tuple(self.made.values()), states=tuple(self.states))
+
+    def _list_lost(self, state: State) -> Counter[int]:
+        """What a channel has lost, those below it lack too."""
+        lost = +self.lost
+        for channel, count in list(lost.items()):
+            lost.update({below: count for below, _ in state.descendants([channel])})
+        return lost
 
     def _plus(self, one: Made) -> None:
         known = self.made.get(one.channel)

@@ -22,6 +22,7 @@ from pbio_spark.channels.commits.groups import NO_NUMBER, Groups, Int64s
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.check import Checked, alters, check_derivation, normal_form, with_copy
 from pbio_spark.channels.derive.derivatives import Derivatives
+from pbio_spark.channels.derive.losses import count_unreadable
 from pbio_spark.channels.derive.services import as_first_derived, has_effect
 from pbio_spark.channels.derive.source import Source, declared
 from pbio_spark.channels.derive.step import Came, Lying, NativeStep, Stage, StageStep, Statics, Tally, compiled, select
@@ -76,8 +77,10 @@ class Deriver:
                 parent = state.channels[channel]
                 own = one.of_channels([channel])
                 children = [child for child in self.children(channel, state) if not child.is_ordered]
-                for child, alike in self._alike(own, parent, children, shared, made.refused, copied):
+                for child, alike in self._alike(own, parent, children, shared, made, copied):
                     made.report(child, [own], alike.made, alike.tally)
+                    if alike.tally.trapped:
+                        made.lost[child.id] += self.count_lost(self.enqueue(parent, child), [own], alike.tally)
             found = [events for alike in shared.values() for events in alike.of_channels()]
             for alike in shared.values():
                 if any(events.encoded is not one.encoded for events in alike.made):
@@ -92,14 +95,14 @@ class Deriver:
         parent: ChannelInfo,
         children: Sequence[ChannelInfo],
         shared: _AllShared,
-        refused: dict[int, str],
+        made: Derivatives,
         copied: Collection[int],
     ) -> list[tuple[ChannelInfo, _Shared]]:
         """The events of some channels, derived from those of their parent; equal events are stored once.
 
         Args:
             shared: what was derived from these bytes, by source and code; it grows.
-            refused: channels whose events could not be derived, with the reasons; it grows.
+            made: is told of the channels whose events could not be derived.
             copied: channels with events after all of these in the file, so that no others may come before.
         """
         place = events.groups.rows[["start", "end"]].tobytes()
@@ -113,13 +116,13 @@ class Deriver:
                     shared[key] = _Shared(may_refer=key[-1])
                     new.append((shared[key], step))
             except (PbioError, ecode.EcodeError) as error:
-                refused[child.id] = str(error)
+                made.refuse(child, error, [events])
                 continue
             shared[key].channels.append(child)
             found.append((child, shared[key]))
         self._run(new, events)
         failed = {id(one): one.error for one, _ in new if one.error}
-        refused |= {child.id: failed[id(one)] for child, one in found if id(one) in failed}
+        made.refused |= {child.id: failed[id(one)] for child, one in found if id(one) in failed}
         for key in [key for key, one in shared.items() if id(one) in failed]:
             del shared[key]
         return [(child, one) for child, one in found if id(one) not in failed]
@@ -203,6 +206,10 @@ class Deriver:
             with _CACHING:
                 self._steps[stage, form] = step
         return step
+
+    def count_lost(self, stage: Stage, events: Iterable[Prepared], tally: Tally) -> int:
+        """How many of the traps are not the code's own."""
+        return min(tally.trapped, count_unreadable(stage, events, self._formats))
 
     def format_of(self, channel: ChannelInfo) -> Format:
         """The format of a channel's type."""

@@ -129,7 +129,7 @@ def derive_in_order(
                 continue
             waits = child.is_live and child.derivation is not None and child.derivation.dequeue is not None
             found: list[Prepared] = []
-            with _refusing(child, made):
+            with _refusing(child, made, [one.events for one in events]):
                 found = _Ordered(deriver, state, now, child, ENQUEUE if waits else None).run(events, idle, made)
             if waits:
                 made.waiting[child.id] = found
@@ -146,18 +146,18 @@ def dequeue_in_order(
 ) -> Derivatives:
     """What `dequeue` leaves of the `waiting` events of a live channel."""
     made = Derivatives()
-    with _refusing(child, made):
+    with _refusing(child, made, events):
         made.events = _Ordered(deriver, state, now, child, DEQUEUE).run([Arrived(one) for one in events], (), made)
     return made
 
 
 @contextmanager
-def _refusing(child: ChannelInfo, made: Derivatives) -> Iterator[None]:
+def _refusing(child: ChannelInfo, made: Derivatives, events: Iterable[Prepared]) -> Iterator[None]:
     """A subscriber's code never fails the publisher."""
     try:
         yield
     except Exception as error:
-        made.refused[child.id] = str(error) or repr(error)
+        made.refuse(child, error, events)
 
 
 class _Ordered:
@@ -224,6 +224,8 @@ class _Ordered:
                 del whole.writes[master.id]
         if self.only != ENQUEUE or tally.trapped or not made:  # `dequeue` may yet trap on them
             whole.report(self.child, [one.events for one in arrived], made, tally)
+        if tally.trapped:
+            whole.lost[self.child.id] += self.deriver.count_lost(self.enqueue, (one.events for one in arrived), tally)
         return made
 
     def _held(self, producer: str) -> Held:

@@ -6,6 +6,7 @@ can call. Both behave alike: events come in order, and an event on which a progr
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, TypeAlias
@@ -82,7 +83,7 @@ class Stage:
         work: units of work that the programs may take for an event.
         is_ordered: whether each producer's events come in order, so that programs may keep state.
         is_tight: whether the source allows less than was checked when the channel was derived.
-        lineage: the versions that events may have, if there are several.
+        lineage: the versions that events may have, if there are several; they then need to fill only some of `input`.
     """
 
     input: Format
@@ -114,7 +115,7 @@ class Stage:
         return ReadRequest(
             Selection(columns),
             reader_types=(self.input,),
-            policy=replace(WHOLE, mismatch_threshold=1.0) if self.lineage else WHOLE,
+            policy=replace(WHOLE, mismatch_threshold=math.nextafter(1, 0)) if self.lineage else WHOLE,
             filter=self.filter,
             transform=self.transform,
             context=context,

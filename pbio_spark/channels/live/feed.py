@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from pbio_spark.channels import lifetime
+from pbio_spark.channels.derive.losses import LOST
 from pbio_spark.channels.live.inlet import UNKNOWN, Inlet, Receipt
 from pbio_spark.channels.live.messages import OVERHEAD, Events, Refusal
 from pbio_spark.channels.live.node import PATIENCE, node_of
@@ -113,6 +114,8 @@ class SocketFeed:
         self._room, self._moved = Wakeup(), 0.0
         """`_moved` is when the queue has last become full, or has given up a message while it was."""
         self._ends: dict[str, int] | None = None
+        self._loss = ""
+        """What a source has given as the reason of the next gap."""
         self._queue, self._marks = deque[Arrival](), dict[str, Arrival]()
         """`_marks` has the last arrival of each source, if that is without events."""
         self._size = self._local = self._taken = self._handled = 0
@@ -362,7 +365,10 @@ class SocketFeed:
 
     def refused(self, refusal: Refusal) -> None:
         """Implements `Recipient`."""
-        self._consumer.refusals.tell(refusal.source, refusal.status, refusal.reason)
+        if refusal.status == LOST:
+            self._loss = refusal.reason
+        else:
+            self._consumer.refusals.tell(refusal.source, refusal.status, refusal.reason)
 
     def _news(self, timeout: Duration | None, *, is_pulled: bool = False) -> Iterator[None]:
         """Yield at once and whenever the queue has something, until no event has come for `timeout`."""
@@ -406,7 +412,8 @@ class SocketFeed:
             for source in debtors:
                 self._inlet.grant(source, self._channel.id)
             if missed is None or missed > 0:
-                self.report(Gap(arrival.source, missed, arrival.reason or (_DROPPED if missed else _UNANSWERED)))
+                reason, self._loss = arrival.reason or self._loss, ""
+                self.report(Gap(arrival.source, missed, reason or (_DROPPED if missed else _UNANSWERED)))
             elif missed == 0 and arrival.events is not None and arrival.events.count:
                 self._taken += 1
                 return arrival

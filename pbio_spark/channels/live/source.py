@@ -26,6 +26,7 @@ from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
 from pbio_spark.channels.derive.check import check_derivation
 from pbio_spark.channels.derive.control import making
 from pbio_spark.channels.derive.derivatives import Derivatives
+from pbio_spark.channels.derive.losses import LOSS, LOST
 from pbio_spark.channels.derive.ordered import Arrived, dequeue_in_order, derive_in_order
 from pbio_spark.channels.derive.services import ServiceCalls
 from pbio_spark.channels.derive.single import Fork, SingleStep, plan_fork
@@ -352,16 +353,28 @@ class LiveSource:
             except PbioError as error:
                 made.refused |= dict.fromkeys(one.groups.rows["channel"].tolist(), str(error))
         versions = {number: info.version for number, info in state.channels.items()}
-        self._derived.add(made.to_data(state, deriver.source.name), versions, now)
+        self._derived.add(data := made.to_data(state, deriver.source.name), versions, now)
         self._timer.set(made.due)
         sending.has_written |= bool(made.writes)
         for channel, waiting in made.waiting.items():
             self._backlogs.setdefault(channel, (state.channels[flow.channel], SourceBacklog()))[1].add(waiting)
         self._tell_refusals(state)
+        for channel, count in data.lost:
+            self._skip(channel, count, sending)
         for message in messages:
             route = self._outlet.route(message.channel)
             with route.lock:
                 self._send(route, message, sending)
+
+    def _skip(self, channel: int, count: int, sending: _Sending) -> None:
+        """Leave out the numbers of events that code could not get, so that subscribers see a gap."""
+        route, inlet = self._outlet.route(channel), self._node.parts.get("sink")
+        self._outlet.refuse(loss := Refusal(channel, self._deriver.source.name, LOST, LOSS))
+        with route.lock:
+            route.position = route.count[0] = route.count[0] + count
+            if type(inlet) is Inlet:
+                inlet.receive(self._node.id, loss)
+                sending.local += inlet.deliver(self._node.id, Events(channel, route.position))
 
     def _adopt(self, flow: _Flow, sending: _Sending) -> None:
         """Go on with a flow. Events that wait for code that it lacks first leave through that code."""

@@ -25,6 +25,7 @@ from pbio_spark.errors import PbioError
 class _Data(Struct):
     files: list[DataFile]
     groups: StoredGroups | None = None
+    lost: Raw = Raw()
 
 
 class _Commit(Struct):
@@ -127,7 +128,7 @@ def _block(fold: Fold, space: str) -> FoldBlock:
         if made.data is None:
             if made.create or made.drop:
                 alone.append(version)
-        elif (groups := made.data.groups) is None or groups.sequences or groups.event_times:
+        elif (groups := made.data.groups) is None or groups.sequences or groups.event_times or made.data.lost:
             alone.append(version)
         else:
             own = groups.rows(sizes_of(made.data.files), version)

@@ -29,7 +29,7 @@ from pbio_spark.formats.history import oldest_first
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import FilePart, ReadPlan
+from pbio_spark.reading.plan import FilePart, ReadPlan, rejection_to_error
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.request import ReadRequest, Selection
 
@@ -66,6 +66,9 @@ class Admission:
         found = []
         if self._is_foreign or not all(self.is_safe(info, form) for form in forms):
             plans = self.plans(info, forms)
+            for converter in plans[0].converters.values() if columns else ():
+                if isinstance(converter, Rejection):
+                    raise rejection_to_error(converter)
             # A part never begins at offset 0, where a file has its magic.
             data = b"".join((b"\0", encoded.buffer))
             part = FilePart("the events", 1, len(data))
@@ -158,8 +161,8 @@ class Admission:
 
 
 def plan_as(version: Format, versions: ChannelVersions, forms: Sequence[Format], store: FormatStore) -> ReadPlan:
-    """How the subscribers of a version read events of some formats. Raises what `ReadPlanner.plan` raises."""
-    planner = ReadPlanner(ReadRequest.of_type(version), Catalogue(store=store))
+    """How the subscribers of a version read events of some formats, without those of which no value arrives."""
+    planner = ReadPlanner(ReadRequest.of_type(version, on_reject="drop"), Catalogue(store=store))
     return planner.plan(InputSummary(forms, versions.describe(forms), channel=version))
 
 

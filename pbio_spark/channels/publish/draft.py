@@ -153,8 +153,8 @@ class Draft:
             written, _, groups = write_events(self._folder.add, (), self._ordered.events, state)
             self._ordered_files += written
             parts.append(groups.moved(len(files), 0, 0))
-        for one in (*(one.reports for one in packed), self._ordered):
-            reports.add(one)
+        for derived in (*(one.reports for one in packed), self._ordered):
+            reports.add(derived)
         # Also if all derived channels are suspended, so that this source derived nothing.
         has_derived = self._quiet or any(one.descendants for one in packed)
         data = reports.to_data(state, self._deriver.source.name if has_derived else "")

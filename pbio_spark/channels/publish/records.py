@@ -5,6 +5,7 @@ A record is published byte for byte, so additional fields, byte order and transf
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import TypeAlias
 
@@ -92,7 +93,8 @@ class RecordPreparer:
         encoded, beside = Encoded(pa.py_buffer(records.items), records.offsets), records.beside
         described = {form.id: form for form in records.formats}
         forms = [with_history(records.formats[number], described.get) for number in np.unique(records.numbers).tolist()]
-        read = self._admission.admit(info, forms, encoded, records.columns.names if beside is None else ())
+        names = records.columns.names if beside is None else ()
+        read = self._admission.admit(self._with_fields(info, names), forms, encoded, names)
         keys = beside if beside is not None else pa.concat_batches(read or [pa.record_batch({})])
         firsts = np.flatnonzero(np.diff(records.numbers, prepend=-1))
         said = Submission(records.channel, keys, None, records.producer, columns=records.columns)
@@ -100,8 +102,17 @@ class RecordPreparer:
         of_runs = [records.formats[number] for number in records.numbers[firsts].tolist()]
         return split(encoded if order is None else encoded.take(order), groups, of_runs)
 
+    def _with_fields(self, info: ChannelInfo, names: Sequence[str]) -> ChannelInfo:
+        """A channel in the latest version that has some fields."""
+        versions = map(info.as_of, reversed(info.types))
+        return next(
+            (seen for seen in versions if all(map(channel_format(seen, self._formats).record.structs[0].find, names))),
+            info,
+        )
+
     def check_columns(self, info: ChannelInfo, columns: Columns) -> None:
         """Raise what `prepare` raises for columns that the channel's type lacks or has with another type."""
+        info = self._with_fields(info, columns.names)
         nothing = pa.RecordBatch.from_pylist([], record_to_arrow(channel_format(info, self._formats).record))
         for name in columns.names:
             column_of(nothing, name)

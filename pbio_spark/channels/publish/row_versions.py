@@ -141,7 +141,11 @@ class RowVersions:
             return self.own
         fits_own = self.own in versions and any(_list_columns(v) <= _list_columns(self.own) for v in fullest)
         meant = self.own if fits_own and len(self._known) == 1 else self._decide(self._prefer_known(fullest), None)
-        return next((version for version in fullest if not self._versions.find_redefined(meant, version)), meant)
+        for version in fullest:
+            if not (redefined := self._versions.find_redefined(meant, version)):
+                return version
+        hint = "give all columns of the version that you mean, or name it with format="
+        raise ambiguity_to_error(self._channel, self._versions, (meant, version), redefined, hint)
 
     def _rank(self, keys: tuple[Any, ...]) -> _Choice:
         """A version fits if it has all keys. Those after the first are for values that it cannot hold."""

@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import Literal
 
 from pbio_spark.channels.commits.commit import Commit, Create, Data, Drop
+from pbio_spark.channels.derive.losses import LOSS
 from pbio_spark.channels.log.blocks import FoldBlock, Placed
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
@@ -84,6 +85,8 @@ class LogFollower:
         """The commits read so far that dropped channels."""
         self._gone: dict[int, str] = {}
         """The names of dropped channels whose last events may not have been read yet."""
+        self._losses: dict[int, Sequence[tuple[int, int]]] = {}
+        """By version, `Data.lost` of cached commits."""
         self._warned: set[int] = set()
         self.refusals: CodeRefusals | None = None
         self._looked: tuple[LogOffset, int] | None = None
@@ -241,6 +244,7 @@ class LogFollower:
     def forget(self, version: int) -> None:
         """Drop cached commits before a version."""
         self._pieces = {known: pieces for known, pieces in self._pieces.items() if known >= version}
+        self._losses = {known: lost for known, lost in self._losses.items() if known >= version}
 
     def is_near(self, version: int) -> bool:
         """Whether a commit can be read without its own file, because it was already read or has been folded."""
@@ -262,6 +266,12 @@ class LogFollower:
             self._read_commit(version, start)
         if version not in self._pieces and self._history.check_end(version):
             self._read_commit(version, start)
+        for channel, count in self._losses.get(version, ()):
+            if channel in self.ids and start.start(channel) <= Position(version):
+                self._miss(
+                    channel,
+                    f"{self.infos[channel].name!r} lacks up to {count} of the events of commit {version}: {LOSS}",
+                )
         return self._pieces.get(version)
 
     def _read_commit(self, version: int, start: LogOffset) -> None:
@@ -329,6 +339,8 @@ class LogFollower:
     def _entry_to_pieces(self, version: int, entry: Commit, start: LogOffset) -> Iterator[EventRange]:
         if not isinstance(entry.change, Data):
             return
+        if entry.change.lost:
+            self._losses[version] = entry.change.lost
         for status, reasons in (("refused", entry.change.refused), ("suspended", entry.change.suspended)):
             for channel, reason in reasons:
                 if self.refusals is not None and channel in self.ids:
@@ -377,7 +389,7 @@ class LogFollower:
         self._warn(info.id, f"events of the channel {info.name} before {info.gone} are no longer kept")
 
     def _miss(self, channel: int, reason: str) -> None:
-        """Raise PBIO_EVENTS_GONE for a dropped channel, or warn."""
+        """Raise PBIO_EVENTS_GONE for events that cannot be read, or warn."""
         if self._fail_on_loss:
             hint = "fail_on_loss=False, in Spark failOnDataLoss=false, continues without the unread events"
             raise PbioError("PBIO_EVENTS_GONE", reason, file=self._folder.root, hint=hint)

@@ -92,7 +92,7 @@ class Evolution:
             raise self._refusal("that is an earlier version of its type", "publishers and subscribers can still use it")
         versions = ChannelVersions([*earlier, form], self._trial)
         if self._checked[0] != evolved.types:
-            self._check_step(versions, earlier[-1], form)
+            self._check_step(versions, earlier[-1], form, has_events=info.last >= info.first)
             self._checked = evolved.types, 0
         self._check_derivations(info, state, versions)
         if not info.is_live:
@@ -106,7 +106,7 @@ class Evolution:
         planner = ReadPlanner(ReadRequest.of_type(target, policy=policy), Catalogue(known, self._trial))
         return planner.resolve(source, target)
 
-    def _check_step(self, versions: ChannelVersions, old: Format, new: Format) -> None:
+    def _check_step(self, versions: ChannelVersions, old: Format, new: Format, *, has_events: bool) -> None:
         """Publishers and subscribers of the present version may still be running; the others go through it."""
         if versions.only_adds(old, new):
             return
@@ -116,17 +116,19 @@ class Evolution:
         if isinstance(down, Rejection):
             reason = f"subscribers of {name} could not read the new events\n{replace(down, hint='').explain()}"
             raise self._refusal(reason, f"say what changes: {link}")
-        upgrade = "say how old events fill the new fields: evolve(..., upgrade={field: expression})"
-        if isinstance(up, Rejection):
-            reason = f"events of {name} could not be read as the new type\n{replace(up, hint='').explain()}"
-            raise self._refusal(reason, upgrade)
+        if isinstance(up, Rejection) or not has_events:  # an event of which nothing arrives is an error for its reader
+            return
+        waived = {name for step in new.transforms for name, text in step.upgrade if text is None}
         effects = [source.effect for source in down.plan.sources.values()] if down.plan else []
-        sources, empty = ({".".join(path) for path in effect.sources} for effect in effects), _list_empty(up)
+        sources, empty = ({".".join(path) for path in effect.sources} for effect in effects), _list_empty(up) - waived
         if lost := sorted(
             {path for paths in sources if all(is_below(path, empty) for path in paths) for path in paths}
         ):
             reason = f"events of {name} would lose values: their fields are made from {some(lost)}, and not the reverse"
-            raise self._refusal(reason, upgrade)
+            raise self._refusal(
+                reason,
+                "say how old events fill the new fields: evolve(..., upgrade={field: expression}), or None for null",
+            )
 
     def _check_derivations(self, info: ChannelInfo, state: State, versions: ChannelVersions) -> None:
         """Code goes on seeing the version that it was written for; the new events must fill what it reads."""

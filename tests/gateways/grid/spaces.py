@@ -50,6 +50,16 @@ async def hand_over(address: str, loads: Sequence[float], first: int | None = 0,
         return await subscription.unsubscribe()
 
 
+async def archive(address: str, name: str, type_: Any, rows: Sequence[dict[str, Any]]) -> str | None:
+    """`hand_over` for events of any type."""
+    producer = GridProducer({name: type_})
+    async with await producer.connect(address) as connection:
+        subscription = await connection.subscribe(name)
+        for row in rows:
+            await producer.publish(name, row)
+        return await subscription.unsubscribe()
+
+
 def submit(space: ChannelSpace, loads: Sequence[float], channel: str = NAME) -> None:
     """Publish events from here."""
     space.channel(channel).submit([{**VALUES, "Load1": float(load)} for load in loads])

@@ -1,0 +1,40 @@
+"""Events that code cannot get, since its version does not hold their values: unlike its own traps, they are a gap."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Iterable
+from functools import lru_cache
+
+from pbio_spark.channels.datafiles.prepared import Prepared
+from pbio_spark.channels.derive.step import Stage
+from pbio_spark.channels.versions import load_versions
+from pbio_spark.formats import Format
+from pbio_spark.formats.store import FormatStore
+from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.reading.parts import read_batches
+from pbio_spark.reading.plan import FilePart, ReadPlan
+from pbio_spark.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.reading.request import ErrorPolicy, ReadRequest
+
+LOST = "lost"
+"""The status by which a live source tells of such events."""
+
+LOSS = "the code at their source has a version that cannot hold them"
+
+
+def count_unreadable(stage: Stage, batches: Iterable[Prepared], store: FormatStore) -> int:
+    count = 0
+    for events in batches:
+        if stage.lineage and events.format != stage.input:
+            data = b"".join((b"\0", events.encoded.take(events.groups.ordinals).buffer))  # no part begins at 0
+            plan, part = _plan(stage, events.format, store), FilePart("the events", 1, len(data))
+            count += events.groups.events - sum(map(len, read_batches(plan, part, io.BytesIO(data))))
+    return count
+
+
+@lru_cache(maxsize=64)
+def _plan(stage: Stage, form: Format, store: FormatStore) -> ReadPlan:
+    request = ReadRequest.of_type(stage.input, on_reject="drop", errors=ErrorPolicy("DROPMALFORMED"))
+    summary = InputSummary([form], load_versions(stage.lineage, store).describe([form]), channel=stage.input)
+    return ReadPlanner(request, Catalogue(store=store)).plan(summary)

@@ -8,6 +8,8 @@
             <version>.json               a commit
             <version>.checkpoint         the state after a commit
             <first>-<last>.fold          many old commits in one file; see `folds`
+            <version>.base               what stands for the commits before a cut; see `base`
+            <version>-<digest>.remnant   those of them that are still needed
             <ID>.groups                  where the events of a commit are, if that is long
             <ID>.numbers                 sequence numbers and times of single events, if they are many: int64
             <ID>.states                      the states of derivations after a commit, if they are long
@@ -42,12 +44,16 @@ LIVE = "_live"
 """Made by the first process that needs it."""
 FOLDERS = (FORMATS, LOG, SUBSCRIBERS, DATA)
 NEWEST = f"{LOG}/_newest"
+LAST_GUARD = f"{LOG}/{'9' * 20}-{'9' * 20}.fold"
+"""Marks a log that was cut. Releases up to 1.1.0 find commits missing before it whenever they list the log."""
 
 BesideKind = Literal["groups", "numbers", "states"]
 
 _COMMIT = re.compile(r"(\d{20})\.json")
 _CHECKPOINT = re.compile(r"(\d{20})\.checkpoint")
 _FOLD = re.compile(r"(\d{20})-(\d{20})\.fold")
+_BASE = re.compile(r"(\d{20})\.base")
+_REMNANT = re.compile(r"(\d{20})-[0-9a-f]{64}\.remnant")
 _BESIDE = re.compile(r"[0-9a-f]{32}\.(groups|numbers|states)")
 _SUBSCRIBER = re.compile(r"(\d+)-[0-9a-f]{32}\.json")
 _MISSING = re.compile(r"\d+-[0-9a-f]{32}\.missing")
@@ -55,7 +61,7 @@ _LIVE = re.compile(r"(\d{1,20}-[0-9a-f]{12})\.(source|sink)")
 _DATA = re.compile(r"[0-9a-f]{32}\.pbio")
 _OWN = {
     FORMATS: (FORMAT_NAME,),
-    LOG: (_COMMIT, _CHECKPOINT, _FOLD, _BESIDE, re.compile(NEWEST.removeprefix(f"{LOG}/"))),
+    LOG: (_COMMIT, _CHECKPOINT, _FOLD, _BASE, _REMNANT, _BESIDE, re.compile(NEWEST.removeprefix(f"{LOG}/"))),
     SUBSCRIBERS: (_SUBSCRIBER, _MISSING),
     DATA: (_DATA,),
 }
@@ -80,6 +86,16 @@ def fold_path(first: int, count: int) -> str:
     '_log/00000000000000000101-00000000000000000200.fold'
     """
     return f"{LOG}/{first:020}-{first + count - 1:020}.fold"
+
+
+def base_path(cut: int) -> str:
+    """The path of the base of a cut."""
+    return f"{LOG}/{cut:020}.base"
+
+
+def remnant_path(cut: int, digest: str) -> str:
+    """The path of a remnant of a cut."""
+    return f"{LOG}/{cut:020}-{digest}.remnant"
 
 
 def new_beside_path(kind: BesideKind) -> str:
@@ -143,6 +159,18 @@ def name_to_fold(name: str) -> tuple[int, int] | None:
     """The first and the last version in a fold; None for any other file."""
     found = _FOLD.fullmatch(name)
     return None if found is None else (int(found[1]), int(found[2]))
+
+
+def name_to_base(name: str) -> int | None:
+    """The version of a base; None for any other file."""
+    found = _BASE.fullmatch(name)
+    return None if found is None else int(found[1])
+
+
+def name_to_version(name: str) -> int | None:
+    """The last version in the name of a file of the log; None if it has none."""
+    matches = (pattern.fullmatch(name) for pattern in (_COMMIT, _CHECKPOINT, _FOLD, _BASE, _REMNANT))
+    return next((int(match.groups()[-1]) for match in matches if match), None)
 
 
 def name_to_channel(name: str) -> int | None:

@@ -40,8 +40,9 @@ from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.channels.publish.submission import Submission, in_pieces
 from pbio_spark.channels.types import AnyType, event_format, is_format_of, stored_format, successor_format
+from pbio_spark.channels.upkeep.compaction import compact
 from pbio_spark.channels.upkeep.evolution import Evolution
-from pbio_spark.channels.upkeep.retention import Removed, compact, vacuum
+from pbio_spark.channels.upkeep.retention import Removed, vacuum
 from pbio_spark.channels.versions import load_versions
 from pbio_spark.columns import checksum_kernel
 from pbio_spark.errors import PbioError
@@ -559,12 +560,24 @@ class ChannelSpace:
             return self._info(name, self.history.state).check_durable()
 
     @suggesting
-    def vacuum(self, *, grace: Duration = timedelta(days=1), linger: Duration = timedelta(days=1)) -> Removed:
-        """Remove events beyond the `keep` of their channels, and files that nothing needs; see `retention.vacuum`."""
-        return vacuum(self.history, self.folder, grace, linger)
+    def vacuum(
+        self, *, grace: Duration = timedelta(days=1), linger: Duration = timedelta(days=1), cut: bool = False
+    ) -> Removed:
+        """Remove expired subscribers, events beyond the `keep` of their channels, and files that nothing needs.
+
+        Args:
+            grace: how long files stay that no commit names, because a writer may be about to commit them: no commit may
+                take longer.
+            linger: how long files stay that are no longer needed, because a reader may be reading them.
+            cut: also give up the commits that nothing needs any more; the first vacuum after `linger` removes them.
+                Releases up to 1.1.0 cannot use the space from then on.
+
+        Raises PBIO_BAD_OPTION.
+        """
+        return vacuum(self.history, self.folder, grace, linger, cut=cut)
 
     def compact(self, *, small: Size = 1 << 20, target: Size = 64 << 20) -> int:
-        """Merge small data files; returns how many were merged. See `retention.compact`."""
+        """Merge small data files; returns how many were merged. See `compaction.compact`."""
         return compact(self.history, self.folder, small, target)
 
     def subscribers(self) -> list[Subscriber]:

@@ -259,6 +259,17 @@ class Compact:
 
 
 @dataclass(frozen=True, slots=True)
+class Cut:
+    """The commits before this one may be removed, except for those that are still needed.
+
+    Attributes:
+        compactions: the versions of those whose files nothing needs any more, which the state forgets.
+    """
+
+    compactions: tuple[Number, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class Turn:
     """The next commit is reserved for one writer, which has lost too many races; the others wait for it.
 
@@ -272,7 +283,7 @@ class Turn:
 
 
 AnyChange: TypeAlias = (
-    "Create | Share | Change | Replace | Evolve | Watch | Drop | Trim | Trims | Data | Compact | Turn"
+    "Create | Share | Change | Replace | Evolve | Watch | Drop | Trim | Trims | Data | Compact | Cut | Turn"
 )
 
 

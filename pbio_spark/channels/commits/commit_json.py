@@ -29,6 +29,7 @@ from pbio_spark.channels.commits.commit import (
     Commit,
     Compact,
     Create,
+    Cut,
     Data,
     DataFile,
     Drop,
@@ -59,7 +60,7 @@ from pbio_spark.versions import COMMIT
 
 KINDS: dict[str, type[AnyChange]] = {
     kind.__name__.lower(): kind
-    for kind in (Create, Share, Change, Replace, Evolve, Watch, Drop, Trim, Trims, Compact, Turn, Data)
+    for kind in (Create, Share, Change, Replace, Evolve, Watch, Drop, Trim, Trims, Compact, Cut, Turn, Data)
 }
 """The changes, by their keys in a commit."""
 
@@ -92,6 +93,8 @@ def commit_to_json(entry: Commit, version: int) -> bytes:
 
 def _least_version(change: AnyChange) -> int:
     """The first format version that has a change: a space stays open to earlier releases until it uses a later one."""
+    if isinstance(change, Cut):
+        return 8
     if (isinstance(change, Create | Replace) and change.input) or (isinstance(change, Replace) and change.is_step):
         return 7
     if (isinstance(change, Share) and change.write_delay is not None) or (isinstance(change, Data) and change.writes):

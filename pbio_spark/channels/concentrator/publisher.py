@@ -155,6 +155,9 @@ class ConcentratorPublisher:
             nonlocal seen
             while seen < state.version:
                 entry = self._history.entry(seen + 1)
+                if entry is None and any(state.transactions.get(name, (-1,))[0] >= batch for name, batch in attempts):
+                    reason = "unknown whether the concentrator published the events: the log was cut meanwhile"
+                    raise PbioError(UNKNOWN, reason, file=self._publisher.folder.root, hint=SAFE_TO_RETRY)
                 data = entry.change if entry is not None and isinstance(entry.change, Data) else None
                 if data is not None and data.transaction is not None:
                     made = data.transaction

@@ -18,6 +18,7 @@ from pbio_spark.channels.commits.checked import Time, bad
 from pbio_spark.channels.commits.commit import DataFile
 from pbio_spark.channels.commits.commit_json import check_paths, sizes_of
 from pbio_spark.channels.commits.groups import NO_NUMBER, ROW, Group, Int64s, StoredGroups, row_to_group
+from pbio_spark.channels.log.base import Remnant
 from pbio_spark.channels.log.folds import Fold
 from pbio_spark.errors import PbioError
 
@@ -56,10 +57,10 @@ class Placed(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class FoldBlock:
-    """The events of the commits of a fold.
+    """The events of the commits of a fold or a remnant.
 
     Attributes:
-        first, last: their versions.
+        commits: their versions, ascending.
         rows: the groups, in order; formats, producers and files by their numbers in the lists.
         versions, times: of the groups' commits.
         first_files: the number of the first file of each group's commit.
@@ -67,8 +68,7 @@ class FoldBlock:
         alone: the versions of commits that must be read one by one, ascending.
     """
 
-    first: int
-    last: int
+    commits: Sequence[int]
     rows: npt.NDArray[np.void]
     versions: Int64s
     times: Int64s
@@ -78,12 +78,11 @@ class FoldBlock:
     paths: Sequence[str]
     alone: Sequence[int]
 
-    def walk(self, channels: Collection[int], start: int, end: int | None = None) -> Iterator[Placed | int]:
+    def walk(self, channels: Collection[int], start: int, end: int) -> Iterator[Placed | int]:
         """The groups of some channels in commits from one version to before another, in order.
 
         Commits that must be read one by one are yielded as their versions.
         """
-        end = self.last + 1 if end is None else end
         chosen = (self.versions >= start) & (self.versions < end)
         chosen &= np.isin(self.rows["channel"], np.fromiter(channels, np.int64))
         at = np.flatnonzero(chosen)
@@ -106,7 +105,7 @@ class FoldBlock:
             next_alone = next(alone, None)
 
 
-def fold_to_block(fold: Fold, space: str) -> FoldBlock | None:
+def fold_to_block(fold: Fold | Remnant, space: str) -> FoldBlock | None:
     """The block of a fold; None if something in it is wrong, which reading the commits one by one will report."""
     try:
         return _block(fold, space)
@@ -114,14 +113,14 @@ def fold_to_block(fold: Fold, space: str) -> FoldBlock | None:
         return None
 
 
-def _block(fold: Fold, space: str) -> FoldBlock:
+def _block(fold: Fold | Remnant, space: str) -> FoldBlock:
     listed: list[tuple[int, ...]] = []
     commits: list[tuple[int, ...]] = []
     formats: list[str] = []
     producers: list[str] = []
     paths: list[str] = []
     alone: list[int] = []
-    for version, text in enumerate(fold.written, fold.first):
+    for version, text in zip(fold.versions, fold.written, strict=True):
         made = msgspec.json.decode(text, type=_Commit)
         if made.space != space:
             bad("the commit belongs to another space")
@@ -143,4 +142,4 @@ def _block(fold: Fold, space: str) -> FoldBlock:
     rows["file"] += first_files
     rows["format"] += first_formats
     rows["producer"] += np.where(rows["producer"] == NO_NUMBER, 0, first_producers)
-    return FoldBlock(fold.first, fold.last, rows, versions, times, first_files, formats, producers, paths, alone)
+    return FoldBlock(fold.versions, rows, versions, times, first_files, formats, producers, paths, alone)

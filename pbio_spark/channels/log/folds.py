@@ -3,12 +3,12 @@
 A fold is a line of JSON with the length of each commit, then the commits as they were written. Folds have fixed
 boundaries, a hundred or ten thousand commits, so every program makes the same ones. The commits' own files, and folds
 of a hundred, are removed once a fold that contains them is on the disk: a reader that does not find a commit's own file
-looks for the smaller fold, then for the larger one.
+looks for the smaller fold, then for the larger one. Only the first fold after a cut is shorter.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import accumulate, pairwise
 from threading import RLock
@@ -17,7 +17,7 @@ import msgspec
 
 from pbio_spark.channels.commits.checked import Size, bad, parse, typed
 from pbio_spark.channels.commits.commit_json import digest_of, json_to_prior
-from pbio_spark.channels.layout import fold_path
+from pbio_spark.channels.layout import LAST_GUARD, fold_path, name_of, name_to_fold
 from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.errors import PbioError
@@ -28,6 +28,9 @@ SIZES = (100, 10_000)
 
 LONGEST_FOLD = 64 << 20
 """The most bytes that a fold may have: it is read as a whole."""
+
+GUARD = b'{"version":2}\n'
+"""What takes the place of the larger folds before the first cut; see `cutting.lock_out`."""
 
 _LONGEST_HEAD = 1 << 20
 _REMEMBERED = 2
@@ -48,6 +51,10 @@ class Fold:
     @property
     def last(self) -> int:
         return self.first + len(self.written) - 1
+
+    @property
+    def versions(self) -> range:
+        return range(self.first, self.last + 1)
 
     def __getitem__(self, version: int) -> bytes:
         return self.written[version - self.first]
@@ -101,9 +108,10 @@ def bytes_to_fold(data: bytes, first: int, count: int) -> Fold:
     return fold
 
 
-def firsts(last: int, size: int) -> Iterator[int]:
-    """The first versions of the folds of a size that are complete if `last` is the last commit."""
-    return iter(range(1, last - size + 2, size))
+def names_to_spans(names: Iterable[str], cut: int) -> list[tuple[int, int]]:
+    """The first and last version of the folds that have commits from a cut on, by their names; guards are left out."""
+    spans = (span for name in names if name != name_of(LAST_GUARD) and (span := name_to_fold(name)))
+    return [(first, last) for first, last in spans if (first > cut if last - first >= SIZES[0] else last >= cut)]
 
 
 class Folds:
@@ -114,12 +122,13 @@ class Folds:
         self._lock = fork_safe(RLock())
         self._known: list[Fold] = []
 
-    def find(self, version: int) -> Fold | None:
-        """The fold that has a commit; None if there is none. Raises PBIO_BAD_LOG if it is damaged."""
+    def find(self, version: int, spans: Iterable[tuple[int, int]]) -> Fold | None:
+        """The smallest of some folds that has a commit; None if there is none. Raises PBIO_BAD_LOG if it is damaged."""
         with self._lock:
             known = next((fold for fold in self._known if version in fold), None)
-            for size in SIZES if known is None else ():
-                known = known or self.read((version - 1) // size * size + 1, size)
+            if known is None:
+                around = sorted((last - first + 1, first) for first, last in spans if first <= version <= last)
+                known = next(filter(None, (self.read(first, size) for size, first in around)), None)
             if known is not None:
                 self._known = [known, *(fold for fold in self._known if fold is not known)][:_REMEMBERED]
             return known

@@ -6,16 +6,19 @@ import logging
 import time
 import uuid
 from bisect import bisect_left
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
+
+from cachetools import LRUCache
 
 from pbio_spark.channels.commits.checked import bad, encode
 from pbio_spark.channels.commits.commit import AnyChange, Commit, Compact, Data, DataFile
 from pbio_spark.channels.commits.commit_json import commit_to_json, digest_of, json_to_commit, states_to_json
 from pbio_spark.channels.commits.groups import groups_to_json, set_aside
 from pbio_spark.channels.layout import commit_path, new_beside_path
+from pbio_spark.channels.log.folds import prior_of
 from pbio_spark.channels.log.log import SAFE_TO_RETRY, FolderLog
-from pbio_spark.channels.log.reader import LogReader
+from pbio_spark.channels.log.reader import LISTING_PAUSE, Chain, LogReader
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.log.state_json import json_to_state, state_to_json
 from pbio_spark.channels.position import Position
@@ -69,11 +72,17 @@ class History(LogReader):
 
     def __init__(self, log: FolderLog, space: str) -> None:
         super().__init__(log, space)
-        self._compacted: dict[int, dict[str, tuple[str, int]]] = {}
+        self._compacted: LRUCache[int, dict[str, tuple[str, int]]] = LRUCache(16)
         self._waiting = 0, 0.0
         """The version at which another writer took a turn, and when this program saw that."""
         self._told = 0
-        self.state = self._start()
+        self._look_back_at = 0.0
+        """When to check again for folded commits, where that costs a request."""
+        self._at_cut = State(space)
+        self.state = self.across_cuts(self._start)
+        self._anchor = self.state.version, self.state.digest
+        """A commit that is certainly the log's, and not that of a writer that slept. The files of commits are removed
+        in order: so while this one is there, no later one has been folded or cut."""
         self._seen = max(self._seen, self.state.version)
 
     def with_directory(self, data: Data) -> Data:
@@ -97,20 +106,52 @@ class History(LogReader):
         self._log.attach(path, said)
         return replace(data, directory=DataFile(path, len(said)))
 
-    def catch_up(self) -> State:
-        """The state after the last existing commit. Raises PBIO_BAD_LOG."""
+    def catch_up(self, *, is_behind: bool = False) -> State:
+        """The state after the last existing commit. Raises PBIO_BAD_LOG.
+
+        Args:
+            is_behind: whether a vacuum has evidently run, which may have removed the next commit as well.
+        """
         with self.lock:
-            if self._list_at is None:
-                self._list(1)
-            if self._told - self.state.version > 2 * CHECKPOINT_EVERY:
-                self._leap()
-            if not self._log.is_near:
-                for _, listed in self.commits(range(self.state.version + 1, self._seen + 1)):
-                    self._apply(listed)
-            while (entry := self.entry(self.state.version + 1)) is not None or self._is_folded(self.state.version + 1):
-                if entry is not None:
-                    self._apply(entry)
-            return self.state
+            if is_behind:
+                self._look_back_at = 0.0
+            return self.across_cuts(self._catch_up)
+
+    def _catch_up(self) -> State:
+        if self._list_at is None:
+            self._list(1)
+        if self._told - self.state.version > 2 * CHECKPOINT_EVERY or self.state.version < self.cut:
+            self._leap()
+        if not self._log.is_near:
+            for _, listed in self.commits(range(self.state.version + 1, self._seen + 1)):
+                self._apply(listed)
+        while self.state.version >= self.cut:
+            if (entry := self.entry(self.state.version + 1)) is not None:
+                self._apply(entry)
+            elif not self._is_passed():
+                return self.state
+        return self._catch_up()
+
+    def _is_passed(self) -> bool:
+        """Whether the next commit is missing because it was folded or cut; a store is asked at intervals."""
+        if self._log.is_near or time.monotonic() >= self._look_back_at:
+            self._look_back_at = time.monotonic() + LISTING_PAUSE[self._log.is_near]
+            if not self._log.holds(*self._anchor):
+                self.list_again()
+            if not self._log.is_folded(self.state.version):
+                self._anchor = self.state.version, self.state.digest
+        return self._log.is_folded(self.state.version + 1) or self._seen > self.state.version
+
+    def first_state(self) -> State:
+        """A new state, from which on the log has every commit: that of the base, or the empty one."""
+        base = self.base()
+        return State(self._space) if base is None else self._restore(base.version, base.state)
+
+    def channels_at_cut(self) -> Mapping[int, ChannelInfo]:
+        """The channels as they were at the version `cut`: their events before `gone` may have left no trace."""
+        if self._at_cut.version < self.cut:
+            self._at_cut = self.across_cuts(self.first_state)
+        return self._at_cut.channels
 
     def _apply(self, entry: Commit) -> None:
         try:
@@ -156,6 +197,8 @@ class History(LogReader):
 
     def _leap(self) -> None:
         """Continue from a newer checkpoint, if there is one, rather than read each commit."""
+        if self.state.version < self.cut:
+            self._chain = Chain()  # it may have the commit of a writer that slept
         self._told, newer = 0, self._start()
         if newer.version > self.state.version:
             self.state = newer
@@ -177,7 +220,8 @@ class History(LogReader):
         return first + bisect_left(range(first, self.catch_up().version + 1), time, key=aged)
 
     def _published(self, version: int) -> int:
-        return (self.entry(version) or bad(f"commit {version} is missing")).time
+        """The time of a commit, or of the next one that has not been cut."""
+        return self.across_cuts(lambda: self.entry(self.next_kept(version)) or bad(f"commit {version} is missing")).time
 
     def certain_now(self) -> int:
         """The time by this machine's clock, or by the log's clock if this machine's is ahead.
@@ -198,10 +242,12 @@ class History(LogReader):
     def _parts(self, compaction: int) -> dict[str, tuple[str, int]]:
         if compaction not in self._compacted:
             entry = self.entry(compaction)
+            if entry is None and compaction < self.cut:
+                return {}
             if entry is None or not isinstance(entry.change, Compact):
                 bad(f"commit {compaction} is no longer the same compaction")
             file = entry.change.file.path
-            self._compacted = {compaction: {path: (file, further) for path, further in entry.change.parts}}
+            self._compacted[compaction] = {path: (file, further) for path, further in entry.change.parts}
         return self._compacted[compaction]
 
     def commit(self, make: Callable[[State], AnyChange | None]) -> int | None:
@@ -250,11 +296,13 @@ class History(LogReader):
             except PbioError as error:
                 # No program could read past this commit.
                 raise PbioError("PBIO_BAD_VALUE", f"the commit would not be readable: {error.reason}") from None
-            self.check_end(version, now=True)
-            if not (self._log.append(version, said) and self._is_kept(version, said)):
+            if self.check_end(version, now=True) or not (
+                self._log.append(version, said) and self._is_kept(version, said)
+            ):
                 return None
             self.state.apply(replace(entry, digest=digest))
             self._seen = max(self._seen, version)
+            self._anchor = version, digest
             self._chain.join(version, digest, entry.prior)
             if version % CHECKPOINT_EVERY == 0:
                 self.checkpoint()
@@ -279,24 +327,32 @@ class History(LogReader):
     def _is_kept(self, version: int, said: bytes) -> bool:
         """Whether a just appended commit is really the commit of its version.
 
-        The writer may have slept while the commit of that version was folded and its file removed. Files are removed in
-        order, and the last one stays: so if the previous file still exists, this one never existed before.
+        The writer may have slept while the commit of that version was folded or cut, and its file removed.
 
         Raises PBIO_OUTCOME_UNKNOWN if that cannot be determined.
         """
         try:
-            if version == 1 or self._log.stands(version - 1):
+            if self._log.holds(*self._anchor):
                 return True
-            self._log.spans()
-            fold = self.fold(version)
+            self.list_again()
+            return not self._log.is_folded(version) or self._is_original(version, said)
         except PbioError as error:
             reason = f"unknown whether commit {version} was made: {error.reason}"
             raise PbioError(UNKNOWN, reason, file=error.file, hint=SAFE_TO_RETRY) from error
-        if fold is None or fold[version] == said:
-            return True
-        self._log.withdraw(version)
-        self._seen = max(self._seen, fold.last)
-        return False
+
+    def _is_original(self, version: int, said: bytes) -> bool:
+        """Whether an appended commit is the one that was folded or cut; if not, it is withdrawn."""
+        if (text := self.text(version)) is not None:
+            is_original = text == said
+        elif (following := self.text(version + 1)) is not None:
+            is_original = prior_of(following, version + 1) == digest_of(said)
+        elif not self._log.stands(version + 1) and self._log.holds(version, digest_of(said)):
+            is_original = False  # which was removed before the following one
+        else:
+            bad("the log was cut meanwhile")
+        if not is_original:
+            self._log.withdraw(version)
+        return is_original
 
     def _check_standing(self) -> str | None:
         """The digest of the last commit; None if it is no longer the last.
@@ -306,9 +362,10 @@ class History(LogReader):
         """
         version = self.state.version
         last = self._log.read(version) if version else b""
-        if last is None and self._is_passed(version + 1):
-            return None
         if last is None or (version and digest_of(last) != self.state.digest):
+            self.list_again()
+            if self._log.is_folded(version) or (last is None and self._seen > version):
+                return None
             if last is not None:
                 self._parsed(version, last)
             bad(f"commit {version} is gone: the space was replaced; open it again")
@@ -330,20 +387,27 @@ class History(LogReader):
         """The state of the newest checkpoint that fits the log, else of the beginning."""
         for version, data in self._log.checkpoints():
             try:
-                state = json_to_state(data, self._space, version, self._stored)
-                entry = self._stored(version)
-                if entry.commit != state.commit or state.digest not in ("", entry.digest):
-                    bad("the checkpoint does not belong to the commit in the log")
-                state.digest = entry.digest
-                self._chain.join(version, entry.digest, entry.prior)
+                if version >= self.cut:
+                    return self._restore(version, data)
             except PbioError as error:
-                log.warning("ignoring the checkpoint of version %d: %s", version, error)
-            else:
-                return state
-        return State(self._space)
+                if version >= self.cut:  # which may be known only now
+                    log.warning("ignoring the checkpoint of version %d: %s", version, error)
+        return self.first_state()
+
+    def _restore(self, version: int, checkpoint: bytes) -> State:
+        state = json_to_state(checkpoint, self._space, version, self._stored)
+        entry = self._stored(version)
+        if entry.commit != state.commit or state.digest not in ("", entry.digest):
+            bad("the checkpoint does not belong to the commit in the log")
+        state.digest = entry.digest
+        self._chain.join(version, entry.digest, entry.prior)
+        return state
 
 
 def has_events(history: History, channel: int, position: Position, end: int) -> bool:
-    """Whether commits from a position up to a version have events of a channel."""
+    """Whether commits from a position up to a version have events of a channel, or may have had before a cut."""
     groups = history.groups_of(channel, range(position.version, end))
-    return any(group.end_in(version) > position for version, group in groups)
+    if any(group.end_in(version) > position for version, group in groups):
+        return True
+    info = history.channels_at_cut().get(channel)
+    return info is not None and position < min(info.gone, Position(end))

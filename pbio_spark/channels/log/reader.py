@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Callable, Container, Iterator
 from dataclasses import replace
 from itertools import repeat
 from threading import Lock, RLock
+from typing import TypeVar
 
 from cachetools import FIFOCache
 
@@ -16,12 +17,15 @@ from pbio_spark.channels.commits.commit_json import digest_of, json_to_commit, j
 from pbio_spark.channels.commits.groups import Group, Groups, Int64s, bound, json_to_groups
 from pbio_spark.channels.layout import commit_path
 from pbio_spark.channels.lifetime import fork_safe
+from pbio_spark.channels.log.base import Base, Remnant
 from pbio_spark.channels.log.blocks import FoldBlock, fold_to_block
 from pbio_spark.channels.log.folds import Fold, prior_of
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.pool import ahead
 from pbio_spark.versions import GROUPS, STATES
+
+T = TypeVar("T")
 
 LISTING_SHARE = 100
 LISTING_PAUSE = {True: 1.0, False: 60.0}
@@ -69,23 +73,38 @@ class LogReader:
         self._chain = Chain()
         self._joined: Fold | None = None
         """The most recently read fold that was found to be a part of the chain."""
-        self._block: tuple[Fold | None, FoldBlock | None] = None, None
+        self._block: tuple[Fold | Remnant | None, FoldBlock | None] = None, None
         self._seen = 0
         """The last version known to exist or to have existed."""
-        self._look_back_at = 0.0
-        """When to check again for folded commits, where that costs a request."""
         self._list_at: float | None = None
         """When to list the log again; None before the first listing."""
 
+    @property
+    def cut(self) -> int:
+        """The version before which commits may have been cut, as far as is known; 0 if none has been."""
+        return self._log.cut
+
+    def base(self) -> Base | None:
+        """See `FolderLog.base`."""
+        return self._log.base()
+
+    def across_cuts(self, read: Callable[[], T]) -> T:
+        """See `FolderLog.across_cuts`."""
+        return self._log.across_cuts(read)
+
+    def next_kept(self, version: int) -> int:
+        """The first version, from a given one on, whose commit is not known to have been cut."""
+        cut, remnant = self.cut, self._log.remnant(version)
+        return max(version, cut) if remnant is None else remnant.find(version)[0]
+
     def entry(self, version: int) -> Commit | None:
-        """A commit; None if that version does not exist yet. Raises PBIO_BAD_LOG, also for a lost commit."""
+        """A commit; None if it does not exist yet, or has been cut. Raises PBIO_BAD_LOG, also for a lost commit."""
+        was_folded = self._log.is_folded(version)
         try:
-            return self._entry(version)
+            return self.across_cuts(lambda: self._entry(version))
         except PbioError as error:
-            if error.code == "PBIO_BAD_LOG" and self._log.fold(version) is None:
-                self._log.spans()
-                if self._log.fold(version) is not None:
-                    return self.entry(version)
+            if error.code == "PBIO_BAD_LOG" and not was_folded and self._log.is_folded(version):
+                return self.entry(version)
             raise error.at(file=commit_path(version)) from None
 
     def _entry(self, version: int) -> Commit | None:
@@ -93,22 +112,28 @@ class LogReader:
         if data is None:
             return None
         entry = self._parsed(version, data)
-        self._chain.join(version, entry.digest, entry.prior)
+        if version >= self.cut:
+            self._chain.join(version, entry.digest, entry.prior)
         return entry
 
     def text(self, version: int) -> bytes | None:
-        """A commit as it was written; None if that version does not exist yet. Raises PBIO_BAD_LOG."""
+        """A commit as it was written; None if it does not exist yet, or has been cut. Raises PBIO_BAD_LOG."""
         data = self._text(version)
-        if data is None and version <= self._seen:
+        if data is None and version >= self.cut and (version <= self._seen or self._log.is_folded(version)):
             data = self._folded_text(version)
-            if data is None:
+            if data is None and version >= self.cut:
                 raise _lost(version, self._seen)
         return data
 
     def _text(self, version: int) -> bytes | None:
         # If both exist, the commit's own file belongs to a writer that slept, see `_is_kept`.
-        fold = self.fold(version)
-        return self._log.read(version) if fold is None else fold[version]
+        if (fold := self.fold(version)) is not None:
+            return fold[version]
+        if version >= self.cut:
+            return self._log.read(version)
+        remnant = self._log.remnant(version)
+        kept, text = (None, None) if remnant is None else remnant.find(version)
+        return text if kept == version else None
 
     def _folded_text(self, version: int) -> bytes | None:
         """A commit without its own file, if it was folded after the last listing."""
@@ -120,6 +145,9 @@ class LogReader:
 
         The commit after the fold names the fold's last commit by its digest.
         """
+        return self.across_cuts(lambda: self._fold(version)) if self._log.is_folded(version) else None
+
+    def _fold(self, version: int) -> Fold | None:
         fold = self._log.fold(version)
         if fold is not None and fold is not self._joined:
             self.check_fold(fold)
@@ -146,11 +174,11 @@ class LogReader:
         self._chain.join(version, digest_of(text), prior_of(text, version))
 
     def block(self, version: int) -> FoldBlock | None:
-        """The block of the fold that has a commit; None if the commit must be read alone.
+        """The block of the fold or remnant with the first commit from a version on; None if it must be read alone.
 
         Raises PBIO_BAD_LOG.
         """
-        fold = self.fold(version)
+        fold = self.fold(version) or self._log.remnant(version)
         with self.lock:
             if fold is not None and self._block[0] is not fold:
                 self._block = fold, fold_to_block(fold, self._space)
@@ -167,18 +195,23 @@ class LogReader:
         groups = self.all_groups(data)
         return list(groups) if channels is None else groups.having(channels)
 
-    def commits(self, versions: Iterable[int]) -> Iterator[tuple[int, Commit]]:
-        """Some commits with their versions, as far as they exist yet. A store is asked for many at once."""
+    def commits(self, versions: range) -> Iterator[tuple[int, Commit]]:
+        """Some commits with their versions, as far as they exist. A store is asked for many at once."""
+
+        def kept() -> Iterator[int]:
+            version = versions.start - 1
+            while (version := self.next_kept(version + 1)) < versions.stop:
+                yield version
 
         def fetch(version: int) -> tuple[int, Commit | None]:
             return version, None if self._log.is_folded(version) else self.entry(version)
 
         # A fold is fetched once, by the reader itself.
-        for version, fetched in zip(versions, repeat(None)) if self._log.is_near else ahead(fetch, versions):
+        for version, fetched in zip(kept(), repeat(None)) if self._log.is_near else ahead(fetch, kept()):
             if (entry := fetched or self.entry(version)) is not None:
                 yield version, entry
 
-    def groups_of(self, channel: int, versions: Iterable[int]) -> Iterator[tuple[int, Group]]:
+    def groups_of(self, channel: int, versions: range) -> Iterator[tuple[int, Group]]:
         """Where the events of a channel are in some commits, with the versions of these."""
         for version, entry in self.commits(versions):
             if isinstance(entry.change, Data):
@@ -240,26 +273,16 @@ class LogReader:
         if now:
             if self._log.read(version + 1) is not None:
                 self._check_lost(version, version + 1)
-            self._is_passed(version)
+            if version == 1 or not self._log.stands(version - 1):  # the last commit is never folded or cut
+                self.list_again()
         if self._list_at is None or time.monotonic() >= self._list_at:
             self._list(version)
         return self._seen >= version
 
-    def _is_folded(self, version: int) -> bool:
-        """Whether a missing commit has been folded rather than not written yet; checked at intervals."""
-        if not self._log.is_near and time.monotonic() < self._look_back_at:
-            return False
-        self._look_back_at = time.monotonic() + LISTING_PAUSE[self._log.is_near]
-        return self._is_passed(version)
-
-    def _is_passed(self, version: int) -> bool:
-        """Whether commits from a version on, and the one before it, were folded after the last listing.
-
-        The last commit of a log is never folded: if the previous one exists, nothing can be found.
-        """
-        if version > 1 and not self._log.stands(version - 1):
-            self._seen = max(self._seen, *(last for _, last in self._log.spans()), 0)
-        return self._seen >= version
+    def list_again(self) -> None:
+        """Learn which commits have been made, folded and cut since the last listing."""
+        last = max((last for _, last in self._log.spans()), default=0)
+        self._seen = max(self._seen, last)
 
     def _list(self, first: int) -> None:
         """List the commits from a version on. Raises PBIO_BAD_LOG if one of them is missing."""
@@ -277,7 +300,7 @@ class LogReader:
 
     def _check_lost(self, version: int, later: int) -> None:
         self._seen = max(self._seen, later)
-        if self._text(version) is None and self._folded_text(version) is None:
+        if self._text(version) is None and self._folded_text(version) is None and version >= self.cut:
             raise _lost(version, later)
 
 

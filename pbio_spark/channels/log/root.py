@@ -41,7 +41,7 @@ def make_root(folder: Folder) -> str | None:
         )
     folder.make(*FOLDERS)
     space = uuid.uuid4().hex
-    made = json.dumps(versions.SPACE.marked({"id": space, "created": time.time_ns() // 1000})).encode()
+    made = json.dumps({"version": 1, "id": space, "created": time.time_ns() // 1000}).encode()
     try:
         is_made = folder.create(SPACE, made)
     except PbioError as error:
@@ -61,6 +61,16 @@ def read_id(folder: Folder) -> str | None:
         return typed(parse(data, versions.SPACE).get("id"), str, "id")
     except PbioError as error:
         raise error.at(file=folder.path(SPACE)) from None
+
+
+def is_marked_cut(folder: Folder) -> bool:
+    """Whether `mark_cut` has been called."""
+    return versions.SPACE.version_of(parse(folder.read(SPACE) or b"")) > 1
+
+
+def mark_cut(folder: Folder) -> None:
+    """Make releases up to 1.1.0 refuse to open the space, rather than take its log for damaged."""
+    folder.replace(SPACE, json.dumps(parse(folder.read(SPACE) or b"") | {"version": 2}).encode())
 
 
 def look(history: History, folder: Folder, space: str) -> State:

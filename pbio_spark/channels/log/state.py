@@ -14,6 +14,7 @@ from pbio_spark.channels.commits.commit import (
     Commit,
     Compact,
     Create,
+    Cut,
     Data,
     Drop,
     Evolve,
@@ -137,6 +138,7 @@ class State:
         turn: the writer for which the next commit is reserved, if any.
         derived: states and reports of derivations.
         compactions: the first and last version that each compaction merged, and its own version.
+        cut: the version of the last commit that asked for a cut; 0 if there is none.
     """
 
     def __init__(self, space: str) -> None:
@@ -152,6 +154,7 @@ class State:
         self.sequences: dict[tuple[int, str], int] = {}
         self.transactions: dict[str, tuple[int, int]] = {}
         self.compactions: list[tuple[int, int, int]] = []
+        self.cut = 0
         self.turn: Turn | None = None
         self.derived = Derived()
 
@@ -337,6 +340,9 @@ class State:
                     self._trim(one)
             case Compact(first, last):
                 self.compactions.append((first, last, version))
+            case Cut(compactions):
+                self.compactions = [known for known in self.compactions if known[2] not in compactions]
+                self.cut = version
             case Drop(channel) if channel in self.derived.blocks:
                 del self.derived.blocks[channel]
             case Drop(channel):

@@ -43,6 +43,7 @@ class _Checkpoint(Struct, omit_defaults=True):
     blocks: tuple[tuple[Number, str, Number, Object], ...] = ()
     states: tuple[Any, ...] = ()
     reports: tuple[Annotated[list[Any], Meta(min_length=12, max_length=13)], ...] = ()
+    cut: Number = 0
 
 
 def state_to_json(state: State) -> bytes:
@@ -70,11 +71,14 @@ def state_to_json(state: State) -> bytes:
         tuple(blocks),
         tuple(states_to_json(states)),
         tuple(reports),
+        state.cut,
     )
     return msgspec.json.encode(made)
 
 
 def _least_version(state: State) -> int:
+    if state.cut:
+        return 5
     if any(block.write_delay is not None for block in state.derived.blocks.values()):
         return 4
     return 3 if any(info.earlier for info in state.channels.values()) else 2
@@ -108,7 +112,7 @@ def json_to_state(data: bytes, space: str, version: int, commit_at: Callable[[in
         bad("the checkpoint belongs to another space or version")
     state = State(space)
     state.version, state.commit, state.digest = version, made.commit, made.digest
-    state.time, state.control, state.compactions = made.time, made.control, made.compactions
+    state.time, state.control, state.compactions, state.cut = made.time, made.control, made.compactions, made.cut
     state.sequences = {(channel, producer): last for channel, producer, last in made.sequences}
     pairs = {name: own if isinstance(own, list) else (own, 0) for name, own in made.transactions.items()}
     state.transactions = typed(pairs, dict[str, tuple[Number, Number]], "transactions")
@@ -133,7 +137,7 @@ def json_to_state(data: bytes, space: str, version: int, commit_at: Callable[[in
         if len(row) == 12:  # those of the first version with reports lack the last number
             report = replace(report, refused=max(0, report.seen - report.made - report.trapped))
         state.derived.report(*typed(row[:2], tuple[Number, str], "reports"), report)
-    check_known(version, *state.derived.blocks, *state.derived.reports)
+    check_known(version, made.cut, *state.derived.blocks, *state.derived.reports)
     if made.format == 1:
         _restore_limits(state, commit_at)
     return state

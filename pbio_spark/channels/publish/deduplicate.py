@@ -99,7 +99,7 @@ def next_transaction(
     if not fail_on_loss:
         log.warning("taking batch %d of %s as published, though its events differ", number, application)
         return None
-    raise _other_batch(application, number, contents, published, last)
+    raise _other_batch(application, number, contents, published, last, history.cut > 0)
 
 
 def application_for_channel(history: History, application: str, number: int, channel: int) -> str:
@@ -124,6 +124,8 @@ def _find_transaction(
     """The published batch of a number and its commit, searched from an application's last commit, as far as known."""
     while version:
         entry = history.entry(version)
+        if entry is None and version < history.cut:
+            break
         data = entry.change if entry is not None and isinstance(entry.change, Data) else None
         if data is None or data.transaction is None or data.transaction.application != application:
             bad(f"commit {version} does not publish a batch of {application[:80]!r}")
@@ -136,10 +138,10 @@ def _find_transaction(
 
 
 def _other_batch(
-    application: str, number: int, contents: Contents, published: Transaction | None, last: int
+    application: str, number: int, contents: Contents, published: Transaction | None, last: int, is_cut: bool
 ) -> PbioError:
     """PBIO_OTHER_BATCH: no events are published now; whether some were before is unknown."""
-    was = "was not published"
+    was = "was not published" + (", or has been cut from the log" if is_cut else "")
     if published is not None and published.contents is not None:
         events = published.contents.events
         now = "different ones" if events == contents.events else str(contents.events)

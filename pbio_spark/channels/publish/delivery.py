@@ -102,13 +102,15 @@ def _ends(history: History, channels: Iterable[int], version: int | None) -> dic
         lasts = {channel: state.channels[channel].last for channel in known & state.channels.keys()}
     for last in set(lasts.values()) - {0}:
         found = _ends_of(history, last)
-        ends |= {channel: found[channel] for channel in known if lasts.get(channel) == last}
+        ends |= {channel: found[channel] for channel in known & found.keys() if lasts.get(channel) == last}
     return ends
 
 
 def _ends_of(history: History, version: int) -> dict[int, Position]:
-    """The position after the last event of each channel in a commit."""
+    """The position after the last event of each channel in a commit; none if the commit has been cut."""
     entry = history.entry(version)
+    if entry is None and version < history.cut:
+        return {}
     if entry is None or not isinstance(entry.change, Data):
         bad(f"commit {version} no longer has events")
     return {group.channel: group.end_in(version) for group in history.groups(entry.change)}

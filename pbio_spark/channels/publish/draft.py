@@ -75,18 +75,21 @@ class Draft:
         """What was derived in order."""
         self._ordered_files: list[DataFile] = []
         self._data: Data | None = None
+        self._cut: int | None = None
 
     def pack(self, state: State) -> int:
         """Have the events that the log lacks in data files; returns how many they are.
 
         Raises as `known_of` and `Admission.admit` do.
         """
+        # A writer that has slept through a cut may have lost its files to the vacuum.
+        has_slept, self._cut = self._cut not in (None, self._history.cut), self._history.cut
         known = known_of([part.groups for part in self._parts], state, state.sequences)
         for part, own in zip(self._parts, known, strict=True):
             if part.control != state.control:
                 self._admit(part, state)
             if part.packed is not None:
-                if part.known == own and part.packed.is_current(state):
+                if part.known == own and part.packed.is_current(state) and not has_slept:
                     continue
                 part.events = self._load(part)
                 remove_files(self._folder, part.packed.files)
@@ -144,9 +147,9 @@ class Draft:
         packed, reports = self._packed, Derivatives()
         files: list[DataFile] = []
         parts: list[Groups] = []
-        for one in packed:
-            parts += [groups.moved(len(files), 0, 0) for groups in (one.own, one.derived)]
-            files += one.files
+        for batch in packed:
+            parts += [groups.moved(len(files), 0, 0) for groups in (batch.own, batch.derived)]
+            files += batch.files
         remove_files(self._folder, self._ordered_files)
         self._ordered, self._ordered_files = self._derive_in_order(state), []
         if self._ordered.events:

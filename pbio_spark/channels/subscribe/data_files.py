@@ -6,13 +6,17 @@ Compaction moves events, and `vacuum` removes files, while others read: a file n
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import replace
+from itertools import pairwise
 from typing import Any
 
+import numpy as np
 import pyarrow as pa
 
 from pbio_spark.channels.commits.checked import PUT_BACK
+from pbio_spark.channels.commits.commit import Data
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.log import FolderLog
@@ -45,45 +49,65 @@ class DataFiles:
 
     def read(self, plan: ReadPlan, stretch: FileRange) -> Iterator[pa.RecordBatch]:
         """The events of a stretch, as from `read_stretch`; none if they are lost and loss is allowed."""
-        opened = self._open(stretch)
-        if opened is not None:
-            source, name, shift = opened
+        for part, source, name, shift in self._open(stretch):
             with source:
-                yield from read_stretch(plan, stretch, source, self._folder.path(name), shift)
+                yield from read_stretch(plan, part, source, self._folder.path(name), shift)
 
     def read_bytes(self, stretch: FileRange) -> bytes | None:
-        """The raw items of a stretch; None if they are lost and loss is allowed."""
-        opened = self._open(stretch)
-        if opened is None:
-            return None
-        source, name, shift = opened
-        start, end = int(stretch.runs["start"][0]) + shift, int(stretch.runs["end"][-1]) + shift
-        with source, translated(self._folder.path(name)):
-            source.seek(start)
-            return bytes(source.read(end - start))
+        """The raw items of a stretch of one commit; None if they are lost and loss is allowed."""
+        for part, source, name, shift in self._open(stretch):
+            start, end = int(part.runs["start"][0]) + shift, int(part.runs["end"][-1]) + shift
+            with source, translated(self._folder.path(name)):
+                source.seek(start)
+                return bytes(source.read(end - start))
+        return None
 
-    def _open(self, stretch: FileRange) -> tuple[Any, str, int] | None:
-        """A file, its present path, and the shift of the stretch in it; None if it is lost and loss is allowed."""
+    def _open(self, stretch: FileRange) -> Iterator[tuple[FileRange, Any, str, int]]:
+        """The parts of a stretch that are not lost, each with its file, the present path, and its shift there."""
         try:
-            return self._folder.open(stretch.path), stretch.path, 0
+            source = self._folder.open(stretch.path)
         except FileNotFoundError:
             history = self._history = self._history or _open_history(self._folder)
-        history.catch_up()
-        located = history.located(stretch.version, stretch.path)
-        if located is not None:
-            name, shift = located
+        else:
+            yield stretch, source, stretch.path, 0
+            return
+        history.catch_up(is_behind=True)
+        skipped = None
+        for part in _split_by_file(stretch):
+            if (opened := self._open_moved(history, part)) is not None:
+                yield part, *opened
+                continue
+            for channel in dict.fromkeys(part.runs["channel"].tolist()):
+                loss = loss_to_error(
+                    history, channel, part.channels[channel], part.version, self._folder.path(part.path)
+                )
+                if self._fail_on_loss or loss.code == "PBIO_BAD_LOG":
+                    raise loss
+                skipped = skipped or loss
+        if skipped is not None:
+            log.warning("%s", skipped)
+
+    def _open_moved(self, history: History, part: FileRange) -> tuple[Any, str, int] | None:
+        """Follow the events of one committed file through compactions; None if they are lost."""
+        entry, missing = history.entry(part.version), part.path
+        while entry is not None and isinstance(entry.change, Data):
+            history.catch_up()
+            name, shift = history.located(part.version, entry.change.files[part.runs["file"][0]].path) or (missing, 0)
+            if name == missing:
+                break
             with suppress(FileNotFoundError):
-                return self._folder.open(name), name, shift
-        path = self._folder.path(stretch.path)
-        versions: Mapping[int, int] = dict(stretch.runs[["channel", "version"]].tolist())  # the last one of each
-        losses = [
-            loss_to_error(history, channel, stretch.channels[channel], last, path) for channel, last in versions.items()
-        ]
-        for loss in losses:
-            if self._fail_on_loss or loss.code == "PBIO_BAD_LOG":
-                raise loss
-        log.warning("%s", losses[0])
+                return self._folder.open(name), name, shift - int(part.runs["shift"][0])
+            missing = name
         return None
+
+
+def _split_by_file(stretch: FileRange) -> Iterator[FileRange]:
+    """The parts of a stretch that were committed in different files."""
+    runs = stretch.runs
+    changes = np.flatnonzero(np.diff(runs["version"]) | np.diff(runs["file"])) + 1
+    for start, end in pairwise([0, *changes.tolist(), len(runs)]):
+        own = {run - start: stretch.own[run] for run in range(start, end) if run in stretch.own}
+        yield replace(stretch, runs=runs[start:end], own=own)
 
 
 def _open_history(folder: Folder) -> History:

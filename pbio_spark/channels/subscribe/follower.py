@@ -8,6 +8,7 @@ from __future__ import annotations
 import logging
 import re
 import time
+from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Literal
@@ -33,6 +34,10 @@ PASSED = 1000
 
 CLOCK_SKEW = 5.0
 """How many seconds a reader waits for a time to start from, which another machine's clock may have given."""
+
+SLEEP = 60.0
+"""After a pause of this many seconds a reader lists the log: its next commit may have been cut meanwhile, and the file
+in its place be that of a writer that slept too."""
 
 READERS = 16
 READ_AHEAD = 128
@@ -91,6 +96,9 @@ class LogFollower:
         self.refusals: CodeRefusals | None = None
         self._looked: tuple[LogOffset, int] | None = None
         """An offset without wanted events after it, up to a version."""
+        self._crossed = 0, 0
+        """A cut, and the version from which on its losses have been reported."""
+        self._read_at = time.time()  # the monotonic clock stands still while the machine is suspended
 
     def start(self, where: Literal["earliest", "latest"] | Position | int) -> LogOffset:
         """Where reading begins; an integer is a time of publication, in microseconds since 1970 UTC.
@@ -142,6 +150,11 @@ class LogFollower:
     def _is_missed(self, channel: int) -> bool:
         """Whether a dropped channel would still be read. Raises PBIO_EVENTS_GONE if it is read by name."""
         entry = self._history.entry(channel)
+        if entry is None and channel < self._history.cut:
+            self._miss(
+                channel, f"the channel number {channel} was dropped, perhaps with unread events, and the log cut"
+            )
+            return False
         name = entry.change.name if entry is not None and isinstance(entry.change, Create) else ""
         if self._pattern is not None:
             if self._pattern.fullmatch(name) is None:
@@ -187,7 +200,7 @@ class LogFollower:
                 whole = None if cut is None else self.resolved(cut)
                 if whole is not None:
                     yield whole
-            version += 1
+            version = self.after(version)
 
     def latest(
         self, start: LogOffset, end: Position | None, most_events: int | None, most_bytes: int | None
@@ -228,7 +241,7 @@ class LogFollower:
                     return self._at(start, Position(version, piece.group.file, piece.first + room), formats)
                 events += piece.events
                 size += piece.bytes
-            version += 1
+            version = self.after(version)
         if not events and version - start.position.version <= PASSED:
             self._looked = start, version
             return start
@@ -246,6 +259,13 @@ class LogFollower:
         self._pieces = {known: pieces for known, pieces in self._pieces.items() if known >= version}
         self._losses = {known: lost for known, lost in self._losses.items() if known >= version}
 
+    def after(self, version: int) -> int:
+        """The version to read after one that was read."""
+        cut, first = self._crossed
+        following = self._history.next_kept(version + 1)
+        # A reader goes into a new cut step by step, until `read` has told it what it has lost.
+        return following if cut == self._history.cut and first <= version else version + 1
+
     def is_near(self, version: int) -> bool:
         """Whether a commit can be read without its own file, because it was already read or has been folded."""
         return version in self._pieces or self._history.block(version) is not None
@@ -258,14 +278,8 @@ class LogFollower:
 
         Raises PBIO_BAD_LOG, and PBIO_EVENTS_GONE.
         """
-        if version not in self._pieces and (block := self._history.block(version)) is not None:
-            self._read_block(block, version, start)
-        elif version not in self._pieces and version < self._version and not self._folder.is_local:
-            self._read_ahead(version, start)
         if version not in self._pieces:
-            self._read_commit(version, start)
-        if version not in self._pieces and self._history.check_end(version):
-            self._read_commit(version, start)
+            self._history.across_cuts(lambda: self._read(version, start))
         for channel, count in self._losses.get(version, ()):
             if channel in self.ids and start.start(channel) <= Position(version):
                 self._miss(
@@ -274,10 +288,44 @@ class LogFollower:
                 )
         return self._pieces.get(version)
 
+    def _read(self, version: int, start: LogOffset) -> None:
+        if time.time() - self._read_at > SLEEP:
+            self._history.list_again()
+        self._read_at = time.time()
+        if (block := self._history.block(version)) is not None:
+            self._cross_cut(version, start)
+            self._read_block(block, version, start)
+        elif self._history.cut <= version < self._version and not self._folder.is_local:
+            self._read_ahead(version, start)
+        if version not in self._pieces:
+            self._read_commit(version, start)
+        if version not in self._pieces and self._history.check_end(version):
+            self._read_commit(version, start)
+
     def _read_commit(self, version: int, start: LogOffset) -> None:
         entry = self._history.entry(version)
+        self._cross_cut(version, start)
         if entry is not None:
             self._take(version, entry, start)
+        elif self._history.next_kept(version) > version:
+            self._pieces[version] = ()
+
+    def _cross_cut(self, version: int, start: LogOffset) -> None:
+        """Report the lost events and dropped channels of the commits that were cut, from a version on."""
+        cut = self._history.cut
+        if version >= cut or (self._crossed[0] == cut and self._crossed[1] < version):
+            return
+        channels = self._history.channels_at_cut()
+        for channel in sorted(self.ids):
+            if channel in channels:
+                if channels[channel].gone > max(start.start(channel), Position(version)):
+                    self._lose(channels[channel])
+            elif self._history.next_kept(channel) > channel:
+                if self._pattern is not None:
+                    self._miss(channel, f"{self.infos[channel].name!r} was dropped, perhaps with unread events")
+                self._drops[channel] = version
+                self._drop(channel, version)
+        self._crossed = cut, version
 
     def _read_ahead(self, version: int, start: LogOffset) -> None:
         """Read some commits at once, up to the first damaged one, which becomes an error when it is needed."""
@@ -305,8 +353,9 @@ class LogFollower:
 
     def _read_block(self, block: FoldBlock, version: int, start: LogOffset) -> None:
         """Read commits from a version on in a block."""
-        end = min(block.last + 1, version + READ_AHEAD)
-        found: dict[int, list[EventRange]] = {one: [] for one in range(version, end)}
+        index = bisect_left(block.commits, version)
+        found: dict[int, list[EventRange]] = {one: [] for one in (version, *block.commits[index : index + READ_AHEAD])}
+        end = max(found) + 1
         for one in block.walk(self.ids | self._gone.keys(), version, end):
             if isinstance(one, int):
                 before = set(self.ids)
@@ -331,10 +380,14 @@ class LogFollower:
         if isinstance(change, Create) and self._pattern is not None and self._pattern.fullmatch(change.name):
             self.infos[version] = ChannelInfo(version, change.name, change.format, entry.time, first=version + 1)
             self.ids.add(version)
+            self._crossed = 0, 0
         elif isinstance(change, Drop) and change.channel in self.ids:
-            if self._pattern is None:
-                self.dropped = self.infos[change.channel], version
-            self.ids.remove(change.channel)
+            self._drop(change.channel, version)
+
+    def _drop(self, channel: int, version: int) -> None:
+        if self._pattern is None:
+            self.dropped = self.infos[channel], version
+        self.ids.remove(channel)
 
     def _entry_to_pieces(self, version: int, entry: Commit, start: LogOffset) -> Iterator[EventRange]:
         if not isinstance(entry.change, Data):

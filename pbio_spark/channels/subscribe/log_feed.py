@@ -241,7 +241,7 @@ class LogFeed:
             if self._follower.dropped is not None and self._follower.dropped[1] == version:
                 yield from self._deliver_pieces(waiting)
                 self._check_dropped()
-            version += 1
+            version = int(min(self._follower.after(version), max(self._consumer.stop, version + 1)))
             if not waiting:
                 self.position = Position(version)
             if version >= self._consumer.stop or not self._follower.is_near(version):

@@ -1,9 +1,8 @@
-"""Everything that is wrong with a space: its log from the first commit on, and every event in it."""
+"""Everything that is wrong with a space: its log from the first commit or the base on, and every event in it."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import suppress
 from dataclasses import dataclass
 from os import SEEK_END
 from typing import TYPE_CHECKING, BinaryIO
@@ -20,7 +19,7 @@ from pbio_spark.channels.log.state_json import is_checkpoint
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.types import stored_format
-from pbio_spark.channels.upkeep.retention import is_alive
+from pbio_spark.channels.upkeep.usage import FileUsage, is_alive
 from pbio_spark.errors import PbioError
 from pbio_spark.versions import LaterVersionError
 from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, decode
@@ -40,23 +39,19 @@ def problems(space: ChannelSpace) -> Iterator[PbioError]:
 
 
 def _problems(space: ChannelSpace) -> Iterator[PbioError]:
-    checkpoints = dict(FolderLog(space.folder).checkpoints())
-    state = State(space.id)
-    places: dict[str, tuple[str, int]] = {}
-    named: set[str] = set()
+    try:
+        space.history.list_again()
+        state = space.history.first_state()
+        for _, remaining in space.history.commits(range(1, state.version)):
+            space.history.filled(remaining)
+    except PbioError as error:
+        yield error.at(file=space.root)
+        return
+    checkpoints = {version: data for version, data in FolderLog(space.folder).checkpoints() if version > state.version}
     is_whole = False
-    with suppress(PbioError):
-        space.history.check_end(1)  # without a checkpoint, only this discovers that the log begins with a fold
     try:
         while (entry := space.history.entry(state.version + 1)) is not None:
             state.apply(space.history.filled(entry))
-            if isinstance(entry.change, Data):
-                paths = {file.path for file in entry.change.files}
-                for path in sorted(paths & named):
-                    yield PbioError("PBIO_BAD_LOG", f"commit {state.version} names a file of another commit", file=path)
-                named |= paths
-            if isinstance(entry.change, Compact):
-                places |= {path: (entry.change.file.path, shift) for path, shift in entry.change.parts}
             kept = checkpoints.pop(state.version, None)
             if kept is not None and not is_checkpoint(kept, state, space.history.entry):
                 reason = f"the checkpoint of version {state.version} differs from the state after its commits"
@@ -75,7 +70,8 @@ def _problems(space: ChannelSpace) -> Iterator[PbioError]:
         for version in checkpoints:
             reason = f"commit {version} is missing, but a checkpoint of it exists"
             yield PbioError("PBIO_BAD_LOG", reason, hint=COPY)
-    parts: dict[str, list[tuple[int, int]]] = {}
+    places: dict[str, tuple[str, int]] = {}
+    named: dict[str, list[tuple[int, int]]] = {}
     for version, entry in space.history.commits(range(1, state.version + 1)):
         match entry.change:
             case Create(_, format_id):
@@ -85,9 +81,15 @@ def _problems(space: ChannelSpace) -> Iterator[PbioError]:
                     yield error
             case Data(_, files):
                 for number, file in enumerate(files):
-                    parts.setdefault(places.get(file.path, (file.path, 0))[0], []).append((version, number))
-    for path in sorted({places.get(path, (path, 0))[0] for path in named}):
-        parts.setdefault(path, [])
+                    if file.path in named:
+                        reason = f"commit {version} names a file of another commit"
+                        yield PbioError("PBIO_BAD_LOG", reason, file=file.path)
+                    named.setdefault(file.path, []).append((version, number))
+            case Compact(_, _, file, merged):
+                places |= {path: (file.path, shift) for path, shift in merged}
+    parts: dict[str, list[tuple[int, int]]] = {}
+    for path, own in named.items():
+        parts.setdefault(places.get(path, (path, 0))[0], []).extend(own)
     for path, own in parts.items():
         try:
             yield from _file_problems(space, path, _parts(space, own, state, places))
@@ -110,13 +112,7 @@ def _subscriber_problems(space: ChannelSpace, end: Position | None) -> Iterator[
 def leftovers(space: ChannelSpace) -> list[str]:
     """The data files that no commit names, left by active or dead writers."""
     found = {f"{DATA}/{name}" for name in space.folder.names(DATA)}.difference(space.folder.strangers())
-    for _, entry in space.history.commits(range(1, space.history.catch_up().version + 1)):
-        match entry.change:
-            case Data(_, files):
-                found -= {file.path for file in files}
-            case Compact(_, _, file):
-                found -= {file.path}
-    return sorted(found)
+    return sorted(found.difference(FileUsage(space.history).unneeded_since()))
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-import time
+from bisect import bisect_right
 from collections.abc import Iterator
 
 from pbio_spark.channels.commits.checked import bad
 from pbio_spark.channels.commits.commit_json import json_to_commit
-from pbio_spark.channels.layout import LOG, commit_path, fold_path, name_of
+from pbio_spark.channels.layout import LOG, commit_path, fold_path, name_to_commit
 from pbio_spark.channels.log import folds
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.folds import Fold, Folds, firsts, fold_to_bytes
+from pbio_spark.channels.log.folds import Fold, Folds, fold_to_bytes, names_to_spans
 from pbio_spark.channels.log.history import History
 
 KEPT = 100
@@ -22,69 +22,64 @@ def make_folds(history: History, folder: Folder) -> int:
 
     Raises PBIO_BAD_LOG if a commit is missing or contradicts its neighbours.
     """
-    last = history.catch_up().version - KEPT
-    there = set(folder.names(LOG))
+    history.list_again()
+    return history.across_cuts(lambda: _make_folds(history, folder))
+
+
+def _make_folds(history: History, folder: Folder) -> int:
+    with history.lock:
+        state = history.catch_up()
+        end, asked = state.version - KEPT, state.cut
+    spans = names_to_spans(folder.names(LOG), history.cut)
     made = 0
-    for first, size in _blocks(last):
-        names = [
-            fold_path(first, size),
-            *(fold_path(*_around(first, larger)) for larger in folds.SIZES if larger > size),
-        ]
-        if any(name_of(name) in there for name in names):
+    for first, last in _blocks(history.cut, asked, end):
+        if any(start <= first and last <= stop for start, stop in spans):
             continue
-        written = [
-            history.text(version) or bad(f"commit {version} is missing") for version in range(first, first + size)
-        ]
-        fold = Fold(first, written)
+        written = [history.text(version) or bad(f"commit {version} is missing") for version in range(first, last + 1)]
         if sum(map(len, written)) > folds.LONGEST_FOLD:
-            if size == folds.SIZES[0]:
-                break  # commits are folded without gaps: see `History._is_kept`
+            if len(written) <= folds.SIZES[0]:
+                break  # commits are folded without gaps: see `History._anchor`
             continue
+        fold = Fold(first, written)
         fold.check()
-        folder.add(names[0], fold_to_bytes(fold))
-        there.add(name_of(names[0]))
+        folder.add(fold_path(first, len(written)), fold_to_bytes(fold))
+        spans.append((first, last))
         made += 1
     return made
 
 
-def _blocks(last: int) -> Iterator[tuple[int, int]]:
-    """The first version and the size of all folds up to a version, in order; a larger one before those inside it."""
-    smallest, *others = folds.SIZES
-    for first in firsts(last, smallest):
-        for size in reversed(others):
-            if (first - 1) % size == 0 and first + size - 1 <= last:
-                yield first, size
-        yield first, smallest
+def _blocks(cut: int, asked: int, end: int) -> Iterator[tuple[int, int]]:
+    """The first and last version of all folds from a cut up to a version; a larger one before those inside it.
+
+    Args:
+        asked: the version of the last commit `cut`. Larger folds begin after it, so that no base ever divides one.
+    """
+    small, large = folds.SIZES
+    for first in range(max(cut - 1, 0) // small * small + 1, end - small + 2, small):
+        if (first - 1) % large == 0 and asked < first <= end - large + 1:
+            yield first, first + large - 1
+        yield max(first, cut), first + small - 1
 
 
-def _around(version: int, size: int) -> tuple[int, int]:
-    return (version - 1) // size * size + 1, size
-
-
-def folded_files(history: History, folder: Folder, linger: int) -> list[str]:
-    """The files of folded commits older than `linger` microseconds, and of folds inside larger folds, in the order in
+def folded_files(history: History, folder: Folder, until: int) -> list[str]:
+    """The files of folded commits that were published up to a time, and of folds inside larger folds, in the order in
     which they may be removed.
 
     Raises PBIO_BAD_LOG if a fold is damaged.
     """
     names = folder.names(LOG)
-    there = set(names)
+    commits = list(filter(None, map(name_to_commit, names)))
+    spans = sorted(names_to_spans(names, history.cut), key=lambda span: (span[0], -span[1]))
     needless: list[str] = []
-    made = Folds(folder)
-    until = time.time_ns() // 1000 - linger
-    done = 0
-    for first, size in _blocks(history.catch_up().version):
-        if first + size - 1 <= done or name_of(fold_path(first, size)) not in there:
+    done = max(history.cut - 1, 0)
+    for first, last in spans:
+        if last <= done:
+            needless.append(fold_path(first, last - first + 1))
             continue
-        fold = made.read(first, size)
-        if fold is None:
-            break
-        if json_to_commit(fold.written[-1], fold.last).time > until:
+        fold = Folds(folder).read(first, last - first + 1) if first <= done + 1 else None
+        if fold is None or json_to_commit(fold.written[-1], last).time > until:
             break
         history.check_fold(fold)
-        needless += [commit_path(version) for version in range(first, first + size)]
-        needless += [
-            fold_path(one, less) for less in folds.SIZES if less < size for one in range(first, first + size, less)
-        ]
-        done = fold.last
-    return [name for name in needless if name_of(name) in there]
+        needless += map(commit_path, commits[bisect_right(commits, done) : bisect_right(commits, last)])
+        done = last
+    return needless

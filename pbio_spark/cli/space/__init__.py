@@ -354,6 +354,9 @@ def compact(
 def vacuum(
     root: Root,
     grace: Annotated[float, duration(unit="h", doc="Files younger than this stay.")] = 24,
+    cut: Annotated[
+        bool, typer.Option("--cut", help="Also cut the log. Releases up to 1.1.0 then refuse the space.")
+    ] = False,
 ) -> None:
     """Remove expired subscribers, events beyond retention, and files that nothing needs.
 
@@ -361,7 +364,7 @@ def vacuum(
     Example:
       pbio space vacuum space --grace 48
     """
-    removed = open_space(root).vacuum(grace=f"{grace}h", linger=f"{grace}h")
+    removed = open_space(root).vacuum(grace=f"{grace}h", linger=f"{grace}h", cut=cut)
     for name in removed.channels:
         print(f"{printable(name)}: old events removed")
     for subscriber in removed.subscribers:

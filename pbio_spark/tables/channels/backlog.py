@@ -29,7 +29,7 @@ class StreamLag:
                 if (unread := piece.between(reached.start(piece.group.channel), None)) is not None:
                     self._pieces.append(unread)
                     self._add(unread, 1)
-            self._version += 1
+            self._version = self._log.after(self._version)
         self._log.forget(self._version)
         while self._pieces:
             self._add(first := self._pieces.popleft(), -1)

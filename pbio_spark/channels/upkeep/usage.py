@@ -1,0 +1,138 @@
+"""The commits of a log -> the files that they name, where their events are now, and since when each is unneeded."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from pbio_spark.channels.commits.checked import Keep
+from pbio_spark.channels.commits.commit import Commit, Compact, Cut, Data, DataFile, Drop, Trim, Trims
+from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.state import State
+
+
+class Move(NamedTuple):
+    """A file was merged into the one at `path`, with a shift in bytes, at a time."""
+
+    path: str
+    shift: int
+    time: int
+
+
+@dataclass(slots=True)
+class Committed:
+    """A file as the commit of a version names it.
+
+    Attributes:
+        channels: those that have events in it.
+        spans: the start and the end of each group.
+        moves: the oldest first.
+    """
+
+    version: int
+    file: DataFile
+    channels: set[int]
+    spans: list[tuple[int, int]] = field(default_factory=list)
+    moves: list[Move] = field(default_factory=list)
+
+    @property
+    def place(self) -> tuple[str, int] | None:
+        """As `History.located` says it."""
+        return self.moves[-1][:2] if self.moves else None
+
+
+class FileUsage:
+    """The files of a space, according to its log. Times are microseconds since 1970 UTC.
+
+    Attributes:
+        state: the channels after the last commit that was read.
+        data: the data files that were published, by path, in the order of the log.
+        compactions: by version.
+        attachments: the version of each file without which a commit cannot be read.
+        cuts: the time of each commit `cut`, by version.
+    """
+
+    def __init__(self, history: History) -> None:
+        self._history = history
+        self.state = State("")
+        self.data: dict[str, Committed] = {}
+        self.compactions: dict[int, Compact] = {}
+        self.attachments: dict[str, int] = {}
+        self.cuts: dict[int, int] = {}
+        self._numbers: dict[str, Committed] = {}
+        self._expiries: dict[int, list[tuple[int, int]]] = {}
+        """By channel, the versions before which its events ceased to be kept, and when; ascending."""
+        self._next = 1
+        self.catch_up()
+
+    def catch_up(self) -> None:
+        """Read the commits that were made since the last call."""
+
+        def read() -> None:
+            self.state = self._history.snapshot()
+            for version, entry in self._history.commits(range(self._next, self.state.version + 1)):
+                self._add(version, entry)
+                self._next = version + 1
+
+        self._history.across_cuts(read)
+
+    def _add(self, version: int, entry: Commit) -> None:
+        match change := entry.change:
+            case Trim() | Trims():
+                for trim in change.channels if isinstance(change, Trims) else [change]:
+                    self._expiries.setdefault(trim.channel, []).append((trim.before, entry.time))
+            case Drop(channel):
+                self._expiries.setdefault(channel, []).append((version, entry.time))
+            case Cut():
+                self.cuts[version] = entry.time
+            case Compact():
+                self.compactions[version] = change
+                for path, shift in change.parts:
+                    if path in self.data:
+                        self.data[path].moves.append(Move(change.file.path, shift, entry.time))
+            case Data():
+                rows = self._history.all_groups(change).rows
+                files = [Committed(version, file, set()) for file in change.files]
+                for channel, number, start, end, *_ in rows.tolist():
+                    files[number].channels.add(channel)
+                    files[number].spans.append((start, end))
+                self.data |= {committed.file.path: committed for committed in files}
+                self.attachments |= {file.path: version for file in (change.directory, change.states_file) if file}
+                if change.numbers is not None:
+                    self._numbers[change.numbers.path] = Committed(
+                        version, change.numbers, set(rows["channel"].tolist())
+                    )
+
+    def keeps_of(self, committed: Committed) -> frozenset[Keep]:
+        """How long the remaining events of a file are kept; empty if none remain."""
+        kept = (channel for channel in committed.channels if is_alive([channel], committed.version, self.state))
+        return frozenset(self.state.owner_of(channel).keep for channel in kept)
+
+    def unneeded_since(self) -> dict[str, float]:
+        """For each file that a commit names, since when no new reader needs it; infinite if one does."""
+        since = dict.fromkeys(self.attachments, float("inf"))
+        since |= {compaction.file.path: 0 for compaction in self.compactions.values()}
+        for committed in (*self.data.values(), *self._numbers.values()):
+            path, expired = committed.file.path, self._expired_at(committed)
+            for move in committed.moves:
+                since[path] = max(since.get(path, 0), min(move.time, expired))
+                path = move.path
+            since[path] = max(since.get(path, 0), expired)
+        return since
+
+    def _expired_at(self, committed: Committed) -> float:
+        if is_alive(committed.channels, committed.version, self.state):
+            return float("inf")
+        times = [0]
+        for channel in committed.channels:
+            expiries = self._expiries.get(channel, [])
+            index = bisect_right(expiries, committed.version, key=lambda expiry: expiry[0])
+            times += [time for _, time in expiries[index : index + 1]]
+        return max(times)
+
+
+def is_alive(channels: Iterable[int], version: int, state: State) -> bool:
+    """Whether the events of some channels in a commit are kept."""
+    return any(channel in state.channels and version >= state.channels[channel].first for channel in channels)

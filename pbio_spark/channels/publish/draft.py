@@ -75,7 +75,7 @@ class Draft:
         """What was derived in order."""
         self._ordered_files: list[DataFile] = []
         self._data: Data | None = None
-        self._cut: int | None = None
+        self._cuts: tuple[int, int] | None = None
 
     def pack(self, state: State) -> int:
         """Have the events that the log lacks in data files; returns how many they are.
@@ -83,13 +83,15 @@ class Draft:
         Raises as `known_of` and `Admission.admit` do.
         """
         # A writer that has slept through a cut may have lost its files to the vacuum.
-        has_slept, self._cut = self._cut not in (None, self._history.cut), self._history.cut
+        cuts = state.cut, self._history.cut
+        has_slept, self._cuts = self._cuts not in (None, cuts), cuts
         known = known_of([part.groups for part in self._parts], state, state.sequences)
         for part, own in zip(self._parts, known, strict=True):
             if part.control != state.control:
                 self._admit(part, state)
             if part.packed is not None:
-                if part.known == own and part.packed.is_current(state) and not has_slept:
+                is_lost = has_slept and any(self._folder.size(file.path) is None for file in part.packed.files)
+                if part.known == own and part.packed.is_current(state) and not is_lost:
                     continue
                 part.events = self._load(part)
                 remove_files(self._folder, part.packed.files)

@@ -16,6 +16,7 @@ from pbio_spark.channels.log.root import look
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
 from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.presence import subscribers
+from pbio_spark.channels.presence.retired import forget_retired, reinstate
 from pbio_spark.channels.presence.subscribers import EXPIRE_AFTER, new_anonymous
 from pbio_spark.channels.presence.watch import PRESENCE, release, watch
 from pbio_spark.channels.publish.admission import Admission
@@ -315,6 +316,7 @@ class Channel:
         space = self.space
         if name is not None:
             subscribers.check_given(name)
+            reinstate(space.folder, space.history, {self.id}, name)
         now = as_seen(self, name if modulator is None else None)
         expiry = options.expire_after if name else PRESENCE
         if modulator is not None:
@@ -338,6 +340,7 @@ class Channel:
         codes = [id_ for id_ in own if subscribers.read(space.folder, id_, name) is not None]
         for id_ in (self.id, *codes):
             subscribers.forget(space.folder, id_, name)
+        forget_retired(space.folder, self.id, name)
         for id_ in codes if self.info.derivation is None else (self.id, *codes):
             release(space.history, space.folder, id_)
 
@@ -359,6 +362,8 @@ def as_seen(channel: Channel, subscriber: str | None = None) -> ChannelInfo:
 
 def pin_version(channel: Channel, subscriber: str | None = None) -> tuple[Channel, Format]:
     """A handle whose subscriptions all get the version that one would get now, and that version."""
+    if subscriber is not None:
+        reinstate(channel.space.folder, channel.space.history, {channel.id}, subscriber)
     pinned, version, store = copy(channel), as_seen(channel, subscriber).format, channel.space.formats
     pinned.binding = replace(channel.binding, version=version, is_named=True, is_superseded=True)
     return pinned, with_history(stored_format(version, store), store.get)

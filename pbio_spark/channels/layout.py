@@ -17,6 +17,7 @@
         _subscribers/
             <channel>-<digest>.json      the position of a named subscriber
             <channel>-<digest>.missing   when it was first missed; see `expiry`
+            <subscribed>-<channel>-<digest>.expired   its file after it has expired; see `retired`
         _live/
             <process>.source, .sink      where a process that uses live channels listens, while it runs
         data/
@@ -57,12 +58,13 @@ _REMNANT = re.compile(r"(\d{20})-[0-9a-f]{64}\.remnant")
 _BESIDE = re.compile(r"[0-9a-f]{32}\.(groups|numbers|states)")
 _SUBSCRIBER = re.compile(r"(\d+)-[0-9a-f]{32}\.json")
 _MISSING = re.compile(r"\d+-[0-9a-f]{32}\.missing")
+_RETIRED = re.compile(r"(\d+)-(\d+)-[0-9a-f]{32}\.expired")
 _LIVE = re.compile(r"(\d{1,20}-[0-9a-f]{12})\.(source|sink)")
 _DATA = re.compile(r"[0-9a-f]{32}\.pbio")
 _OWN = {
     FORMATS: (FORMAT_NAME,),
     LOG: (_COMMIT, _CHECKPOINT, _FOLD, _BASE, _REMNANT, _BESIDE, re.compile(NEWEST.removeprefix(f"{LOG}/"))),
-    SUBSCRIBERS: (_SUBSCRIBER, _MISSING),
+    SUBSCRIBERS: (_SUBSCRIBER, _MISSING, _RETIRED),
     DATA: (_DATA,),
 }
 
@@ -121,6 +123,17 @@ def subscriber_path(channel: int, name: str) -> str:
 def missing_path(channel: int, name: str) -> str:
     """The path of the note that a subscriber is missing."""
     return f"{SUBSCRIBERS}/{channel}-{_name_digest(name)}.missing"
+
+
+def retired_path(subscribed: int, channel: int, name: str) -> str:
+    """The path of the file of an expired subscriber; the two channels differ if it had a modulator."""
+    return f"{SUBSCRIBERS}/{subscribed}-{channel}-{_name_digest(name)}.expired"
+
+
+def name_to_retired(name: str) -> tuple[int, int] | None:
+    """The two channels of the file of an expired subscriber; None for any other file."""
+    found = _RETIRED.fullmatch(name)
+    return None if found is None else (int(found[1]), int(found[2]))
 
 
 def live_path(process: str, role: str) -> str:

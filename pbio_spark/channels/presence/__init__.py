@@ -2,5 +2,6 @@
 
 subscribers  named subscribers: their positions, and when they were last present
 expiry       which named subscribers are still present
+retired      expired subscribers, which may return
 watch        channels that end, or pause, with their last subscriber
 """

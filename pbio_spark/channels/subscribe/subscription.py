@@ -113,7 +113,7 @@ class Subscription:
         yield from self._in_turn(self._feed.events(timeout))
 
     def run(self, timeout: Duration | None = 0) -> int:
-        """Pass the events to the handlers and acknowledge each batch; returns the number of events.
+        """Pass the events to the handlers and acknowledge them; returns the number of events.
 
         An event whose handler raises is not acknowledged; those before it are. Raises what `events` raises.
 

@@ -19,6 +19,7 @@ from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.expiry import expired
+from pbio_spark.channels.presence.retired import orphaned_files, retire
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.presence.watch import release
 from pbio_spark.channels.upkeep.compaction import shed_expired
@@ -43,7 +44,7 @@ class Removed:
         channels: the names of channels whose oldest events are no longer kept.
         files: how many files it removed.
         bytes: the bytes of these files.
-        subscribers: those that had expired, and are now forgotten.
+        subscribers: those that had expired, and no longer count.
     """
 
     channels: tuple[str, ...]
@@ -68,14 +69,14 @@ def vacuum(history: History, folder: Folder, grace: Duration, linger: Duration, 
         usage.catch_up()
         commit_cut(history, usage, times.now() - for_readers)
     until = times.now() - for_readers
-    removed = _remove(folder, _unneeded(folder, usage, for_writers, until))
+    removed = _remove(folder, _unneeded(folder, usage, for_writers, until) + orphaned_files(folder, history))
     make_base(history, folder, usage, until)
     removed += _remove(folder, _replaced(history, folder, usage, until))
     # A subscriber that returned meanwhile is kept.
     forgotten = [one for one in gone if subscribers.read(folder, one.channel, one.name) == one]
     for one in forgotten:
         log.warning("the subscriber %r, last seen %s, has expired", one.name, times.to_datetime(one.seen).isoformat())
-        subscribers.forget(folder, one.channel, one.name)
+        retire(folder, history, one)
     for info in list(history.catch_up().channels.values()):
         if info.derivation is not None and (info.derivation.is_temporary or info.is_watched):
             release(history, folder, info.id)

@@ -18,6 +18,7 @@ from pbio_spark.channels import (
     Modulator,
     Position,
     channel_format,
+    reinstate,
 )
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -49,6 +50,8 @@ class ChannelLog(LogFollower):
         self._options = options
         state = self.space.history.snapshot()
         infos = [info.as_of(types.get(info.id)) for info in choose_channels(state.channels, options, root)]
+        if options.subscriber is not None:
+            reinstate(self.space.folder, self.space.history, {info.id for info in infos}, options.subscriber)
         if options.modulator is not None:
             (parent,), name, fail = infos, options.subscriber or reader, options.fail_on_data_loss
             self.eager = EagerStream(self.space, parent, options_to_modulator(options), name, fail_on_loss=fail)

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from pbio_spark.channels import Channel, ChannelSpace, Position
+from pbio_spark.channels import Channel, ChannelSpace, Modulator, Position
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.expiry import expired
@@ -151,7 +151,7 @@ def test_vacuum_forgets_the_expired_and_what_is_kept_for_them(
     assert [one.name for one in removed.subscribers] == ["goes"]
     assert "'goes'" in caplog.text
     assert [one.name for one in space.subscribers()] == ["stays"]
-    assert len(list(Path(space.root).glob("_subscribers/*"))) == 1  # no note is left either
+    assert sorted(path.suffix for path in Path(space.root).glob("_subscribers/*")) == [".expired", ".json"]
     assert space.vacuum(linger=NOTHING).channels == ()
 
 
@@ -200,7 +200,45 @@ def test_a_returning_subscriber_resumes_or_starts_again(space: ChannelSpace, clo
         clock.go(days=5)
         space.vacuum(linger=NOTHING)
     assert space.subscribers() == []
-    assert numbers() == []  # from the latest event, as one that never was here
+    assert numbers() == []  # none is kept any more
+
+
+def let_all_expire(space: ChannelSpace, clock: Clock) -> None:
+    for _ in range(2):
+        clock.go(days=5)
+        space.vacuum(linger=NOTHING)
+    assert space.subscribers() == []
+
+
+@pytest.mark.parametrize(("keep", "backlog"), [("always", [0, 1, 2]), ("subscribed", [0, 1, 2]), ("1d", [2])])
+def test_an_expired_subscriber_gets_what_is_kept(
+    space: ChannelSpace, clock: Clock, caplog: pytest.LogCaptureFixture, keep: str, backlog: list[int]
+) -> None:
+    counts = space.create_channel("counts", COUNT, keep=keep)
+    counts.submit({"n": -1})
+    for name in ("monthly", "left", "never again"):
+        counts.subscribe(name=name)
+    publish(counts, 0, 2)
+    let_all_expire(space, clock)
+    publish(counts, 2, 3)
+    assert [event.values["n"] for event in counts.subscribe(name="monthly").events()] == backlog
+    assert ("no longer kept" in caplog.text) == (keep == "1d")
+    counts.unsubscribe("left")
+    assert list(counts.subscribe(name="left").events()) == []
+    space.drop_channel(counts)
+    space.vacuum()
+    assert list(Path(space.root).glob("_subscribers/*.expired")) == []
+
+
+def test_an_expired_subscriber_is_told_that_its_code_has_ended(
+    space: ChannelSpace, clock: Clock, caplog: pytest.LogCaptureFixture
+) -> None:
+    counts, odd = space.create_channel("counts", COUNT), Modulator(filter="{ return input.n % 2; }")
+    counts.subscribe(name="monthly", modulator=odd)
+    let_all_expire(space, clock)
+    for _ in range(2):
+        counts.subscribe(name="monthly", modulator=odd)
+    assert caplog.text.count("stopped deriving") == 1
 
 
 def test_an_idle_subscriber_stays_with_few_writes(

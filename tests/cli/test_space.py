@@ -211,6 +211,8 @@ def test_compact_and_vacuum(pbio: Pbio, root: Path) -> None:
     assert pbio("space", "compact", root).out == f"{root}: 2 files combined\n"
     assert pbio("space", "vacuum", root).out == f"{root}: 0 files removed (0 bytes)\n"
     assert "2 files removed" in pbio("space", "vacuum", root, "--grace", "0").out
+    assert pbio("space", "vacuum", root, "--grace", "0", "--cut").code == 0
+    assert len(list(root.glob("_log/*.json"))) == 1
     assert len(pbio("space", "tail", root, "notes").out.splitlines()) == 4
     assert pbio("space", "verify", root).code == 0
 

@@ -10,9 +10,10 @@ from pathlib import Path
 from threading import Thread
 from typing import Any
 
+import pyarrow as pa
 import pytest
 
-from pbio_spark.channels import ChannelSpace, Submission
+from pbio_spark.channels import ChannelSpace, Columns, Modulator, Submission
 from pbio_spark.channels.commits.commit import Compact, Data
 from pbio_spark.channels.log import history
 from pbio_spark.channels.log.files import Folder
@@ -20,6 +21,7 @@ from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.upkeep.check import problems
 from pbio_spark.errors import PbioError
+from tests.channels.clock import Clock
 from tests.channels.faults.test_failures import failing
 from tests.channels.spaces import COUNT, NEW, OLD, READING, again, everything, reading, values
 
@@ -207,6 +209,71 @@ def test_events_are_kept_as_long_as_their_channel_says(space: ChannelSpace, monk
         list(again(space).channel("counts").subscribe(name="left behind").events())
     behind = space.channel("counts").subscribe(name="left behind", fail_on_loss=False)
     assert [event.values["n"] for event in behind.events()] == [11]
+
+
+NOTE = {"note": {"n": "int64", "text": "string"}}
+
+
+def is_on_disk(space: ChannelSpace, text: str) -> bool:
+    return any(text.encode() in path.read_bytes() for path in Path(space.root).glob("data/*"))
+
+
+@pytest.mark.parametrize("is_compacted", [False, True])
+def test_expired_events_leave_beside_those_that_stay(space: ChannelSpace, is_compacted: bool) -> None:
+    space.create_channel("brief", NOTE, keep=NOW)
+    space.create_channel("lasting", NOTE)
+    space.derive_channel("first", "brief", filter="{ return input.n == 0; }")
+    space.derive_channel("odd", "brief", filter="{ static int seen = 0; seen = seen + 1; return seen % 2; }")
+    rows = [(0, None, "brief"), (1, "stays", "lasting"), (2, "secret", "brief"), (3, "stays too", "lasting")]
+    for _ in range(3):
+        events = pa.Table.from_pylist([dict(zip(("n", "text", "to"), row, strict=True)) for row in rows])
+        space.publish([Submission("brief", events, columns=Columns(channel="to"))])
+    assert values(space.channel("brief")) == [{"n": 0, "text": None}, {"n": 2, "text": "secret"}] * 3
+    if is_compacted:
+        space.compact()
+    space.vacuum(linger=NOW)
+    assert not is_on_disk(space, "secret")
+    assert values(space.channel("first")) == values(space.channel("odd")) == [{"n": 0, "text": None}] * 3
+    assert [row["text"] for row in values(space.channel("lasting"))] == ["stays", "stays too"] * 3
+    assert list(problems(space)) == []
+
+
+@pytest.mark.parametrize("keep", ["1h", "subscribed"])
+def test_a_modulator_keeps_events_as_its_parent_does(space: ChannelSpace, clock: Clock, keep: str) -> None:
+    notes = space.create_channel("notes", NOTE, keep=keep)
+    rare = notes.subscribe(lambda event: None, name="rare", modulator=Modulator(filter="{ return input.n == 0; }"))
+    notes.submit([{"n": n, "text": "secret"} for n in range(3)])
+    space.vacuum(linger=NOW)
+    assert rare.run() == 1
+    clock.go(hours=2)
+    space.vacuum(linger=NOW)
+    assert files(space) == 0
+
+
+def test_a_merged_file_sheds_its_expired_parts_under_a_reader(space: ChannelSpace) -> None:
+    brief, lasting = (space.create_channel(name, NOTE) for name in ("brief", "lasting"))
+    for n in range(4):
+        brief.submit({"n": n, "text": "secret"})
+        lasting.submit({"n": n, "text": "stays" * 100})
+    assert space.compact() == 8
+    before, reader = everything(lasting), again(space).channel("lasting").subscribe(start="earliest")
+    space.evolve_channel(brief, keep=NOW)
+    space.vacuum(linger=NOW)
+    assert (files(space), is_on_disk(space, "secret")) == (1, False)
+    assert list(reader.events()) == everything(again(space).channel("lasting")) == before
+    assert list(problems(space)) == []
+
+
+def test_a_daily_vacuum_removes_each_file_once(
+    space: ChannelSpace, clock: Clock, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    counts, removed, remove = space.create_channel("counts", COUNT, keep="1h"), list[str](), Folder.remove
+    monkeypatch.setattr(Folder, "remove", lambda folder, path: [removed.append(path), remove(folder, path)])
+    for n in range(5):
+        counts.submit({"n": n})
+        clock.go(hours=25)
+        space.vacuum()
+        assert (files(space), sum(path.startswith("data/") for path in removed)) == (1, n)
 
 
 def test_many_channels_are_trimmed_in_one_commit(space: ChannelSpace) -> None:

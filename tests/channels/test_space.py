@@ -126,7 +126,7 @@ def test_a_space_is_created_once_and_opened_only_where_one_is(tmp_path: Path, sp
     with pytest.raises(PbioError, match="PBIO_NO_SPACE"):
         ChannelSpace.open(str(tmp_path))
     marker = Path(space.root) / "_space.json"
-    for text in ("", "{", '{"version": 2, "id": "a"}', '{"version": 1}'):
+    for text in ("", "{", '{"version": 3, "id": "a"}', '{"version": 1}'):
         marker.write_text(text)
         with pytest.raises(PbioError, match="PBIO_BAD_LOG"):
             again(space)

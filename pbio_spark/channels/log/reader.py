@@ -265,15 +265,16 @@ class LogReader:
         It lists the log only at intervals, so waiting programs may call it every time.
 
         Args:
-            now: check at least the next commit and the previous one, which on a local disk is always checked.
+            now: check at least the next commit and the previous one.
 
         Returns:
             Whether the commit is there after all.
         """
-        if now and self._log.read(version + 1) is not None:
-            self._check_lost(version, version + 1)
-        if (now or self._log.is_near) and not self._log.stands(version - 1):  # the last commit is never folded or cut
-            self.list_again()
+        if now:
+            if self._log.read(version + 1) is not None:
+                self._check_lost(version, version + 1)
+            if version == 1 or not self._log.stands(version - 1):  # the last commit is never folded or cut
+                self.list_again()
         if self._list_at is None or time.monotonic() >= self._list_at:
             self._list(version)
         return self._seen >= version

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import random
 import shutil
 import uuid
@@ -86,6 +87,23 @@ def test_the_size_follows_what_is_kept(space: ChannelSpace) -> None:
     assert leftovers(again(space)) == []
 
 
+def test_only_a_cut_locks_earlier_releases_out(space: ChannelSpace) -> None:
+    def versions(pattern: str) -> list[int]:
+        return [json.loads(path.read_bytes().partition(b"\n")[0])["version"] for path in Path(space.root).glob(pattern)]
+
+    fill(space, 0, 14)
+    space.compact()
+    space.vacuum(linger=0)
+    assert [set(versions(pattern)) for pattern in ("_space.json", "_log/*.json", "_log/*.fold")] == [{1}, {3}, {1}]
+    for first in (14, 28):
+        cut(space)
+        assert [versions(pattern) for pattern in ("_space.json", "_log/*.json", "_log/*.fold")] == [[2], [8], [2] * 3]
+        fill(space, first, first + 14)
+    with pytest.raises(PbioError, match="PBIO_BAD_OPTION"):
+        space.vacuum(cut="no")  # type: ignore[arg-type]
+
+
+@pytest.mark.slow
 def test_a_cut_in_a_bucket(bucket: str) -> None:
     space = with_channels(bucket)
     fill(space, 0, 7)

@@ -5,12 +5,19 @@ from __future__ import annotations
 import pytest
 
 from pbio_spark.channels import ChannelSpace
+from pbio_spark.channels.log import reader
 from pbio_spark.errors import PbioError
 from tests.channels.clock import Clock
 from tests.channels.spaces import COUNT
 from tests.spark.channels.query import Query
 from tests.spark.channels.streams.published import EARLIEST, publish
 from tests.spark.local import load
+
+
+@pytest.fixture(autouse=True)
+def listing_is_due(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(reader.LISTING_PAUSE, True, 0)
+    monkeypatch.setattr(reader, "LISTING_SHARE", 0)
 
 
 def interleave(space: ChannelSpace, numbers: range) -> None:

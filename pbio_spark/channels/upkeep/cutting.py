@@ -19,7 +19,7 @@ from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.root import is_marked_cut, mark_cut
 from pbio_spark.channels.log.state import State
-from pbio_spark.channels.log.state_json import state_to_json
+from pbio_spark.channels.log.state_json import json_to_state, state_to_json
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.upkeep.usage import FileUsage, is_alive
 
@@ -52,8 +52,10 @@ def make_base(history: History, folder: Folder, usage: FileUsage, until: int) ->
             state.apply(history.filled(entry))
         needed = _find_needed(history, state, {subscriber.channel for subscriber in subscribers.read_all(folder)})
         if cut > history.cut:  # otherwise another program has cut what was being read
+            checkpoint = state_to_json(state)
+            json_to_state(checkpoint, state.space, cut, history.entry)  # an unreadable base would end the space
             commits = ((version, text_of(version)) for version in needed)
-            write_base(folder, cut, min(usage.cuts) if base is None else base.first_cut, state_to_json(state), commits)
+            write_base(folder, cut, min(usage.cuts) if base is None else base.first_cut, checkpoint, commits)
             history.list_again()
 
     history.across_cuts(write)

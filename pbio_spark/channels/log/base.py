@@ -38,7 +38,7 @@ class Remnant:
         return self.versions[index], self.written[index]
 
 
-class Base(NamedTuple):
+class LogBase(NamedTuple):
     """What stands for the commits before a cut.
 
     Attributes:
@@ -87,7 +87,7 @@ def _in_batches(commits: Iterable[tuple[int, bytes]]) -> Iterator[dict[int, byte
         yield batch
 
 
-def read_base(folder: Folder, cut: int) -> Base:
+def read_base(folder: Folder, cut: int) -> LogBase:
     """The base of a cut. Raises PBIO_BAD_LOG."""
     path = base_path(cut)
     try:
@@ -98,7 +98,7 @@ def read_base(folder: Folder, cut: int) -> Base:
         contents = typed(parse(line), _Contents)
     except PbioError as error:
         raise error.at(file=folder.path(path)) from None
-    return Base(cut, contents.first_cut, contents.remnants, state)
+    return LogBase(cut, contents.first_cut, contents.remnants, state)
 
 
 def read_remnant(folder: Folder, cut: int, last: int, digest: str) -> Remnant:

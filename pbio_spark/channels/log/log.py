@@ -27,7 +27,7 @@ from pbio_spark.channels.layout import (
     name_to_checkpoint,
     name_to_commit,
 )
-from pbio_spark.channels.log.base import Base, Remnant, read_base, read_remnant
+from pbio_spark.channels.log.base import LogBase, Remnant, read_base, read_remnant
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.folds import Fold, Folds, names_to_spans
 from pbio_spark.errors import PbioError
@@ -137,7 +137,7 @@ class FolderLog:
         """Whether a fold or the base stands for a version, by the last listing."""
         return version <= self._folded or version < self.cut
 
-    def base(self) -> Base | None:
+    def base(self) -> LogBase | None:
         """The base, if the log has been cut. Raises PBIO_BAD_LOG."""
         return self.across_cuts(lambda: self._read_base(self.cut)) if self.cut else None
 

@@ -17,7 +17,7 @@ from pbio_spark.channels.commits.commit_json import digest_of, json_to_commit, j
 from pbio_spark.channels.commits.groups import Group, Groups, Int64s, bound, json_to_groups
 from pbio_spark.channels.layout import commit_path
 from pbio_spark.channels.lifetime import fork_safe
-from pbio_spark.channels.log.base import Base, Remnant
+from pbio_spark.channels.log.base import LogBase, Remnant
 from pbio_spark.channels.log.blocks import FoldBlock, fold_to_block
 from pbio_spark.channels.log.folds import Fold, prior_of
 from pbio_spark.channels.log.log import FolderLog
@@ -84,7 +84,7 @@ class LogReader:
         """The version before which commits may have been cut, as far as is known; 0 if none has been."""
         return self._log.cut
 
-    def base(self) -> Base | None:
+    def base(self) -> LogBase | None:
         """See `FolderLog.base`."""
         return self._log.base()
 

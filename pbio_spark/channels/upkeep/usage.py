@@ -13,7 +13,7 @@ from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.state import State
 
 
-class Move(NamedTuple):
+class Relocation(NamedTuple):
     """A file was merged into the one at `path`, with a shift in bytes, at a time."""
 
     path: str
@@ -35,7 +35,7 @@ class Committed:
     file: DataFile
     channels: set[int]
     spans: list[tuple[int, int]] = field(default_factory=list)
-    moves: list[Move] = field(default_factory=list)
+    moves: list[Relocation] = field(default_factory=list)
 
     @property
     def place(self) -> tuple[str, int] | None:
@@ -91,7 +91,7 @@ class FileUsage:
                 self.compactions[version] = change
                 for path, shift in change.parts:
                     if path in self.data:
-                        self.data[path].moves.append(Move(change.file.path, shift, entry.time))
+                        self.data[path].moves.append(Relocation(change.file.path, shift, entry.time))
             case Data():
                 rows = self._history.all_groups(change).rows
                 files = [Committed(version, file, set()) for file in change.files]

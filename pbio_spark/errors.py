@@ -70,7 +70,7 @@ CODES: dict[str, str] = {
     "PBIO_CANNOT_CREATE": "The file system cannot create a file only if it is new, as channels and streams need.",
     "PBIO_CANNOT_EVOLVE": "A new type would not serve an event, a derived channel or an earlier type of a channel.",
     "PBIO_CHANNEL_EXISTS": "A channel with that name already exists.",
-    "PBIO_EVENTS_GONE": "A subscriber is too far behind: events that it has not seen have been removed, or dropped.",
+    "PBIO_EVENTS_GONE": "A subscriber lacks events: they were removed or dropped, or its code could not read them.",
     "PBIO_OUT_OF_ORDER": "The events of a producer are not in the order of their sequence numbers.",
     "PBIO_NO_ADAPTER": "The optional JVM adapter cannot be compiled for this Spark.",
     "PBIO_BAD_SETUP": "Java or the kernel cache cannot be used, or `ecode` or `morph` is another project's package.",

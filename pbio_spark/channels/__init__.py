@@ -11,6 +11,7 @@
     derive     one channel's events -> another's, where events are published
     datafiles  batches of encoded events, their files, and the footers of these
     presence   the current subscribers
+    versions   the types that a channel has had, as one history
     types      the type of a channel, and its format
     log        commits in order, and the state that they add up to
     times      times in the log, and as users have them

@@ -38,6 +38,7 @@ from pbio_spark.formats.history import with_history
 from pbio_spark.keywords import suggesting
 from pbio_spark.quantities import Duration, Size, to_bytes, to_seconds
 from pbio_spark.reading.catalogue import resolve_label
+from pbio_spark.reading.reader_programs import check_filter
 from pbio_spark.values.frames import as_rows
 
 if TYPE_CHECKING:
@@ -50,6 +51,8 @@ _NO_COLUMNS = Columns()
 
 class Channel:
     """A channel of a space. `ChannelSpace.channel` opens it.
+
+    Its rows mean the version that `create_channel` named, or else the one at its opening, whenever they fit that.
 
     Attributes:
         space: the space that contains it.
@@ -79,7 +82,7 @@ class Channel:
 
     @property
     def format(self) -> Format:
-        """The format that describes the channel's type. Raises PBIO_UNKNOWN_FORMAT if the space has lost it."""
+        """The format of the channel's current type. Raises PBIO_UNKNOWN_FORMAT if the space has lost it."""
         return with_history(channel_format(self.info, self.space.formats), self.space.formats.get)
 
     @property
@@ -309,7 +312,9 @@ class Channel:
             from pbio_spark.channels.live.subscription import live_options, subscribe
 
             live = live_options(self._info, name, options.start, *queue)
-            return subscribe(self.space, as_seen(self), handlers, options, modulator, demodulator, live)
+            return subscribe(
+                self.space, as_seen(self, None, options.filter), handlers, options, modulator, demodulator, live
+            )
         if queue != (None, None, None):
             hint = "leave them out: the events of a durable channel wait in the log"
             raise PbioError("PBIO_BAD_OPTION", "max_wait, capacity and on_gap are for live channels", hint=hint)
@@ -317,7 +322,7 @@ class Channel:
         if name is not None:
             subscribers.check_given(name)
             reinstate(space.folder, space.history, {self.id}, name)
-        now = as_seen(self, name if modulator is None else None)
+        now = as_seen(self, name if modulator is None else None, options.filter)
         expiry = options.expire_after if name else PRESENCE
         if modulator is not None:
             info, presence, is_new = space.attach(now, modulator, name, expiry)
@@ -345,11 +350,12 @@ class Channel:
             release(space.history, space.folder, id_)
 
 
-def as_seen(channel: Channel, subscriber: str | None = None) -> ChannelInfo:
+def as_seen(channel: Channel, subscriber: str | None = None, filter_: str | None = None) -> ChannelInfo:
     """A channel in the version that a subscription or code gets through a handle.
 
     That is the current one, unless the handle named a superseded one, or the subscriber has stored one. A handle that
-    names a later version than the stored one belongs to a program that has moved on.
+    names a later version than the stored one belongs to a program that has moved on, and so does a filter that suits
+    only the current one.
     """
     info, binding, space = channel.info, channel.binding, channel.space
     stored = None if subscriber is None else subscribers.read(space.folder, info.id, subscriber)
@@ -357,16 +363,26 @@ def as_seen(channel: Channel, subscriber: str | None = None) -> ChannelInfo:
     kept = info.as_of(version)
     if kept.format != version and needs_step(stored_format(version, space.formats), channel.format, space.formats):
         kept = replace(info, format=version, earlier=(), later=(info.format,))  # its code has been replaced
+    if filter_ and kept is not info and _suits(filter_, info, space) and not _suits(filter_, kept, space):
+        return info
     return info.as_of(binding.version) if binding.is_named and binding.version in kept.later else kept
 
 
-def pin_version(channel: Channel, subscriber: str | None = None) -> tuple[Channel, Format]:
+def pin_version(channel: Channel, subscriber: str | None = None, filter_: str | None = None) -> tuple[Channel, Format]:
     """A handle whose subscriptions all get the version that one would get now, and that version."""
     if subscriber is not None:
         reinstate(channel.space.folder, channel.space.history, {channel.id}, subscriber)
-    pinned, version, store = copy(channel), as_seen(channel, subscriber).format, channel.space.formats
+    pinned, version, store = copy(channel), as_seen(channel, subscriber, filter_).format, channel.space.formats
     pinned.binding = replace(channel.binding, version=version, is_named=True, is_superseded=True)
     return pinned, with_history(stored_format(version, store), store.get)
+
+
+def _suits(filter_: str, info: ChannelInfo, space: ChannelSpace) -> bool:
+    try:
+        check_filter(filter_, channel_format(info, space.formats).record)
+    except PbioError:
+        return False
+    return True
 
 
 def _is_watched(info: ChannelInfo) -> bool:

@@ -262,7 +262,7 @@ class ChannelSpace:
     ) -> Channel:
         """Make a later version the type of a channel, or change how long it keeps events; returns the channel.
 
-        Publishers, subscribers and derived channels of the earlier versions carry on. All kept events are read once.
+        Publishers, subscribers and derived channels of the earlier versions carry on. The kept events are checked.
         Nothing is committed if the channel already has that type and `keep`.
 
         Args:

@@ -271,3 +271,43 @@ def test_an_event_that_code_cannot_get_is_a_gap(space, live, code):
         space.vacuum(grace=0, linger=0)
         with pytest.raises(pbio.PbioError, match="PBIO_EVENTS_GONE"):
             pbio.read_arrow(space.root, channel="small")
+
+
+def test_a_filter_of_the_current_version_moves_its_subscriber(space):
+    restart(space).subscribe(name="alarm").close()
+    space.evolve_channel("c", NEW).submit({"temp": 100.0, "door": "open"})
+    assert temps(again(space).channel("c").subscribe(name="alarm", filter='{ return input.door == "open"; }')) == [100]
+
+
+def test_an_expired_subscriber_returns_to_its_version(clock, space):
+    channel = restart(space)
+    channel.subscribe(name="alarm", expire_after="1h").close()
+    evolve(space, NEW)
+    channel.submit({"temp": 212.0})
+    for _ in range(3):
+        clock.go(hours=2)
+        space.vacuum()
+    assert space.subscribers() == []
+    assert temps(again(space).channel("c").subscribe(name="alarm", filter=HOT)) == [212]
+
+
+def test_a_recording_follows_steps_that_its_events_do_not_carry(space):
+    euros, cents, later = ({"sale": dict.fromkeys(names, "float64")} for names in ("p", "pa", "pab"))
+    channel = restart(space, euros, live=True)
+    with space.record(channel, "stored"):
+        old = space.channel("stored").subscribe()
+        evolve(space, pbio.evolve(euros, cents, changes={"p": "p / 100"}), later)
+        channel.submit({"p": 250.0, "a": 0.0, "b": 0.0}, delivery="sync")
+    assert [event.values for event in old.events()] == [{"p": 2.5}]
+
+
+def test_the_command_publishes_files_and_lines_in_their_versions(space, tmp_path, request):
+    euros, cents = ({"sale": dict.fromkeys(names, "float64")} for names in ("p", "pa"))
+    channel, command = restart(space, euros), request.getfixturevalue("pbio")
+    evolve(space, pbio.evolve(euros, cents, changes={"p": "p / 100"}))
+    with pbio.open_writer(tmp_path / "old.ffs", euros) as writer:
+        writer.write({"p": 2.5})
+    (tmp_path / "both.jsonl").write_text('{"p": 250, "a": 1}\n{"p": 2.5}\n')
+    for name in ("old.ffs", "both.jsonl"):
+        command("space", "publish", space.root, "c", tmp_path / name)
+    assert [event["p"] for event in values(channel)] == [250] * 3

@@ -21,7 +21,9 @@ from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.publisher import Publisher
 from pbio_spark.channels.subscribe.options import seconds_of
 from pbio_spark.channels.types import stored_format
+from pbio_spark.channels.versions import load_versions
 from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
 from pbio_spark.quantities import Duration, Size
 
 if TYPE_CHECKING:
@@ -50,7 +52,7 @@ class Recording:
         self.events, self.subscription = 0, subscription
         self._publisher, self._durable, self._admission = publisher, durable, admission
         self._batcher: Batcher[Arrival] = Batcher(self._commit, linger=LINGER, capacity=_CAPACITY)
-        self._is_ending = False
+        self._is_ending, self._met = False, set[Format]()
         self._unsigned: set[Receipt] = set()
         self._failure: Exception | None = None
         self._thread = threading.Thread(target=self._run, name="pbio recording", daemon=True)
@@ -123,9 +125,24 @@ class Recording:
             self._unsigned.discard(receipt)
             receipt.sign()
 
+    def _follow_versions(self, form: Format) -> None:
+        """Evolve the durable channel like the live one, if only their history says what events of a format mean."""
+        space = self.subscription._space
+        live, durable = space.history.channel(self.subscription.channel.id), space.channel(self._durable).info
+        if live is not None and durable.format in live.lineage and (later := live.as_of(durable.format).later):
+            versions = load_versions((durable.format, *later), space.formats)
+            is_linked = load_versions(durable.types, space.formats).find_relative(form)
+            if not (is_linked or versions.only_adds(versions.formats[0], versions.formats[-1])):
+                for version in versions.formats[1:]:
+                    durable = space.evolve_channel(durable, version).info
+        self._durable = durable
+        self._met.add(form)
+
     def _prepared(self, run: list[Events]) -> Prepared:
         """Sequence numbers are left out: a source that starts again at 0 would have its events taken for known ones."""
         form = stored_format(run[0].format_id(), self._publisher.formats)
+        if form not in self._met:
+            self._follow_versions(form)
         sizes = [size for events in run for size in np.diff(events.offsets()).tolist()]
         times = [group.event_times_of(np.arange(group.count) + group.ordinal) for group in map(Events.group, run)]
         made = items_to_prepared(

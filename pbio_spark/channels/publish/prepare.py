@@ -256,8 +256,7 @@ class Preparer:
             with suppress(PbioError, MorphError):  # admission says what the columns lack
                 if record_to_shape(form.record) == record_to_shape(version.record):
                     return KnownVersions([with_history(version, self._formats.get)]).inherit(form, version)
-                if version in load_versions(info.lineage, self._formats).find_filled(form):
-                    return evolve(version, form, changes={})
+                return evolve(version, form, changes={})
         return form
 
     def _made_format(self, schema: pa.Schema, own: Format) -> Format:

@@ -12,7 +12,7 @@ import pyarrow as pa
 
 from morph import Rejection
 from morph.units import Path
-from pbio_spark.channels import WHOLE, Channel, Submission
+from pbio_spark.channels import WHOLE, Channel, Submission, stored_format
 from pbio_spark.cli.console import each_file, expand, opened, scanner_of
 from pbio_spark.cli.formats import FoundFormats
 from pbio_spark.cli.from_json import BATCH_BYTES, is_lines, lines_of, lines_to_records
@@ -96,11 +96,18 @@ def _part(path: str, records: Iterator[Item]) -> FilePart:
 
 
 def _store_route(form: Format, known: Sequence[Format], channel: Channel) -> bool:
-    """Whether transforms lead from a format to a channel's type; the space gets the formats on their way."""
+    """Whether a format fills an earlier version of a channel's type, or transforms lead it to the current one.
+
+    The space gets the formats on their way.
+    """
     own, store = channel.format, channel.space.formats
-    route = ReadPlanner(ReadRequest(reader_types=(own,), policy=WHOLE), Catalogue([own, *known], store)).resolve(form)
-    passed = () if isinstance(route, Rejection) else {key for hop in route.hops for key in (hop.source, hop.target)}
-    for one in known:
-        if one.id.hex() in passed:
-            store.put(one)
-    return bool(passed)
+    for version in (own, *(stored_format(key, store) for key in reversed(channel.info.earlier))):
+        request = ReadRequest(reader_types=(version,), policy=WHOLE)
+        route = ReadPlanner(request, Catalogue([version, *known], store)).resolve(form)
+        if not isinstance(route, Rejection):
+            passed = {key for hop in route.hops for key in (hop.source, hop.target)}
+            for prior in known:
+                if prior.id.hex() in passed:
+                    store.put(prior)
+            return bool(passed) or version != own
+    return False

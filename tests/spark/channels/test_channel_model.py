@@ -50,7 +50,8 @@ class Stream:
         self.query = Query(root, **options)
 
     def restart(self, limits, published):
-        self.query = Query(self.root, self.offset, **self.options, **limits)
+        """It names its first version, since inferred columns may not change their unit."""
+        self.query = Query(self.root, self.offset, readerFormat=V1.id.hex(), **self.options, **limits)
         if self.offset is None and self.planned is None and self.options["startingOffsets"] == "latest":
             self.skipped = published
 

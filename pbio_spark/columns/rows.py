@@ -33,11 +33,8 @@ class RowWriter:
     def items(self, rows: Rows) -> Encoded:
         """Rows as the data items of a file. Raises what `rows_to_batch`, `Encoders.find` and `Encoder.encode` raise."""
         is_few = isinstance(rows, list) and len(rows) <= FEW_ROWS
-        if (
-            is_few
-            and self._of_few is not None
-            and (encoded := self._of_few.encode(list(map(self._complete, rows)))) is not None
-        ):
+        encoded = self._of_few.encode(list(map(self._complete, rows))) if is_few and self._of_few else None
+        if encoded is not None:
             return encoded
         batch = rows_to_batch(rows, self.format)
         if not isinstance(rows, list):

@@ -270,10 +270,8 @@ class Control:
             subscriber: its name; None for one that is forgotten when it leaves.
             is_moving: whether it will leave its present code by itself.
         """
-        seen, attached = (
-            parent.format,
-            self._find_attached(folder, parent, modulator, subscriber) if subscriber else None,
-        )
+        seen = parent.format
+        attached = self._find_attached(folder, parent, modulator, subscriber) if subscriber else None
         name, parent = attached or ("", parent)
         parent, own, checked = self.bind(parent, modulator, is_new=not attached, is_temporary=True)
         derivation = checked.derivation
@@ -321,15 +319,11 @@ class Control:
                 with suppress(PbioError):  # the code is for another version
                     own, checked = self.derivation(seen := parent.as_of(child.input), modulator, is_temporary=True)
                     given = checked.derivation
-                    if child.name in (
-                        _own_name(seen, own, given, subscriber, is_shared=flag) for flag in (True, False)
-                    ):
+                    names = (_own_name(seen, own, given, subscriber, is_shared=flag) for flag in (True, False))
+                    if child.name in names:
                         return child.name, seen
-                    if making(given) == making(how) and (own.id.hex(), given.max_cost, given.max_traps) == (
-                        child.format,
-                        how.max_cost,
-                        how.max_traps,
-                    ):
+                    has_limits = (given.max_cost, given.max_traps) == (how.max_cost, how.max_traps)
+                    if has_limits and making(given) == making(how) and own.id.hex() == child.format:
                         attached = child.name, seen
         return attached
 

@@ -40,15 +40,14 @@ class EagerSubscription(Subscription):
         """
         self._space = space
         self._consumer = present_consumer(space, info, handlers, presence, options, demodulator)
-        self._resume_stages(demodulator)
+        if self.name is not None:
+            self._resume_stages(self.name, demodulator)
         self._feed = LogFeed(self._consumer)
 
-    def _resume_stages(self, demodulator: Demodulator | None) -> None:
+    def _resume_stages(self, name: str, demodulator: Demodulator | None) -> None:
         """A subscriber that has left shared code first reads what that code had made for it."""
         consumer = self._consumer
-        stored = (
-            {known.channel: known for known in subscribers.of_name(consumer.folder, self.name)} if self.name else {}
-        )
+        stored = {known.channel: known for known in subscribers.of_name(consumer.folder, name)}
         while (
             (own := stored.pop(consumer.channel.id, None))
             and own.after in stored

@@ -32,7 +32,7 @@ from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore, MemoryStore
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.column_paths import is_below
-from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.reading.plan import ReadPlan, rejection_to_error
 from pbio_spark.reading.planner import ReadPlanner
 from pbio_spark.reading.request import ReadRequest
 
@@ -121,9 +121,8 @@ class Evolution:
         waived = {name for step in new.transforms for name, text in step.upgrade if text is None}
         effects = [source.effect for source in down.plan.sources.values()] if down.plan else []
         sources, empty = ({".".join(path) for path in effect.sources} for effect in effects), _list_empty(up) - waived
-        if lost := sorted(
-            {path for paths in sources if all(is_below(path, empty) for path in paths) for path in paths}
-        ):
+        unfilled = (paths for paths in sources if all(is_below(path, empty) for path in paths))
+        if lost := sorted(set[str]().union(*unfilled)):
             reason = f"events of {name} would lose values: their fields are made from {some(lost)}, and not the reverse"
             raise self._refusal(
                 reason,
@@ -161,7 +160,13 @@ class Evolution:
                 return None
             if not versions.reaches_all(form):
                 raise PbioError("PBIO_REJECTED", "no transform leads there", hint="link the formats")
-            return plan_as(versions.formats[-1], versions, [form], self._trial)
+            plan = plan_as(versions.formats[-1], versions, [form], self._trial)
+            answer = plan.converters[form.id]
+            if isinstance(answer, Rejection) and not any(
+                pair.comparison.mismatch_ratio == 1 for pair in answer.considered[:1]
+            ):
+                raise rejection_to_error(answer)  # it is not due to a step without a way back
+            return plan
 
         for piece in follower.pieces(LogOffset(start), end):
             follower.forget(piece.version)

@@ -7,6 +7,7 @@ import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cache
 from itertools import chain, groupby
 
 import pyarrow as pa
@@ -151,10 +152,13 @@ class ChannelTasks:
         new = (events | {(info.id, info.format) for info in self._log.infos.values()}) - self._described
         self._described |= new
         has_steps = any(map(carries_transforms, self._planner.catalogue.formats)) or bool(request.transforms)
+        now = cache(space.history.snapshot)  # one look at the log for all channels
         described: dict[str, list[Format]] = {}
         for channel, format_id in sorted(new):
             info, form = self._log.infos[channel], stored_format(format_id, space.formats)
-            history = describe_event(info, form, space.formats, space.history.channel, has_steps=has_steps)
+            history = describe_event(
+                info, form, space.formats, lambda id_: now().channels.get(id_), has_steps=has_steps
+            )
             described.setdefault(info.format, []).extend(history)
         return described
 

@@ -19,7 +19,7 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.grouping import Find, column_of, group, in_runs, named_channels, names_of, one_group
-from pbio_spark.channels.publish.row_versions import Binding, RowVersions
+from pbio_spark.channels.publish.row_versions import HandleVersion, RowVersions
 from pbio_spark.channels.publish.submission import Columns, Submission, check_submission
 from pbio_spark.channels.types import channel_format
 from pbio_spark.channels.versions import load_versions
@@ -97,7 +97,7 @@ class Preparer:
         self.encoders = Encoders()
         self._admission = Admission(formats)
         self.meant: dict[int, str] = {}
-        self._row_versions: dict[tuple[int, tuple[str, ...], Binding], RowVersions] = {}
+        self._row_versions: dict[tuple[int, tuple[str, ...], HandleVersion], RowVersions] = {}
         self._evolved: dict[int, ChannelInfo] = {}
         self._warm: set[tuple[int, bytes, Columns]] = set()
         self._writers: dict[Format, RowWriter] = {}
@@ -106,13 +106,13 @@ class Preparer:
     def __getstate__(self) -> dict[str, object]:
         return vars(self) | {"_row_versions": {}}
 
-    def bind(self, info: ChannelInfo, named: str | None = None) -> Binding:
+    def bind(self, info: ChannelInfo, named: str | None = None) -> HandleVersion:
         """The version of a handle that is opened now."""
         if named or not info.earlier:
             self.meant[info.id] = named or info.format
-        return Binding(named or info.format, bool(named), named in info.earlier, self.meant.get(info.id))
+        return HandleVersion(named or info.format, bool(named), named in info.earlier, self.meant.get(info.id))
 
-    def row_versions(self, info: ChannelInfo, binding: Binding | None = None) -> RowVersions:
+    def row_versions(self, info: ChannelInfo, binding: HandleVersion | None = None) -> RowVersions:
         """What encodes the rows of a handle, until the channel evolves again."""
         key = info.id, info.types, binding or self.bind(info)
         if key not in self._row_versions:
@@ -317,7 +317,7 @@ class Preparer:
         return [*filter(None, of_shape.values()), *alone]
 
 
-def _binding_of(submission: Submission, info: ChannelInfo) -> Binding | None:
+def _binding_of(submission: Submission, info: ChannelInfo) -> HandleVersion | None:
     """That of the handle through which events are submitted to a channel."""
     handle = submission.channel
     return getattr(handle, "binding", None) if getattr(handle, "id", None) == info.id else None

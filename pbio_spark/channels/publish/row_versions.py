@@ -28,7 +28,7 @@ from pbio_spark.values.objects import as_mapping, of_ctypes
 
 
 @dataclass(frozen=True, slots=True)
-class Binding:
+class HandleVersion:
     """What a handle has said, or found, of its channel's versions; by the IDs of their formats.
 
     Attributes:
@@ -58,7 +58,7 @@ class RowVersions:
     """
 
     def __init__(
-        self, channel: str, versions: ChannelVersions, binding: Binding, writer_of: Callable[[Format], RowWriter]
+        self, channel: str, versions: ChannelVersions, binding: HandleVersion, writer_of: Callable[[Format], RowWriter]
     ) -> None:
         by_id = {version.id.hex(): version for version in versions.formats}
         self.own = by_id.get(binding.version, versions.formats[-1])

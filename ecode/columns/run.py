@@ -182,7 +182,7 @@ class Run:
         counters, passed, self._status = self.working.counters, self.memory["passed"].data, status
         zeros, trapped = bytes(len(counters)), self._progress[2:].data
 
-        def again(_owner: Run = self) -> bool | None:
+        def again() -> bool | None:
             counters[:] = zeros
             return None if call() or status or trapped[0] else passed[0] != 0
 

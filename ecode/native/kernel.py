@@ -69,13 +69,15 @@ class Kernel:
         return entry
 
     def bind(self, count: int, table: Table) -> tuple[Callable[[], int], ctypes.c_int64]:
-        """A call whose arguments are converted once, and where it leaves its status. The table must outlive it.
+        """A call whose arguments are converted once, and where it leaves its status.
 
         The call returns 0 unless the kernel has raised an exception.
         """
         function, status = ctypes.CFUNCTYPE(ctypes.c_int32)(self.address), ctypes.c_int64()
         results = ctypes.byref(status), ctypes.byref(ctypes.c_void_p())
-        return partial(function, *results, *map(ctypes.c_int64.from_param, (count, table.address))), status
+        call = partial(function, *results, *map(ctypes.c_int64.from_param, (count, table.address)))
+        vars(call)["table"] = table  # its memory must live as long
+        return call, status
 
     @property
     def address(self) -> int:

@@ -106,7 +106,7 @@ class RowDecoder:
             end = data.index(0, at) if count is None else at + row[count]
             if not origin + base <= at <= end <= len(data) or at == len(data):
                 return None
-            row[name] = str(memoryview(data)[at:end], "utf-8") if count is None else bytes(data[at:end])
+            row[name] = data[at:end].decode() if count is None else bytes(data[at:end])
         return row if self._order is None else {name: row[name] for name in self._order}
 
     def _has_nulls(self, data: bytes) -> bool:

@@ -5,7 +5,7 @@ It takes the events that need no report. All others it leaves to `Deriver` and `
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -61,7 +61,6 @@ class SingleStep:
     ) -> None:
         self.channels: list[ChannelInfo] = []
         self.rivals = rivals
-        rivals.append(self)
         self.format = step.format if step.encoder is None else step.encoder.plan.format
         self.format_id = self.format.id.hex()
         self._step, self._how, self._source, self._derived = step, how, source, derived
@@ -74,6 +73,7 @@ class SingleStep:
         self._loans: dict[str, _Loan] = {}
         self._timed: set[str] = set()
         self._before: tuple[Item, memoryview, bytes] | None = None
+        rivals.append(self)
 
     def run(self, item: Item, producer: str | None) -> Item | Literal[False] | None:
         """The derived event; False if the code refuses the item; None if it is left to the batch path, after `undo`."""
@@ -172,18 +172,21 @@ def plan_fork(deriver: Deriver, state: State, channel: int, form: Format, known:
     fork, alike = Fork(channel, form), dict[object, SingleStep]()
     rivals = {single.channels[0].id: single.rivals for single in known}
     for child in state.children(channel):
-        how, step = child.derivation, None
+        how, single = child.derivation, None
         assert how is not None
-        with suppress(Exception):  # the batch path reports it
+        with suppress(Exception):  # the batch path takes the events, or reports why not
             step = deriver.step(deriver.enqueue(state.channels[channel], child), form)
-        if how.dequeue or how.writes or not isinstance(step, NativeStep) or isinstance(step.converter, Converter):
-            fork.others.append(child)
-            continue
-        if (key := child.id if how.is_ordered else (id(step), how.parameters.text)) not in alike:
-            alike[key] = SingleStep(step, how, deriver.source, state.derived, rivals.get(child.id, []))
-        alike[key].channels.append(child)
-        if state.children(child.id):
-            fork.below[child.id] = plan_fork(deriver, state, child.id, alike[key].format, known)
+            if isinstance(step, NativeStep) and not (
+                how.dequeue or how.writes or isinstance(step.converter, Converter)
+            ):
+                key = child.id if how.is_ordered else (id(step), how.parameters.text)
+                single = alike.get(key) or SingleStep(
+                    step, how, deriver.source, state.derived, rivals.get(child.id, [])
+                )
+                alike[key] = single
+        (fork.others if single is None else single.channels).append(child)
+        if single is not None and state.children(child.id):
+            fork.below[child.id] = plan_fork(deriver, state, child.id, single.format, known)
     fork.steps += alike.values()
     known += fork.steps
     return fork
@@ -193,17 +196,15 @@ class _RowsAsEvents:
     """Encodes the rows of a transform as its encoder does."""
 
     def __init__(self, encoder: Encoder) -> None:
-        self._encoder = encoder
+        """Raises NotImplementedError for a type that only columns can write."""
+        if (rows := format_to_row_encoder(encoder.plan.format, encoder.plan.schema)) is None:
+            raise NotImplementedError(encoder.plan.format.name)
+        self._encoder, self._item = encoder, rows.item
 
     def encode(self, row: dict[str, Any]) -> bytearray | None:
         return self._item(row) or self._item(
             {name: self._blanks.get(name) if value is None else value for name, value in row.items()}
         )
-
-    @cached_property
-    def _item(self) -> Callable[[Any], bytearray | None]:
-        encoder = format_to_row_encoder(self._encoder.plan.format, self._encoder.plan.schema)
-        return (lambda _: None) if encoder is None else encoder.item
 
     @cached_property
     def _blanks(self) -> dict[str, Any]:

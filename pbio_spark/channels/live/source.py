@@ -16,6 +16,7 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 import numpy as np
+from msgspec import Struct
 
 from ecode.types import Record
 from pbio_spark.channels import lifetime, times
@@ -94,7 +95,7 @@ class _Flow:
     unheard_at: int | None = None
 
 
-class _Sending:
+class _Sending(Struct, gc=False):
     """One submission on its way.
 
     Attributes:
@@ -104,12 +105,10 @@ class _Sending:
         has_written: whether code has written to a shared block.
     """
 
-    __slots__ = ("awaited", "has_written", "is_sync", "local")
-
-    def __init__(self, is_sync: bool) -> None:
-        self.is_sync, self.has_written = is_sync, False
-        self.awaited: list[Awaited] = []
-        self.local: list[Recipient] = []
+    is_sync: bool
+    has_written: bool = False
+    awaited: list[Awaited] = []
+    local: list[Recipient] = []
 
 
 class LiveSource:
@@ -180,9 +179,8 @@ class LiveSource:
                 event = Events(flow.channel, 0, 1, format_id, item, now := times.now(), producer, 0, sequence, when)  # type: ignore[arg-type]
                 self._send(route, event, sending)
             if flow.state is not None:
-                self._derive_single(
-                    flow, flow.forks.get(format_id) or self._fork(flow, form), item, (now, producer, when), sending
-                )
+                fork = flow.forks.get(format_id) or self._fork(flow, form)
+                self._derive_single(flow, fork, item, (now, producer, when), sending)
         if sending.local or sending.awaited or sending.has_written:
             self._finish(sending, seconds)
         return _ONE

@@ -38,6 +38,8 @@ CODES = {
     "above": ("root", {"filter": "{ return input.n > param.least; }", "parameters": {"least": 3}}),
     "also above": ("root", {"filter": "{ return input.n > param.least; }", "parameters": {"least": 3}}),
     "fragile": ("root", {"filter": "{ return 1 / (input.n / 3); }", "max_traps": 4}),
+    "wide": ("root", {"transform": "{ output.n = -input.n; return 1; }", "type": {"wide": {"n": "uint64"}}}),
+    "timed": ("root", {"filter": THIRD, "period": "{ return 0; }", "every": "1h"}),
     "queued": ("third", {"dequeue": THIRD}),
 }
 

@@ -166,7 +166,7 @@ class Channel:
             is_one = type(events) is dict or is_dataclass(type(events))
             is_sound = sequence is None or (type(sequence) is int and sequence in SEQUENCES and producer is not None)
             if is_one and is_sound and columns is _NO_COLUMNS:
-                return self.space.live.submit(self._info, events, producer, seconds, self, format, sequence, event_time)
+                return self.space.live.submit(self, events, producer, seconds, format, sequence, event_time)
             self.space.live.catch_up(self._info)
         form = self._to_format(format)
         rows = as_rows(events, lambda: form or self.format)

@@ -144,17 +144,16 @@ class LiveSource:
 
     def submit(
         self,
-        info: ChannelInfo,
+        handle: Channel,
         row: Any,
         producer: str | None,
         seconds: float | None,
-        handle: Channel,
         type_: AnyType | None,
         sequence: int | None,
         event_time: datetime | None,
     ) -> Published:
         """Send one event in the version that it means, without columns if its code allows. Raises as `publish` does."""
-        flow = self._flow(info) if seconds is None else self._sure_flow(info)
+        flow = self._flow(handle._info) if seconds is None else self._sure_flow(handle._info)
         if producer is not None:
             check_name(producer, "producer")
         when = None if event_time is None else times.to_microseconds(event_time)

@@ -58,7 +58,11 @@ def notes_to_scale(source: Notes, target: Notes) -> Scale:
         raise NotExpressibleError(f"a {source.logical or 'plain value'} is not a {target.logical or 'plain value'}")
     scale = SAME
     if source.units and target.units and source.units != target.units:
-        scale = units_to_scale(source.units, target.units)
+        try:
+            scale = units_to_scale(source.units, target.units)
+        except NotExpressibleError as error:
+            reason = f"the unit {source.units[:80]!r} does not convert to {target.units[:80]!r}: {error.reason}"
+            raise NotExpressibleError(reason, error.hint) from None
     before, after = (10 ** count_decimals(notes) for notes in (source, target))
     return Scale(scale.factor * after / before, scale.offset * after)
 

@@ -90,6 +90,15 @@ def symbols(**numbers):
         (unit("degC"), unit("degF"), {212.0: 100.0, -40.0: -40.0}),
         (unit("C"), unit("K"), {273.15: 0.0}),
         (unit("km/h"), unit("m/s"), {10.0: 36.0}),
+        (unit("km h-1"), unit("m.s-1"), {10.0: 36.0}),
+        (unit("kW/m2"), unit("W m-2"), {500.0: 0.5}),
+        (unit("K"), unit("0.01 degree_C"), {0.0: 273.15}),
+        (unit("kΩ"), unit("Ω"), {500.0: 0.5}),
+        (unit("1e-7 deg", "int32"), unit("degrees_north"), {47.3977419: 473977419}),
+        (unit("%"), unit("1"), {0.5: 50.0}),
+        (unit("Pa"), unit("mb"), {1.0: 100.0}),
+        (unit("bbl/d"), unit("bbl/h"), {1.0: 24.0}),
+        (unit("g m-2 s-1"), unit("kg/m²·s"), {1.0: 1000.0}),
         (unit("s", "int32"), unit("ms", "int64"), {1499: 1, 1500: 2, -1500: -2, 2**50: "trap"}),
         (unit("ns", "int64"), unit("us", "int64"), {2**53 + 1: (2**53 + 1) * 1000, 2**62: "trap"}),
         (unit("ms", "int16"), unit("s"), {1.2346: 1235, 40.0: "trap", float("nan"): "trap"}),
@@ -228,7 +237,18 @@ def test_mistakes_are_named(arguments, message) -> None:
 
 
 @pytest.mark.parametrize(
-    "units", [("kg", "m"), ("rpm", "Hz"), ("dBm", "mW"), ("apples", "pears"), ("m", "km**9**9**9")]
+    "units",
+    [
+        ("kg", "m"),
+        ("rpm", "Hz"),
+        ("dBm", "mW"),
+        ("apples", "pears"),
+        ("m", "km**9**9**9"),
+        ("m", "0 m"),
+        ("bbl", "m3"),
+        ("kg/m²·s", "kg/m²·h"),
+        ("J/kg K", "J/kg degF"),
+    ],
 )
 def test_units_that_do_not_convert_ask_for_an_expression(units) -> None:
     old, new = (typed(a=unit(name)) for name in units)

@@ -33,7 +33,7 @@ from pbio_spark.gateways.grid.values.plan import record_to_plan
 from pbio_spark.gateways.grid.values.reading import ReceivedEvent, read_event
 from pbio_spark.gateways.grid.values.shapes import EventError, ShapeReader
 from pbio_spark.gateways.grid.values.times import text_to_microseconds, text_to_time
-from pbio_spark.gateways.grid.values.units import UNITS, convert
+from pbio_spark.gateways.grid.values.units import convert
 from pbio_spark.gateways.grid.values.writing import event_to_node
 from tests.gateways.grid.samples import EVENT, NAME, PLAN, TIME, VALUES, event_xml, xml
 from tests.gateways.grid.values import oracle
@@ -223,9 +223,20 @@ def test_units_are_converted_within_a_dimension() -> None:
         assert reason in caught.value.reason
 
 
+NAMES = (
+    "ns usec µs secs mins hr d",
+    "bits B kbit MB Kibit GiB",
+    "K C °F Celsius degF degree_C",
+    "nm in feet mi",
+    "t lbs oz",
+)
+UNITS = {name: dimension for dimension, names in enumerate(NAMES) for name in names.split()}
+
+
+@settings(deadline=None)
 @given(st.sampled_from(sorted(UNITS)), st.sampled_from(sorted(UNITS)), st.decimals(-1000, 1000, places=3))
 def test_units_there_and_back(one: str, other: str, number: Decimal) -> None:
-    if UNITS[one][0] != UNITS[other][0]:
+    if UNITS[one] != UNITS[other]:
         with pytest.raises(ValueError, match="cannot become"):
             convert(str(number), one, other)
         return

@@ -74,11 +74,14 @@ class Charge:
         call: units of work and bytes of memory, of Python values.
         native: the units for generated code, a format as `Function.native` is; attribute lists write their own.
         is_shortest: the call compares strings, and at most as many characters as a literal among them has.
+        room: the bytes for generated code, whose address `Function.native` gets as `{room}`. A function that returns
+            a string writes it there, and gives its length.
     """
 
     call: Callable[..., tuple[int, int]]
     native: str = ""
     is_shortest: bool = False
+    room: str = ""
 
 
 @dataclass(frozen=True, slots=True)

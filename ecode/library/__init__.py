@@ -2,6 +2,7 @@
 
     mathematics.py  `#include <math.h>`
     strings.py      `#include <string.h>`, the functions that only read
+    text.py         `#include <text.h>`, between strings and numbers or characters
     attributes.py   attribute lists, always available
 
 `printf` is not one of them: a host grants it (`PRINTF`), and its text goes to the log of the call.
@@ -15,6 +16,7 @@ from ecode.environment import Function, service
 from ecode.library.attributes import ATTRIBUTES
 from ecode.library.mathematics import MATH
 from ecode.library.strings import STRING_FUNCTIONS
+from ecode.library.text import TEXT_FUNCTIONS
 
 PRINTF = service("int printf(string format, ...)", lambda form, *values: 0, "0", is_logged=True)
 
@@ -34,7 +36,7 @@ LIMITS: dict[str, int] = {
     "LONG_MIN": -9223372036854775808,
     "ULONG_MAX": 18446744073709551615,
 }
-_INCLUDED: dict[str, tuple[Function, ...]] = {"math.h": MATH, "string.h": STRING_FUNCTIONS}
+_INCLUDED: dict[str, tuple[Function, ...]] = {"math.h": MATH, "string.h": STRING_FUNCTIONS, "text.h": TEXT_FUNCTIONS}
 
 
 def functions(includes: Iterable[str]) -> tuple[Function, ...]:

@@ -7,7 +7,7 @@
                                                                                 cannot vectorise a sum that it must
                                                                                 narrow in each round
     saturated_T(x)                        a float as an integer: truncated, saturated, NaN is 0
-    c_NAME(...)                           NAME of <math.h>
+    c_NAME(...)                           NAME of <math.h>, or strtod or gcvt
 
 Unsigned 64-bit values travel as int64 of the same bits.
 """
@@ -96,18 +96,9 @@ def _define_external(name: str, returns: Any, *parameters: Any) -> None:
         function = builder.module.globals.get(name) or ir.Function(builder.module, kind, name)
         return builder.call(function, arguments)
 
-    if len(parameters) == 1:
-
-        def one(typing: Any, x: Any) -> Any:
-            return signature, generate
-
-        EXPORTS[f"c_{name}"] = intrinsic(one)
-    else:
-
-        def two(typing: Any, x: Any, y: Any) -> Any:
-            return signature, generate
-
-        EXPORTS[f"c_{name}"] = intrinsic(two)
+    typed = signature, generate
+    by_count = lambda typing, x: typed, lambda typing, x, y: typed, lambda typing, x, y, z: typed
+    EXPORTS[f"c_{name}"] = intrinsic(by_count[len(parameters) - 1])
 
 
 _ONE = """
@@ -120,6 +111,8 @@ for _name in "atan2 hypot pow fmod remainder copysign".split():  # noqa: SIM905
     _define_external(_name, types.float64, types.float64, types.float64)
 for _name in ("lrint", "lround"):
     _define_external(_name, types.int64, types.float64)
+_define_external("strtod", types.float64, types.int64, types.int64)
+_define_external("gcvt", types.int64, types.float64, types.int32, types.int64)
 _define_external("ilogb", types.int32, types.float64)
 _define_external("ldexp", types.float64, types.float64, types.int32)
 _define_external("scalbn", types.float64, types.float64, types.int32)

@@ -197,6 +197,69 @@ def strcspn(a, n, b, m):
 
 
 @inline
+def count_characters(a, low, high, n):
+    return find_zero(a, max_int64(min_int64(n, high - a), 0)) if a != 0 and a >= low else 0
+
+
+@inline
+def copy_text(room, a, n):
+    copy(room, a, n)
+    store_uint8(room + n, 0)
+    return n
+
+
+@inline
+def parse_float(room, a, n):
+    copy_text(room + 8, a, n)
+    number = c_strtod(room + 8, room)
+    return number if n > 0 and load_int64(room) == room + 8 + n else c_fabs(c_sqrt(-1.0))
+
+
+@inline
+def parse_whole(a, n):
+    i = 0
+    while character(a, n, i) == 32 or 9 <= character(a, n, i) <= 13:
+        i += 1
+    sign = character(a, n, i)
+    if sign == 43 or sign == 45:
+        i += 1
+    number = 0
+    while 48 <= character(a, n, i) <= 57:
+        number = number * 10 + character(a, n, i) - 48
+        i += 1
+    return 0 - number if sign == 45 else number
+
+
+@inline
+def format_whole(room, number, is_negative):
+    rest = 0 - number if is_negative else number
+    n = 2 if is_negative else 1
+    higher = quotient_uint64(rest, 10)
+    while higher != 0:
+        higher = quotient_uint64(higher, 10)
+        n += 1
+    store_uint8(room + n, 0)
+    i = n
+    while i > 0:
+        i -= 1
+        store_uint8(room + i, 45 if is_negative and i == 0 else 48 + remainder_uint64(rest, 10))
+        rest = quotient_uint64(rest, 10)
+    return n
+
+
+@inline
+def format_float(room, number, least_digits):
+    digits = least_digits
+    while digits <= 17:
+        c_gcvt(number if number == number else c_fabs(number), digits, room)
+        parsed = c_strtod(room, 0)
+        if number == (parsed if least_digits == 15 else as_float64(as_float32(parsed))):
+            break
+        digits += 1
+    return find_zero(room, 32)
+
+
+@inline
 def find_attribute(handle, a, n):
     # The handle points to the address of the first entry (next, name, length, kind, value, length of the value) and
     # the number of entries.

@@ -38,14 +38,17 @@ def call(code: Code, node: Call) -> Parts:
     is_charged = function.charge is not None and shortest_text(node) is None
     if isinstance(node.type, Pointer) or function.is_logged or is_charged:
         arguments = [tuple(emitter.temp(text) for text in parts) for parts in arguments]
+    texts, room = [text for parts in arguments for text in parts], ""
     if is_charged and function.charge is not None:
-        code.spend(function.charge.native.format(*(text for parts in arguments for text in parts)), node.at)
+        code.spend(function.charge.native.format(*texts), node.at)
+        if function.charge.room:
+            room = code.stored.allocate(emitter, function.charge.room.format(*texts), 1, node.at, is_limited=True)
     if function.is_logged:
         _log(code, function, node, arguments)
     if function.is_sampled:
         return (_sample(code, function),)
     assert function.native is not None
-    text = function.native.format(*(text for parts in arguments for text in parts))
+    text = function.native.format(*texts, room=room)
     if isinstance(node.type, Pointer):
         offset = emitter.temp(text)
         low, length = arguments[0]
@@ -55,7 +58,9 @@ def call(code: Code, node: Call) -> Parts:
         emitter.line(text)
         return ()
     if node.type == STRING:
-        raise NotCompilable(f"{function.name!r} returns a string")
+        if not room:
+            raise NotCompilable(f"{function.name!r} returns a string")
+        return room, emitter.temp(text)
     assert isinstance(node.type, Basic)
     if is_floating(node.type):
         text = f"as_{node.type}({text})"

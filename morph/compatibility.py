@@ -26,7 +26,7 @@ from morph.namesakes import find_original
 from morph.planning.binding import Wishes
 from morph.planning.planner import Decision, FormatPlanner
 from morph.planning.plans import ColumnSource, FormatPlan
-from morph.refusals import MISFIT, NOT_NULLABLE, list_refusals
+from morph.refusals import MISFIT, NOT_NULLABLE, RESULT_MISFIT, list_refusals
 from morph.resolution import Rejection, Resolution
 from morph.transforms import Key, Route, TransformGraph
 from morph.units import Path, field_at, record_to_fields
@@ -114,6 +114,7 @@ def _of_refusals(
         for reason in (reason for own in sorted(needed) for reason in list_refusals(graph.program(hop).source, own)):
             # Nulls pass outside arrays, and the ranges of a copy and the names of an enumeration are known.
             is_known = reason.endswith(MISFIT) and (is_copy or _has_symbols(old, new))
+            is_known |= reason.endswith(RESULT_MISFIT)  # the user's own arithmetic is not judged
             if is_in_array if reason.endswith(NOT_NULLABLE) else not is_known:
                 yield FieldChange(ChangeKind.RETYPED, path, old, new, f"{TOO_WIDE}: {reason}")
                 return

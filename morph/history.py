@@ -109,7 +109,7 @@ class History:
         )
 
     def find_ends(self, versions: Iterable[Version], *, is_latest: bool) -> list[Version]:
-        """The latest or the oldest among the relatives of some versions; several if no stored steps order them.
+        """The latest or the oldest among the relatives of some versions; several if no steps order them.
 
         A bare parent is the earliest version of its type, so a type that has a child makes no branch by returning.
         """
@@ -123,6 +123,8 @@ class History:
             ends = [end for end in ends if end not in overtaken] or ends
         else:
             ends = [version for version in family if not version.parents]
+        beyond = {end: set(self.find_family([end], [is_latest])) for end in ends}  # only by a reader's own steps
+        ends = [end for end in ends if all(end in beyond[other] for other in beyond[end] & beyond.keys())]
         unordered = [version for version in family if not self._finder.unordered.isdisjoint(version.keys)]
         ends += unordered if any(end in unordered for end in ends) else []
         return list({end.shape: end for end in ends}.values())

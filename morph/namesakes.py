@@ -111,8 +111,9 @@ def _program_to_steps(program: ecode.Program, upgrade: Upgrade) -> tuple[_Step, 
         if path in new and path not in used and not is_given_up:
             down[path] = up[path] = _Link(path)
         elif (origin := _find_origin(effects[path], source)) is not None:
-            is_listed = (".".join(origin), ".".join(path)) in upgrade
-            if (link := _link(path, effects[path], new[origin], field, is_listed=is_listed)) is not None:
+            inverse = dict(upgrade).get(".".join(origin))
+            is_copied_back = None if inverse is None else inverse == ".".join(path)
+            if (link := _link(path, effects[path], new[origin], field, is_copied_back)) is not None:
                 up[path] = _Link(origin, 1 / link.factor, -link.offset / link.factor, link.units[::-1])
                 if origin == path or origin not in down:
                     down[origin] = link
@@ -130,8 +131,8 @@ def _find_origin(effect: Effect, source: Record) -> Path | None:
     return min(read) if len(read) == 1 else None
 
 
-def _link(path: Path, effect: Effect, new: Field, old: Field, *, is_listed: bool) -> _Link | None:
-    """None if the old field is no copy or linear function of the new one. `is_listed`: the upgrade copies it back."""
+def _link(path: Path, effect: Effect, new: Field, old: Field, is_copied_back: bool | None) -> _Link | None:
+    """None if the old field is no copy or linear function of the new one. In doubt, an `upgrade` decides."""
     if new.notes.units and old.notes.units and new.notes.units != old.notes.units:
         return _Link(path, units=(new.notes.units, old.notes.units))
     with suppress(NotExpressibleError):
@@ -139,7 +140,8 @@ def _link(path: Path, effect: Effect, new: Field, old: Field, *, is_listed: bool
         digits = notes_to_scale(Notes(new.notes.logical), Notes(old.notes.logical)).factor
         is_doubtful = isinstance(effect, Computed) and not (effect.is_in_place or effect.exact)
         if is_doubtful or (assigned := effect_to_assignment(effect)) is None:
-            return _Link(path) if is_listed or digits != 1 or (new.notes.symbols and old.notes.symbols) else None
+            is_renumbered = digits != 1 or (new.notes.symbols and old.notes.symbols)
+            return _Link(path) if (is_renumbered if is_copied_back is None else is_copied_back) else None
         factor, offset = (assigned.factor, assigned.offset) if isinstance(assigned, Linear) else (1.0, 0.0)
         return _Link(path, factor / digits, offset) if factor else None
     return None

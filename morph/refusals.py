@@ -18,6 +18,9 @@ TRAP = "1 / 0"
 NOT_NULLABLE = "cannot be null"
 MISFIT = "cannot hold the value"
 
+OVERFLOW, RESULT_MISFIT = f"{TRAP}L", "cannot hold the result"
+"""The same in a user's expression. The letter tells it from the user's own `1 / 0`."""
+
 _MARK = ";  // bad record: "
 
 
@@ -38,7 +41,9 @@ def find_refusal_at(source: str, at: int) -> str:
     return find_refusal(source, source.count("\n", 0, at) + 1)
 
 
-def find_refusal(source: str, line: int) -> str:
-    """Why a line of a program, counted from 1, divides by zero; empty if it does not do so on purpose."""
+def find_refusal(source: str, line: int, column: int | None = None) -> str:
+    """Why a line divides by zero, anywhere or at a column, both counted from 1; empty if not on purpose."""
     statement, _, reason = source.split("\n")[line - 1].rpartition(_MARK)
+    if column and reason.endswith(RESULT_MISFIT):
+        return reason * statement.startswith(OVERFLOW, column - 1 - OVERFLOW.index("/"))
     return reason if TRAP in statement else ""

@@ -42,6 +42,7 @@ Key: TypeAlias = str
 """The name of a format, e.g. its ID in hexadecimal. Keys break ties, so use the same keys everywhere."""
 
 
+LOOP = "the transform leads from a record type to itself"
 OTHER_PROGRAMS = "formats of the same record types carry different E-code"
 
 FFS_NAMES = ("new", "old")
@@ -417,7 +418,7 @@ class TransformGraph:
         """Transforms that are useless, or that other formats of their record type carry with different E-code."""
         for transform in dict.fromkeys(transforms):
             if self.is_loop(transform):
-                yield Problem("MORPH_BAD_TRANSFORM", "the transform leads from a record type to itself", str(transform))
+                yield Problem("MORPH_BAD_TRANSFORM", LOOP, str(transform))
                 continue
             others = sorted(str(one) for one in self._like(transform) if one.ecode != transform.ecode)
             if others:
@@ -425,7 +426,7 @@ class TransformGraph:
                 yield Problem("MORPH_TRANSFORMS_DISAGREE", reason, str(transform))
 
     def is_loop(self, transform: Transform) -> bool:
-        """Whether a transform leads from a record type to itself; no record uses it."""
+        """Whether a transform leads from a record type to itself; only a `History` follows it."""
         return self.type_of(transform.source) == self.type_of(transform.target)
 
     def _like(self, transform: Transform) -> Iterator[Transform]:

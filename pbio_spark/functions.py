@@ -29,6 +29,7 @@ from pbio_spark.options.from_python import options_to_strings
 from pbio_spark.options.options import Options, Scope, declared_formats
 from pbio_spark.options.parse import parse_options
 from pbio_spark.reading.binary import ValueReader, structs_to_values
+from pbio_spark.reading.own_transforms import list_linked_names
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.raw import RawLayout
 from pbio_spark.spark.arrow import spark_to_arrow
@@ -186,6 +187,11 @@ def _selected(known: Iterable[Format], options: Options) -> list[Format]:
     """The formats that the options select. Raises PBIO_SEVERAL_FORMATS if none of several names is chosen."""
     selected = [form for form in known if is_wanted(form, options)]
     names = dict.fromkeys(form.name for form in selected)
-    if not (options.format_name or options.format_id or options.reader_format or are_one_history(names, selected)):
+    if not (
+        options.format_name
+        or options.format_id
+        or options.reader_format
+        or are_one_history(names, selected, list_linked_names(options.transforms, selected))
+    ):
         raise several_formats(names)
     return selected

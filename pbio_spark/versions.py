@@ -71,8 +71,8 @@ def reading_offset(said: object, stored: StoredFormat, problem: str, hint: str) 
 
 FIELD_NOTES = StoredFormat("block of notes", 2, "PBIO_BAD_OPT_INFO")
 """Version 1 is written without its key, which would change the ID of every format with notes. Version 2 has the
-same content. It is written only for a format with the type of an ancestor and another meaning, since releases up to
-1.1.0 would ignore the steps between the two."""
+same content. It is written only for a format whose steps releases up to 1.1.0 would ignore: one with the type of an
+ancestor and another meaning, or with a step that they cannot run."""
 UPGRADE_BLOCK = StoredFormat("block of an upgrade", 1, "PBIO_BAD_OPT_INFO")
 """Version 1 is written without its key."""
 SIDECAR = StoredFormat("sidecar index", 3, "PBIO_BAD_INDEX")

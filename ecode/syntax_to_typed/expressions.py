@@ -101,7 +101,7 @@ def resolve(context: Context, node: syntax.Expression) -> Place | Expression:
     """A place if the expression is one, else a value."""
     match node:
         case syntax.NumberLiteral():
-            return _number(node)
+            return literal_to_constant(node)
         case syntax.CharacterLiteral():
             return Constant(node.at, INT32, node.value)
         case syntax.StringLiteral():
@@ -132,7 +132,7 @@ def resolve(context: Context, node: syntax.Expression) -> Place | Expression:
             return value(context, node)
 
 
-def _number(node: syntax.NumberLiteral) -> Constant:
+def literal_to_constant(node: syntax.NumberLiteral) -> Constant:
     if isinstance(node.value, float):
         type_ = FLOAT32 if node.suffix == "f" else FLOAT64
         constant = Constant(node.at, FLOAT64, node.value)

@@ -58,7 +58,7 @@ from ecode.types import STRING, Array, Basic, Kind, Pointer
 from morph.analysis.marks import find_nulled, find_tested
 from morph.analysis.pointees import Pointing, without_pointees
 from morph.linear import Operation, Operations
-from morph.refusals import MISFIT, find_refusal_at
+from morph.refusals import MISFIT, RESULT_MISFIT, find_refusal_at
 from morph.units import Path
 
 _Key: TypeAlias = tuple[str | Variable, ...]
@@ -76,6 +76,7 @@ class Write:
         is_whole: whether it does so for all values of both fields.
         is_checked: whether it would be whole but for a generated check that the field can hold each value.
         is_in_place: whether each element that it assigns keeps its index.
+        element: the constant index of the element of `source` that it assigns.
         refuses_null: whether it only ends the record, and only where a field of the input is null.
         is_resize: whether it only sets the length of the field.
         marks: it only writes this hidden field, which marks the nulls of the field.
@@ -88,6 +89,7 @@ class Write:
     is_whole: bool = False
     is_checked: bool = False
     is_in_place: bool = False
+    element: int | None = None
     refuses_null: bool = False
     is_resize: bool = False
     marks: Path | None = None
@@ -192,7 +194,11 @@ class _Writes:
         to = _key(node.place, Mode.OUT) if isinstance(node, Assign | CopyRecord) else None
         source = None if place is None else _key(place, Mode.IN)
         is_in_place = to is not None and source is not None and _indexes(to) == _indexes(source)
-        yield Write(paths[0], None if place is None else _input_path(place), operations, is_in_place=is_in_place)
+        index = place.index.value if isinstance(place, Element) and isinstance(place.index, Constant) else None
+        element = index if isinstance(index, int) else None
+        yield Write(
+            paths[0], _input_path(place) if place else None, operations, is_in_place=is_in_place, element=element
+        )
         resized = node.resizes if isinstance(node, Assign | CompoundAssign) else ()
         for path in paths[1:]:
             yield Write(path, is_resize=path[-1] in resized, marks=None if path[-1] in resized else paths[0])
@@ -209,7 +215,8 @@ class _Writes:
         is_whole = source is not None and self._is_whole(node.place, source, scope)
         if unchecked is not node:
             reason = find_refusal_at(self._text, node.at)
-            yield replace(write, is_checked=is_whole and reason.endswith(MISFIT))
+            is_scaled = reason.endswith(RESULT_MISFIT) and any(step.op != "as" for step in write.operations)
+            yield replace(write, is_checked=is_whole and (is_scaled or reason.endswith(MISFIT)))
         else:
             yield replace(write, is_whole=is_whole, refuses_null=scope.absent is not None and is_refusal(node))
         yield from others

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cached_property, lru_cache
+from functools import cached_property, lru_cache, partial
 
 from ecode.types import Basic, Field, Kind, Record
 from morph.comparison.convertible import shape
@@ -101,7 +101,7 @@ class Binder:
         if key not in self._entries:
             self._entries[key] = ()
             history, version = self._history, self._history.version_of(key)
-            if history.chained and version not in history.linked and self._wishes.policy.same_name:
+            if history.linked and version not in history.linked and self._wishes.policy.same_name:
                 is_wanted = any(history.find_version(record) is version for _, record in self._wishes.types)
                 with suppress(MorphError):  # its fields still match by name
                     self._entries[key] = () if is_wanted else self._write_entry(key)
@@ -112,7 +112,7 @@ class Binder:
         record = graph.known(key)
         distances = {
             version: (pair.comparison.missing, pair.comparison.diff, self._count_retyped(record, version))
-            for version, pair in self._compare(record, self._history.chained, PAPER, NO_UNITS).items()
+            for version, pair in self._compare(record, self._history.linked, PAPER, NO_UNITS).items()
             if pair.verdict is Verdict.ACCEPTED
         }
         least = min(distances.values(), default=None)
@@ -123,7 +123,8 @@ class Binder:
             remedy = "its fields match by name until a transform links it to one of them"
             self.doubts[f"the format {record.name} ({key}) {doubt}; {remedy}"] = None
             return ()
-        entry = Transform(key, nearest[0].key, ProgramDraft(record, self._record_of(nearest[0]), {}).render())
+        draft = partial(ProgramDraft, record, self._record_of(nearest[0]))
+        entry = Transform(key, nearest[0].key, draft(dict.fromkeys(draft({}).reshaped)).render())
         graph.program(entry)
         return (entry,)
 

@@ -34,7 +34,7 @@ from morph.planning.written import without_fields
 from morph.policy import PAPER
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
 from morph.shortform.numbers import count_decimals
-from morph.transforms import OTHER_PROGRAMS, Key, Route, Transform
+from morph.transforms import LOOP, OTHER_PROGRAMS, Key, Route, Transform
 from morph.twins import has_null_elements
 from morph.units import Path, record_to_fields
 
@@ -188,7 +188,7 @@ class FormatPlanner:
     def _find_problems(self, key: Key, passages: Passages) -> tuple[Problem, ...]:
         routes = {route[-1].target: route for route in passages.routes.values() if route and not route[0].is_derived}
         problems = self._graph.problems_from({key: (), **routes})  # `find_disputes` says which differences matter
-        return tuple(problem for problem in problems if not problem.reason.startswith(OTHER_PROGRAMS))
+        return tuple(problem for problem in problems if not problem.reason.startswith((LOOP, OTHER_PROGRAMS)))
 
 
 def _fills_exactly(record: Record, reference: Record, path: Path) -> bool:

@@ -97,7 +97,9 @@ class SourceFinder:
             return is_empty and record_to_shape(self._record) == record_to_shape(passage.record)
         if kinship is Kinship.INTERRUPTED:
             return passage.is_detour and (is_empty or own.notes.units == given.notes.units)
-        return kinship is Kinship.SAME
+        # An expression that keeps the scale may still replace the values that the reader's version lacks.
+        is_chosen = isinstance(effect, Computed) and not (is_empty or effect.exact or effect.is_in_place)
+        return kinship is Kinship.SAME and not (is_chosen and self.asked is None and not passage.is_detour)
 
     def _straighten(self, path: Path, source: ColumnSource, given: Field) -> ColumnSource:
         """A copy goes straight into the column's type, never through a narrower one."""

@@ -3,8 +3,11 @@
 expressions  a user's expression -> its text and the fields that it names
 factors      two units -> the linear function between them
 numbers      the text of a conversion between numbers
+decimals     the same for decimals of more than 18 digits
+terms        operators that give exact results in C
+exact        a user's expression -> one that gives the value that was meant
 writer       what fills each field -> E-code
 fills        `changes` and `upgrade` -> what fills each field
 inverse      a transform -> the program towards the newer version
-division     the mistake of dividing integers for a floating-point field
+upgrades     the inverses that are stored with a transform
 """

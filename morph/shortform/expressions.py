@@ -9,7 +9,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass
+from functools import reduce
+from itertools import accumulate, pairwise
 
 from ecode import library
 from ecode.limits import Limits
@@ -17,15 +20,19 @@ from ecode.suggest import did_you_mean
 from ecode.syntax.lexer import Lexeme, Lexer, Unreadable
 from ecode.syntax.mentions import fields_named
 from ecode.types import Field, Record, Struct, references
+from morph.places import is_identifier, member
 from morph.units import Path
 
 _STATEMENTS = {";", "{", "}", "++", "--", "=", "+=", "-=", "*=", "/=", "%=", "&=", "|=", "^=", "<<=", ">>="}
 _CLOSING = {"(": ")", "[": "]"}
-_HEADERS = {
-    name: header
-    for header in ("math.h", "string.h", "limits.h")
-    for name in {*library.hints(()).keys() - library.hints((header,)).keys()}
+HEADERS = ("math.h", "string.h", "limits.h", "text.h")
+_HEADER_OF = {
+    name: header for header in HEADERS for name in {*library.hints(()).keys() - library.hints((header,)).keys()}
 }
+
+
+NOT_FINITE = {"NAN": "(0.0 / 0.0)", "INFINITY": "(1.0 / 0.0)"}
+CONSTANTS = ("NULL", *NOT_FINITE, *library.LIMITS)
 
 
 class NotExpressibleError(Exception):
@@ -61,6 +68,61 @@ class Formula:
     def mentions(self) -> tuple[Mention, ...]:
         return tuple(part for part in self.parts if isinstance(part, Mention))
 
+    @property
+    def copied(self) -> Path | None:
+        """The field, if the expression is nothing else."""
+        match self.parts:
+            case [Mention(path, is_tested=False)]:
+                return path
+        return None
+
+    def split_null(self) -> tuple[tuple[str | Mention, ...], tuple[str | Mention, ...]]:
+        """`a` and `b` in `a ? NULL : b`, the one place where a number can be null; else no parts, and all."""
+        depths = accumulate((part in _CLOSING) - (part in _CLOSING.values()) for part in self.parts)
+        at = next((n for n, depth in enumerate(depths) if not depth and self.parts[n] == "?"), 0)
+        if self.parts[at - 1 : at + 6] == (" ", "?", " ", "NULL", " ", ":", " "):
+            return self.parts[: at - 1], self.parts[at + 6 :]
+        return (), self.parts
+
+
+def path_to_text(path: Path, prefix: str) -> str:
+    """A field as an expression names it."""
+    is_plain = is_identifier(path[0]) and path[0] != prefix
+    return reduce(member, path[1:], path[0] if is_plain else member(prefix, path[0]))
+
+
+def split_list(text: str) -> list[str] | None:
+    """The expressions in `{x, y, z}`; None for other text. Raises NotExpressibleError."""
+    if not (text := text.strip()).startswith("{") or not text.endswith("}"):
+        return None
+    tokens = tokenize(f"({text[1:-1]})")
+    depths = accumulate((token.kind in _CLOSING) - (token.kind in _CLOSING.values()) for token in tokens)
+    commas = [token.at for token, depth in zip(tokens, depths, strict=True) if token.kind == "," and depth == 1]
+    return [text[start + 1 : end].strip() for start, end in pairwise([0, *commas, len(text) - 1])] * (len(tokens) > 2)
+
+
+def split_names(text: str, prefix: str, constants: Collection[str]) -> tuple[str, ...]:
+    """Text and the dotted names of fields in turn, where no record type is known. Raises NotExpressibleError.
+
+    >>> split_names('fabs(new.at["x y"]) + v[0].z', "new", ())
+    ('fabs(', 'at.x y', ') + ', 'v', '[0].z')
+    """
+    text = text.strip()
+    tokens, parts, end = tokenize(text if split_list(text) is None else f"({text[1:-1]})"), list[str](), 0
+    for after, token in enumerate(tokens, 1):
+        if (
+            token.kind == "NAME"
+            and token.text not in constants
+            and [t.kind for t in tokens[after : after + 1]] != ["("]
+        ):
+            names = [token.text]
+            while part := _read_member(tokens, after):
+                name, after = part
+                names.append(name)
+            parts += [text[end : token.at], ".".join(names).removeprefix(f"{prefix}.")]
+            end = tokens[after - 1].at + len(tokens[after - 1].text)
+    return *parts, text[end:]
+
 
 def text_to_path(text: str, record: Record) -> Path | None:
     """The field that a text names, with dots between the names of nested fields; a name may contain dots itself."""
@@ -82,14 +144,14 @@ def struct_of(record: Record, field: Field) -> Struct | None:
     return next(map(record.struct, references(field.type)), None)
 
 
-def parse_formula(text: str, record: Record, prefix: str) -> Formula:
+def parse_formula(text: str, record: Record, prefix: str, constants: Collection[str] = ()) -> Formula:
     """The parts of one expression. It names a field as `x`, `prefix.x` or `prefix["x"]`.
 
     Raises NotExpressibleError for an unknown name, and for text that is more than an expression.
     """
     if (path := text_to_path(text, record)) is not None:
         return Formula((Mention(path),))
-    tokens = _tokenize(text)
+    tokens = tokenize(text)
     parts: list[str | Mention] = []
     includes: set[str] = set()
     number = 0
@@ -104,9 +166,9 @@ def parse_formula(text: str, record: Record, prefix: str) -> Formula:
                 parts.append(Mention(path, is_tested=True))
                 number = after + 1
                 continue
-        is_constant = record.structs[0].find(token.text) is None and token.text in {"NULL", *library.LIMITS}
+        is_constant = record.structs[0].find(token.text) is None and token.text in (*CONSTANTS, *constants)
         if token.kind != "NAME" or ahead[:1] == ["("] or is_constant:
-            includes |= {_HEADERS[token.text]} if token.kind == "NAME" and token.text in _HEADERS else set()
+            includes |= {_HEADER_OF[token.text]} if token.kind == "NAME" and token.text in _HEADER_OF else set()
             parts.append(token.text)
             number += 1
             continue
@@ -115,7 +177,7 @@ def parse_formula(text: str, record: Record, prefix: str) -> Formula:
     return Formula(tuple(parts), tuple(sorted(includes)))
 
 
-def _tokenize(text: str) -> list[Lexeme]:
+def tokenize(text: str) -> list[Lexeme]:
     hint = "give one expression; statements and loops belong in `ecode`"
     try:
         tokens = list(Lexer(text, (), Limits().nesting).rest())
@@ -135,8 +197,8 @@ def _tokenize(text: str) -> list[Lexeme]:
 def _read_path(tokens: list[Lexeme], start: int, record: Record, prefix: str) -> tuple[Path, int]:
     """The field that begins at a token, and the number of the token after it."""
     name, after = tokens[start].text, start + 1
-    if name == prefix and (member := _read_member(tokens, after)) is not None:
-        name, after = member
+    if name == prefix and (part := _read_member(tokens, after)) is not None:
+        name, after = part
     struct, path = record.structs[0], list[str]()
     while True:
         field = struct.find(name)
@@ -145,10 +207,10 @@ def _read_path(tokens: list[Lexeme], start: int, record: Record, prefix: str) ->
             names = [known.name for known in struct.fields if not known.notes.hidden]
             hint = did_you_mean(name, names) or f"there are: {', '.join(names[:20])}"
             raise NotExpressibleError(f"the {prefix} type has no field {'.'.join(path)!r}", hint)
-        inner, member = struct_of(record, field), _read_member(tokens, after)
-        if inner is None or member is None:
+        inner, part = struct_of(record, field), _read_member(tokens, after)
+        if inner is None or part is None:
             return tuple(path), after
-        struct, (name, after) = inner, member
+        struct, (name, after) = inner, part
 
 
 def _read_member(tokens: list[Lexeme], start: int) -> tuple[str, int] | None:

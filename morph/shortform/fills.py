@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
-from typing import TypeAlias
+from collections.abc import Callable, Mapping
+from typing import TypeAlias, TypeVar
 
 from ecode.suggest import did_you_mean
 from ecode.types import Record
 from morph.errors import MorphError
-from morph.shortform.expressions import Mention, NotExpressibleError, parse_formula, text_to_path
-from morph.shortform.writer import NO_SOURCE, Fill, Take
-from morph.units import Path, record_to_paths
+from morph.shortform.exact import Exact, make_exact
+from morph.shortform.expressions import NotExpressibleError, parse_formula, split_list, text_to_path
+from morph.shortform.writer import NO_SOURCE, Elements, Fill, Take
+from morph.units import Path, field_at, record_to_paths
+
+T = TypeVar("T")
 
 Changes: TypeAlias = Mapping[str, str | None]
 """For a field, by its path with dots, the expression that fills it; None leaves it unwritten."""
@@ -22,17 +25,47 @@ _FILLED = {"changes": ("old", "new"), "upgrade": ("new", "old")}
 
 def parse_fills(changes: Changes, argument: str, source: Record, target: Record) -> dict[Path, Fill]:
     """What the argument `changes` or `upgrade` says of each field of `target`. Raises MORPH_BAD_CHANGES."""
+
+    def parse(text: str, path: Path) -> Fill:
+        if text_to_path(text, source) is None and (parts := split_list(text)) is not None:
+            return Elements(tuple(parse(part, path) for part in parts))
+        formula = parse_formula(text, source, _FILLED[argument][1])
+        return Take(formula.copied) if formula.copied else formula
+
+    return _read_entries(changes, argument, source, target, parse)
+
+
+def rewrite_exactly(changes: Changes, argument: str, source: Record, target: Record) -> dict[Path, Exact | None]:
+    """The expressions of an argument, as C must get them to give what they mean. Raises MORPH_BAD_CHANGES."""
+
+    def rewrite(text: str, path: Path) -> Exact:
+        if text_to_path(text, source) is None and (texts := split_list(text)) is not None:
+            parts = [rewrite(part, path) for part in texts]
+            warnings = dict.fromkeys(warning for part in parts for warning in part.warnings)
+            return Exact(f"{{{', '.join(part.text for part in parts)}}}", warnings=(*warnings,))
+        field = field_at(target, path)
+        assert field is not None
+        return make_exact(text, source, _FILLED[argument][1], field)
+
+    return _read_entries(changes, argument, source, target, rewrite)
+
+
+def _read_entries(
+    changes: Changes, argument: str, source: Record, target: Record, parse: Callable[[str, Path], T]
+) -> dict[Path, T | None]:
     filled, read = _FILLED[argument]
     example = f'give {argument}={{"{filled} field": "expression over the {read} fields"}}; None leaves a field out'
     if not isinstance(changes, Mapping):
         raise MorphError("MORPH_BAD_CHANGES", f"{argument} cannot be of type {type(changes).__name__}", hint=example)
-    fills: dict[Path, Fill] = {}
+    fills: dict[Path, T | None] = {}
     for name, text in changes.items():
         place = f"{argument}[{name!r}]"
         if not isinstance(name, str) or not isinstance(text, str | None):
             raise MorphError("MORPH_BAD_CHANGES", "a field and its expression must be strings", place, example)
         if (path := text_to_path(name, target)) is None:
             hint = did_you_mean(name, map(".".join, record_to_paths(target)))
+            if name.endswith("]"):
+                hint = f"list all elements of an array: {json.dumps({name.rpartition('[')[0]: '{x, y, z}'})}"
             if text_to_path(name, source) is not None:
                 is_turned = text is not None and text_to_path(text, target) is not None
                 turned = json.dumps({text: name}, ensure_ascii=False)
@@ -40,18 +73,10 @@ def parse_fills(changes: Changes, argument: str, source: Record, target: Record)
                 hint = f"{order} did you mean {turned}?" if is_turned else f"{order} {example}"
             raise MorphError("MORPH_BAD_CHANGES", f"the {filled} type has no field {name!r}", place, hint or example)
         try:
-            fills[path] = None if text is None else _parse_fill(text, source, read)
+            fills[path] = None if text is None else parse(text, path)
         except NotExpressibleError as error:
             raise MorphError("MORPH_BAD_CHANGES", error.reason, place, error.hint or example) from None
     return fills
-
-
-def _parse_fill(text: str, source: Record, prefix: str) -> Fill:
-    formula = parse_formula(text, source, prefix)
-    match formula.parts:
-        case [Mention(path, is_tested=False)]:
-            return Take(path)
-    return formula
 
 
 def check_gaps(gaps: Mapping[Path, NotExpressibleError], argument: str, target: Record) -> None:

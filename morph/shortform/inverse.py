@@ -22,15 +22,27 @@ from fractions import Fraction
 
 import ecode
 from ecode.types import CHAR, STRING, Array, Basic, Field, Kind, Record, Struct, references, referring_to
+from morph.analysis.assignments import program_to_writes
 from morph.comparison.convertible import shape
-from morph.effects import Computed, Copy, Effect, Effects, Linear, Unwritten, programs_to_effects
+from morph.effects import (
+    Computed,
+    Copy,
+    Effect,
+    Effects,
+    Linear,
+    Unwritten,
+    effect_at,
+    effect_to_assignment,
+    programs_to_effects,
+)
 from morph.errors import MorphError
 from morph.field_map import fills_by_name
 from morph.linear import narrowest
-from morph.shortform.expressions import struct_of
+from morph.shortform.expressions import parse_formula, path_to_text, struct_of
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.fills import Changes, parse_fills
-from morph.shortform.writer import NO_SOURCE, Fill, ProgramDraft, Take, fill_to_mentions, hidden_structs
+from morph.shortform.writer import NO_SOURCE, Elements, Fill, ProgramDraft, Take, fill_to_mentions, hidden_structs
+from morph.twins import is_nullable
 from morph.units import Path, field_at
 
 _NAMES = ("from", "to")
@@ -51,8 +63,11 @@ def invert_transform(
     effects = programs_to_effects([program])
     takes = invert_effects({path: _without_guard(path, effect) for path, effect in effects.items()}, old, new)
     fills: dict[Path, Fill] = {
-        path: take for path, take in takes.items() if not any(path[:n] in given for n in range(len(path)))
+        **dict(_gather_elements(program, old, new)),
+        **takes,
+        **dict(_merge_copies(effects, lacking, old, new)),
     }
+    fills = {path: fill for path, fill in fills.items() if not any(path[:n] in given for n in range(len(path)))}
     fills = _add_structures(_leave_out(lacking, fills | given, old, new), old, new)
     draft, source = draft_upgrade(old, new, fills)
     for path, gap in draft.gaps.items():
@@ -74,8 +89,8 @@ def draft_upgrade(
     """
     texts = set[tuple[str, str]]()
     for path, fill in fills.items():
-        if isinstance(fill, Take) and _field(new, path).type == STRING and _is_text(_field(old, fill.path)):
-            holder = next(references(_field(old, fill.path[:-1]).type)) if fill.path[:-1] else old.name
+        if isinstance(fill, Take) and find_field(new, path).type == STRING and _is_text(find_field(old, fill.path)):
+            holder = next(references(find_field(old, fill.path[:-1]).type)) if fill.path[:-1] else old.name
             texts.add((holder, fill.path[-1]))
     names = {name: f"old {name}" for name in hidden_structs(old, new)}
 
@@ -104,7 +119,7 @@ def invert_effects(effects: Effects, old: Record, new: Record) -> dict[Path, Tak
     """For the fields of `new` that hold values, not parts, the old field that gives each back."""
     parents = {path[:-1] for path in effects}
     leaves = {path: effect for path, effect in effects.items() if path not in parents}
-    leaves = {path: effect for path, effect in leaves.items() if not _field(old, path).notes.hidden}
+    leaves = {path: effect for path, effect in leaves.items() if not find_field(old, path).notes.hidden}
     read = {source for effect in leaves.values() for source in effect.sources}
     takes: dict[Path, Take] = {}
     for path, effect in sorted(leaves.items(), key=lambda pair: _rank(*pair)):
@@ -112,11 +127,48 @@ def invert_effects(effects: Effects, old: Record, new: Record) -> dict[Path, Tak
         is_forgotten = isinstance(effect, Unwritten) and path not in read
         is_conditional = isinstance(effect, Computed) and effect.assigned == Copy(path)
         if isinstance(effect, Copy | Linear):
-            if (scale := _invert(effect, _field(old, path), field_at(new, effect.source))) is not None:
+            if (scale := _invert(effect, find_field(old, path), field_at(new, effect.source))) is not None:
                 takes.setdefault(effect.source, Take(path, scale))
         elif (is_forgotten or is_conditional) and fills_by_name(old, new, path):
             takes.setdefault(path, Take(path))
     return takes
+
+
+def _gather_elements(program: ecode.Program, old: Record, new: Record) -> Iterator[tuple[Path, Fill]]:
+    """The fixed arrays of which each element is copied to an old field."""
+    effects, arrays = programs_to_effects([program]), dict[Path, dict[int, Take]]()
+    has_elements = any(isinstance(effect, Computed) and effect.sources for effect in effects.values())
+    writes = (
+        [write for write in program_to_writes(program.checked) if write.path and write.element is not None]
+        if has_elements
+        else []
+    )
+    for write in writes:
+        effect, have = effect_at(effects, write.path), find_field(old, write.path)
+        assigned = effect_to_assignment(effect) if len(effect.sources) == 1 and not shape(have.type).dims else None
+        if assigned and (scale := _invert(assigned, have, field_at(new, assigned.source))):
+            arrays.setdefault(assigned.source, {}).setdefault(write.element or 0, Take(write.path, scale))
+    for path, takes in arrays.items():
+        if shape(find_field(new, path).type).dims == (len(takes),) and sorted(takes) == [*range(len(takes))]:
+            yield path, Elements(tuple(takes[index] for index in sorted(takes)))
+
+
+def _merge_copies(effects: Effects, lacking: Collection[Path], old: Record, new: Record) -> Iterator[tuple[Path, Fill]]:
+    """A field that took the place of several equal ones gets the first that is not null."""
+    copies: dict[Path, list[Path]] = {}
+    for path, effect in effects.items():
+        if isinstance(effect, Copy) and not any(path[: len(absent)] == absent for absent in lacking):
+            copies.setdefault(effect.source, []).append(path)
+    for source, paths in copies.items():
+        if len(paths) > 1 and source not in paths and (want := field_at(new, source)):
+            fields = [want, *(find_field(old, path) for path in paths)]
+            sorts = {(shape(f.type), f.notes.units, f.notes.logical, f.notes.symbols) for f in fields}
+            is_value = not (shape(want.type).dims or struct_of(new, want))
+            if is_value and len(sorts) == 1 and all(f.type == STRING or is_nullable(f) for f in fields):
+                *others, last = names = [path_to_text(path, "old") for path in paths]
+                choices = "".join(f"present({name}) ? {name} : " for name in others)
+                none = " && ".join(f"!present({name})" for name in names)
+                yield source, parse_formula(f"{none} ? NULL : {choices}{last}", old, "old")
 
 
 def _without_guard(path: Path, effect: Effect) -> Effect:
@@ -149,8 +201,7 @@ def _invert(effect: Copy | Linear, old: Field, new: Field | None) -> Scale | Non
         return None if old.notes.units and new.notes.units and old.notes.units != new.notes.units else SAME
     if want.kind is not Kind.FLOAT or not effect.factor or not math.isfinite(effect.factor + effect.offset):
         return None
-    factor, offset = _to_fraction(effect.factor), _to_fraction(effect.offset)
-    return Scale(1 / factor, -offset / factor)
+    return Scale(_to_fraction(effect.factor), _to_fraction(effect.offset)).invert()
 
 
 def _to_fraction(number: float) -> Fraction:
@@ -169,7 +220,7 @@ def _leave_out(lacking: Collection[Path], fills: Mapping[Path, Fill], old: Recor
             continue
         if not isinstance(fill, Take) or not any(absent[: len(fill.path)] == fill.path for absent in lacking):
             kept[path] = fill
-        elif (struct := struct_of(new, _field(new, path))) is not None:
+        elif (struct := struct_of(new, find_field(new, path))) is not None:
             parts = (((*path, field.name), (*fill.path, field.name)) for field in struct.fields)
             waiting += [(part, Take(source)) for part, source in parts if field_at(old, source) and part not in fills]
     return kept
@@ -184,7 +235,7 @@ def _add_structures(fills: dict[Path, Fill], old: Record, new: Record) -> dict[P
         origins = {fill.path[:-1] for fill in parts.values() if isinstance(fill, Take)}
         if len(origins) != 1 or not (origin := origins.pop()):
             continue
-        have, want = _field(old, origin), _field(new, path)
+        have, want = find_field(old, origin), find_field(new, path)
         if len(shape(have.type).dims) != len(shape(want.type).dims):
             continue
         fills[path] = Take(origin, SAME)
@@ -207,7 +258,7 @@ def _is_text(field: Field) -> bool:
     return isinstance(type_, Array) and type_.element == CHAR and len(type_.dims) == 1 and not field.notes.logical
 
 
-def _field(record: Record, path: Path) -> Field:
+def find_field(record: Record, path: Path) -> Field:
     field = field_at(record, path)
     assert field is not None
     return field

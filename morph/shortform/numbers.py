@@ -15,25 +15,19 @@ from dataclasses import replace
 from fractions import Fraction
 
 from ecode.semantics.arithmetic import limits, plain
-from ecode.types import CHAR, Basic, Kind, Notes
-from morph.comparison.convertible import DECIMAL, shape
+from ecode.types import FLOAT32, FLOAT64, UINT64, Basic, Kind, Notes
+from morph.comparison.convertible import DECIMAL
 from morph.places import Spot, quote
 from morph.refusals import TRAP
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import SAME, Scale, units_to_scale
 
 _AMOUNTS = {Kind.INTEGER, Kind.UNSIGNED, Kind.FLOAT, Kind.BOOLEAN}
-_CODES = {Kind.CHAR, Kind.ENUMERATION}
+CODES = {Kind.CHAR, Kind.ENUMERATION}
 """Readers take these for unsigned numbers, and E-code for signed ones."""
-_WORDS = {1: "char", 2: "short", 4: "int", 8: "long"}
+WORDS = {1: "char", 2: "short", 4: "int", 8: "long"}
+_MOMENTS = ("timestamp", "timestamp_ntz")
 _DIGITS = re.compile(r"decimal\(\d{1,2}, ?(\d{1,2})\)")
-
-
-def refuse_wide_decimals(*spots: Spot) -> None:
-    """Raise NotExpressibleError if a value that needs converting is a decimal in 16 characters."""
-    if any((spot.notes.logical or "").startswith(DECIMAL) and shape(spot.type).core == CHAR for spot in spots):
-        reason = "E-code can copy a decimal of more than 18 digits, but cannot convert or rescale it"
-        raise NotExpressibleError(reason, "keep to 18 digits in both versions, or keep the old field beside a new one")
 
 
 def type_to_c(type_: Basic) -> str:
@@ -43,7 +37,7 @@ def type_to_c(type_: Basic) -> str:
         return "string"
     if number.kind is Kind.FLOAT:
         return "float" if number.size == 4 else "double"
-    return "unsigned " * (number.kind is Kind.UNSIGNED) + _WORDS[number.size]
+    return "unsigned " * (number.kind is Kind.UNSIGNED) + WORDS[number.size]
 
 
 def count_decimals(notes: Notes) -> int:
@@ -51,11 +45,28 @@ def count_decimals(notes: Notes) -> int:
     return int(digits[1]) if (digits := _DIGITS.fullmatch(notes.logical or "")) else 0
 
 
+def is_moment_and_number(*ends: Notes) -> bool:
+    """Whether one is a timestamp, and the other a number that counts from 1970 in its unit."""
+    return any(end.logical in _MOMENTS for end in ends) and any(end.units and not end.logical for end in ends)
+
+
+def is_text_and_number(*ends: Spot) -> bool:
+    kinds = {
+        end.core.kind for end in ends if isinstance(end.core, Basic) and not (end.notes.logical or end.notes.symbols)
+    }
+    return Kind.STRING in kinds and not kinds.isdisjoint(_AMOUNTS - {Kind.BOOLEAN})
+
+
 def notes_to_scale(source: Notes, target: Notes) -> Scale:
     """What units and the digits of decimals ask for. Raises NotExpressibleError if the values mean other things."""
+    if is_moment_and_number(source, target):
+        source, target = (Notes(units="us") if notes.logical else notes for notes in (source, target))
     meanings = [None if (notes.logical or "").startswith(DECIMAL) else notes.logical for notes in (source, target)]
     if meanings[0] != meanings[1]:
-        raise NotExpressibleError(f"a {source.logical or 'plain value'} is not a {target.logical or 'plain value'}")
+        reason = f"a {source.logical or 'plain value'} is not a {target.logical or 'plain value'}"
+        raise NotExpressibleError(
+            reason, "state the unit of the number, or give an expression" * any(m in _MOMENTS for m in meanings)
+        )
     scale = SAME
     if source.units and target.units and source.units != target.units:
         try:
@@ -72,15 +83,16 @@ def convert_value(source: Spot, target: Spot, scale: Scale | None) -> str:
     have, want = source.core, target.core
     assert isinstance(have, Basic)
     assert isinstance(want, Basic)
-    if scale is None and source.notes.symbols and (target.notes.symbols or want.kind is Kind.STRING):
+    if scale is None and source.notes.symbols and plain(have) and (target.notes.symbols or want.kind is Kind.STRING):
         return _map_symbols(source, target)
     is_converted = scale is None
     if scale is None:
         scale = notes_to_scale(source.notes, target.notes)
     if have == want and scale == SAME and (plain(have) or have.kind is Kind.STRING):
         return source.value
-    refuse_wide_decimals(source, target)
-    if is_converted and have.kind in _CODES and want.kind in (Kind.INTEGER, Kind.UNSIGNED) and plain(have):
+    if is_text_and_number(source, target) and scale == SAME and (plain(have) or plain(want)):
+        return _parse_number(source.value, want) if have.kind is Kind.STRING else _format_number(source.value, have)
+    if is_converted and have.kind in CODES and want.kind in (Kind.INTEGER, Kind.UNSIGNED) and plain(have):
         source = replace(source, text=_to_unsigned(source), type=(have := Basic(Kind.UNSIGNED, have.size)))
     if not (plain(have) and plain(want) and (have.kind is want.kind or {have.kind, want.kind} <= _AMOUNTS)):
         raise NotExpressibleError(f"E-code does not convert {have} to {want}")
@@ -94,6 +106,18 @@ def convert_value(source: Spot, target: Spot, scale: Scale | None) -> str:
     least, most = _range(want)
     whole = f" && {value} == trunc({value})" * (scale == SAME)
     return f"{value} >= {least}.0 && {value} < {most + 1}.0{whole} ? {value} : {TRAP}"
+
+
+def _format_number(value: str, have: Basic) -> str:
+    function = {FLOAT32: "ftoa", FLOAT64: "dtoa", UINT64: "ultoa"}.get(have, "ltoa")
+    return f"{function}({value})"
+
+
+def _parse_number(text: str, want: Basic) -> str:
+    if want.kind is Kind.FLOAT:
+        return f'atof({text}) == atof({text}) || {text} == "nan" || {text} == "NaN" ? atof({text}) : {TRAP}'
+    whole = f"({type_to_c(want)}) atol({text})"
+    return f"atof({text}) == {whole} ? {whole} : {TRAP}"
 
 
 def scale_number(value: str, scale: Scale) -> str:
@@ -135,11 +159,11 @@ def _range(type_: Basic) -> tuple[int, int]:
 
 def _to_unsigned(source: Spot) -> str:
     assert isinstance(source.core, Basic)
-    return f"(unsigned {_WORDS[source.core.size]}) {source.value}"
+    return f"(unsigned {WORDS[source.core.size]}) {source.value}"
 
 
 def _map_symbols(source: Spot, target: Spot) -> str:
-    """Enumerations match by the names of their values."""
+    """Enumerations match by the names of their values; the target's default stands for those that it lacks."""
     assert isinstance(source.core, Basic)
     numbers = dict(target.notes.symbols)
     if source.core == target.core and set(source.notes.symbols) <= set(target.notes.symbols):
@@ -151,4 +175,6 @@ def _map_symbols(source: Spot, target: Spot) -> str:
         if name in numbers or not numbers
     }
     choices = "".join(f"{value} == {number} ? {result} : " for number, result in results.items())
+    if numbers and (default := target.notes.default) is not None:
+        return choices + str(numbers[default] if isinstance(default, str) else default)
     return choices + (TRAP if numbers else f'({TRAP}, "")')

@@ -19,15 +19,16 @@ from itertools import count
 from typing import TypeAlias
 
 from ecode import Program
-from ecode.types import CHAR, STRING, Array, Basic, Field, Pointer, Record, Ref, Struct, references
+from ecode.types import CHAR, STRING, Array, Basic, Field, Kind, Pointer, Record, Ref, Struct, references
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Effect, Linear, effect_at, programs_to_effects
 from morph.errors import check_paths
 from morph.places import Spot, is_identifier
-from morph.refusals import MISFIT, NOT_NULLABLE, TRAP, remark
+from morph.refusals import MISFIT, NOT_NULLABLE, OVERFLOW, RESULT_MISFIT, TRAP, remark
+from morph.shortform.decimals import convert_decimal, is_wide_decimal
 from morph.shortform.expressions import Formula, Mention, NotExpressibleError
 from morph.shortform.factors import SAME, Scale
-from morph.shortform.numbers import convert_value, notes_to_scale, refuse_wide_decimals, type_to_c
+from morph.shortform.numbers import convert_value, is_moment_and_number, is_text_and_number, notes_to_scale, type_to_c
 from morph.units import Path
 
 _INDENT = "    "
@@ -42,7 +43,14 @@ class Take:
     scale: Scale | None = None
 
 
-Fill: TypeAlias = Take | Formula | None
+@dataclass(frozen=True, slots=True)
+class Elements:
+    """What fills the first elements of an array, one by one."""
+
+    parts: tuple[Fill, ...]
+
+
+Fill: TypeAlias = Take | Formula | Elements | None
 """What fills a field; None leaves it unwritten."""
 
 NO_SOURCE = NotExpressibleError("nothing fills it")
@@ -69,6 +77,8 @@ class ProgramDraft:
     Attributes:
         gaps: the fields that could not be filled, and why.
         copies: for the fields that take one field, converted at most, that field.
+        reshaped: the fields that become another sort of value, as text of a number, or null of a marker. Only a
+            declared step may do that, and releases up to 1.1.0 cannot write it.
 
     Raises MORPH_TOO_COMPLEX.
     """
@@ -84,7 +94,7 @@ class ProgramDraft:
         names: tuple[str, str] = ("new", "old"),
         strict: Collection[Path] = (),
     ) -> None:
-        self._fills, self._handwritten, self._by_name, self._strict = fills, handwritten, by_name, strict
+        self.fills, self._handwritten, self._by_name, self._strict = fills, handwritten, by_name, strict
         self._above = {path[:depth] for path in (*fills, *handwritten) for depth in range(1, len(path))}
         self._type_names = {struct.name for struct in (*source.structs, *target.structs)}
         # No kernel has `present` for a record into which the program keeps pointers.
@@ -96,6 +106,7 @@ class ProgramDraft:
             self._shared: list[Spot] = []
             self.gaps: dict[Path, NotExpressibleError] = {}
             self.copies: dict[Path, Path] = {}
+            self.reshaped: set[Path] = set()
             self._without_null: set[Path] = set()
             whole = Spot(target, names[1], Ref(target.name))
             self._lines = self._fill_struct(whole, self._source if by_name else None, _Scope())
@@ -107,7 +118,7 @@ class ProgramDraft:
     def render(self, block: str = "", includes: Collection[str] = ()) -> str:
         """The text of the program; a block of other code runs last."""
         head = [f"#include <{name}>" for name in sorted({*self._includes, *includes})]
-        declarations = [f"{type_} {name};" for name, type_ in self._variables.items()]
+        declarations = list(self._variables.values())
         body = [_INDENT + line for line in (*declarations, *self._lines, *[block] * bool(block))]
         return "\n".join([*head, "{", *body, "}"])
 
@@ -126,8 +137,8 @@ class ProgramDraft:
         counts: dict[str, str] = {}
         for member in target.struct.fields:
             spot = target.enter(member)
-            is_given = spot.path in self._fills
-            fill = self._fills[spot.path] if is_given else _namesake(partner, member.name)
+            is_given = spot.path in self.fills
+            fill = self.fills[spot.path] if is_given else _namesake(partner, member.name)
             if member.name in target.struct.controls:
                 if not self._counts_handwritten(target, member):
                     continue
@@ -152,7 +163,11 @@ class ProgramDraft:
 
     def _fill(self, target: Spot, fill: Fill, scope: _Scope, counts: dict[str, str]) -> list[str]:
         """The statements for a field or an element. `counts` has the value of each count that is set already."""
-        if isinstance(fill, Formula) and isinstance(target.core, Basic):
+        if isinstance(fill, Elements):
+            return self._fill_elements(target, fill, scope, counts)
+        if isinstance(fill, Formula) and (
+            isinstance(target.core, Basic) or (_is_text(target) and self._is_single(fill, scope))
+        ):
             return self._compute(target, fill, scope)
         source = None
         conditions: list[str] = []
@@ -165,9 +180,16 @@ class ProgramDraft:
         elif isinstance(target.core, Array):
             source, conditions = self._find_driver(target, fill, scope)
         inner = replace(scope, known=scope.known | {*conditions})
-        if isinstance(fill, Take) and source and isinstance(source.core, Array) != isinstance(target.core, Array):
-            refuse_wide_decimals(source, target)
-        if isinstance(target.core, Array):
+        if (
+            isinstance(fill, Take)
+            and source
+            and source.path == fill.path
+            and (lines := self._convert_bytes(target, source, fill, inner))
+        ):
+            self.copies[target.path] = source.path
+            if isinstance(target.core, Basic):
+                return self._guard_value(conditions, lines, target, scope)
+        elif isinstance(target.core, Array):
             assert source is not None
             lines = self._fill_array(target, source, fill, inner, counts)
         elif isinstance(target.core, Ref):
@@ -178,11 +200,66 @@ class ProgramDraft:
             if source is None or not isinstance(source.core, Basic) or not isinstance(target.core, Basic):
                 raise NO_SOURCE if source is None else _unlike(source, target)
             assert isinstance(fill, Take)
-            value = convert_value(source, target, fill.scale)
-            self._includes |= {"math.h"} if f"trunc({source.value})" in value or value.startswith("round(") else set()
-            self.copies[target.path] = source.path
-            return self._guard_value(conditions, self._assign(target, value, source, inner), target, scope)
+            return self._convert(target, source, fill, conditions, scope)
         return _guard(conditions, lines, target.nulling)
+
+    def _convert(self, target: Spot, source: Spot, take: Take, conditions: list[str], scope: _Scope) -> list[str]:
+        value = convert_value(source, target, take.scale)
+        self._includes |= {"math.h"} if f"trunc({source.value})" in value or value.startswith("round(") else set()
+        self.copies[target.path] = source.path
+        if is_text_and_number(source, target):
+            self._includes.add("text.h")
+            conditions = [*conditions, *[source.value] * (source.core == STRING)]
+        if is_text_and_number(source, target) or (
+            take.scale is None and is_moment_and_number(source.notes, target.notes)
+        ):
+            self.reshaped.add(target.path)
+        return self._guard_value(conditions, self._assign(target, value, source, scope), target, scope)
+
+    def _convert_bytes(self, target: Spot, source: Spot, take: Take, scope: _Scope) -> list[str]:
+        """The statements for a value that either side keeps in an array of characters; none if a loop copies it."""
+        if source.core == STRING and _is_text(target):
+            self.reshaped |= {target.path} if target.notes.logical else set()
+            return self._fill_text(target, source.value, scope)
+        if target.core == STRING and _is_text(source):
+            self.reshaped.add(target.path)
+            self._includes |= {"string.h", "text.h"}
+            self._shared.append(source)
+            text = f"strndup({source.value}, {_find_length(source, 0)})"
+            checked = f'strlen({text}) == {_find_length(source, 0)} ? {text} : ({TRAP}, "")'
+            return self._assign(target, checked if source.notes.logical else text, source, scope)
+        wide = is_wide_decimal(source) + is_wide_decimal(target)
+        if not wide or ((scale := take.scale or notes_to_scale(source.notes, target.notes)) == SAME and wide == 2):
+            return []
+        self.reshaped.add(target.path)
+        digits, carry, counter = (self._declare_next("long", extent) for extent in ("[33]", "", ""))
+        lines = convert_decimal(source, target, scale, digits, carry, counter)
+        return lines if is_wide_decimal(target) else [*lines, *self._assign(target, carry, None, scope)]
+
+    def _is_single(self, formula: Formula, scope: _Scope) -> bool:
+        paths = (mention.path for mention in formula.mentions if not mention.is_indexed)
+        return not any(isinstance(self._reach(path, scope, stops_at_array=True)[0].core, Array) for path in paths)
+
+    def _fill_elements(self, target: Spot, elements: Elements, scope: _Scope, counts: dict[str, str]) -> list[str]:
+        if not isinstance(target.type, Array) or len(target.type.dims) > 1:
+            raise NotExpressibleError("a list fills only an array of one dimension")
+        (extent,), length = target.type.dims, len(elements.parts)
+        if isinstance(extent, int) and length > extent:
+            raise NotExpressibleError(f"it has {extent} elements, and the list {length}")
+        copies, listed = dict(self.copies), replace(target, type=replace(target.type, dims=(length,)))
+        lines = _size(target, listed, 0, counts)[1] if isinstance(extent, str) else self._pad(target, length, scope)
+        for index, part in enumerate(elements.parts):
+            lines += self._fill(target.index([str(index)]), part, scope, {})
+        self.copies = copies
+        self.reshaped.add(target.path)
+        return lines
+
+    def _pad(self, target: Spot, start: int, scope: _Scope) -> list[str]:
+        """The last elements of a fixed array are null if they can be, else NaN if they can be, else zero."""
+        element = target.index([counter := self._declare("long", f"i{scope.loops}")])
+        is_float = isinstance(element.type, Basic) and element.type.kind is Kind.FLOAT
+        filling, end = element.nulling or f"{element.text} = 0.0 / 0.0;" * is_float, int(_find_length(target, 0))
+        return [f"for ({counter} = {start}; {counter} < {end}; {counter}++) {filling}"] * bool(filling and start < end)
 
     def _guard_value(self, conditions: list[str], lines: list[str], target: Spot, scope: _Scope) -> list[str]:
         if not conditions or target.nulling is not None or target.type == STRING:
@@ -229,7 +306,7 @@ class ProgramDraft:
 
     def _find_driver(self, target: Spot, fill: Fill, scope: _Scope) -> tuple[Spot, list[str]]:
         """The array whose elements fill those of a target: the first one that its expression or its fields name."""
-        below = (given for path, given in self._fills.items() if path[: len(target.path)] == target.path)
+        below = (given for path, given in self.fills.items() if path[: len(target.path)] == target.path)
         for given in (fill, *below):
             for path in (mention.path for mention in fill_to_mentions(given) if not mention.is_indexed):
                 spot, conditions = self._reach(path, scope, stops_at_array=True)
@@ -237,20 +314,15 @@ class ProgramDraft:
                     return spot, conditions
         if fill is None:
             raise NO_SOURCE
-        raise NotExpressibleError("it is an array, and the expression names none", "fill it by a loop in `ecode`")
+        raise NotExpressibleError(
+            "it is an array, and the expression names none",
+            "list its elements, as in {x, y, z}, or fill it by a loop in `ecode`",
+        )
 
     def _fill_array(self, target: Spot, source: Spot, fill: Fill, scope: _Scope, counts: dict[str, str]) -> list[str]:
         want, have = target.type, source.core
         if not isinstance(want, Array):
             raise NotExpressibleError("E-code cannot make the array that its pointer leads to")
-        if (
-            isinstance(fill, Take)
-            and have == STRING
-            and want.element == CHAR
-            and len(want.dims) == 1
-            and not target.notes.logical
-        ):
-            return self._fill_text(target, source, scope)
         if not isinstance(have, Array) or len(have.dims) != len(want.dims):
             raise _unlike(source, target)
         counters = [self._declare("long", f"i{scope.loops + axis}") for axis in range(len(want.dims))]
@@ -260,24 +332,28 @@ class ProgramDraft:
         if not lines:
             return []
         own_counts = dict(counts)
-        extents = [_size(target, source, axis, own_counts) for axis in range(len(counters))]
+        match have.dims, want.dims:
+            case [int(length)], [int(room)] if length != room and want.element != CHAR:
+                self.reshaped.add(target.path)
+                extents = [(str(min(length, room)), self._pad(target, length, scope))]
+            case _:
+                extents = [_size(target, source, axis, own_counts) for axis in range(len(counters))]
         counts.update(own_counts)
         for counter, (bound, _) in reversed(list(zip(counters, extents, strict=True))):
             lines = _nest(f"for ({counter} = 0; {counter} < {bound}; {counter}++)", lines)
         return [*(line for _, sizing in extents for line in sizing), *lines]
 
-    def _fill_text(self, target: Spot, source: Spot, scope: _Scope) -> list[str]:
+    def _fill_text(self, target: Spot, text: str, scope: _Scope) -> list[str]:
         """A string into an array of characters; an index beyond the array ends the record."""
         assert isinstance(target.type, Array)
         self._includes.add("string.h")
-        self.copies[target.path] = source.path
         counter, length = self._declare("long", f"i{scope.loops}"), self._declare("int", "length")
         (extent,) = target.type.dims
-        lines = [f"{length} = strlen({source.value});"]
+        lines = [f"{length} = strlen({text});"]
         lines += [f"{target.beside(extent).text} = {length};"] if isinstance(extent, str) else []
-        copy = f"{target.text}[{counter}] = {source.value}[{counter}];"
+        copy = f"{target.text}[{counter}] = {text}[{counter}];"
         lines += _nest(f"for ({counter} = 0; {counter} < {length}; {counter}++)", [copy])
-        return _guard([source.value], lines, target.nulling)
+        return _guard([text], lines, target.nulling)
 
     def _fill_inner(self, target: Spot, source: Spot | None, scope: _Scope) -> list[str]:
         if not self._by_name and target.path in self._above:
@@ -295,26 +371,41 @@ class ProgramDraft:
     def _compute(self, target: Spot, formula: Formula, scope: _Scope) -> list[str]:
         """An expression is null if a field in it is, unless it asks with `present`."""
         tested = {mention.path for mention in formula.mentions if mention.is_tested}
-        text, conditions = "", []
-        for part in formula.parts:
-            if isinstance(part, Mention):
-                outside = {path: spot for path, spot in scope.elements.items() if path != part.path}
-                spot, needed = self._reach(part.path, replace(scope, elements=outside) if part.is_indexed else scope)
-                is_asked = any(part.path[: len(path)] == path for path in tested)
-                conditions += [] if is_asked else needed
-                if part.is_tested:
-                    part = _test_presence([*needed, *[spot.value] * (spot.core == STRING)])
-                else:
-                    part = spot.text if isinstance(spot.core, Ref) else spot.value
-            text += part
+        conditions: list[str] = []
+
+        def spell(part: str | Mention) -> str:
+            if isinstance(part, str):
+                return part
+            outside = {path: spot for path, spot in scope.elements.items() if path != part.path}
+            spot, needed = self._reach(part.path, replace(scope, elements=outside) if part.is_indexed else scope)
+            conditions.extend([] if any(part.path[: len(path)] == path for path in tested) else needed)
+            if part.is_tested:
+                return _test_presence([*needed, *[spot.value] * (spot.core == STRING)])
+            return spot.text if isinstance(spot.core, Ref) else spot.value
+
+        is_number = isinstance(target.core, Basic) and target.core != STRING
+        is_null, text = (
+            "".join(map(spell, parts)) for parts in (formula.split_null() if is_number else ((), formula.parts))
+        )
         self._includes |= {*formula.includes}
         if len(formula.mentions) > 1 and conditions:
             conditions = [" && ".join(dict.fromkeys(conditions))]
-        return self._guard_value(conditions, self._assign(target, text, None, scope), target, scope)
+        self.reshaped |= {target.path} if is_null or _is_text(target) or "text.h" in formula.includes else set()
+        if _is_text(target):
+            return _guard(conditions, self._fill_text(target, f"({text})", scope), target.nulling)
+        lines = self._assign(target, text, None, scope)
+        if is_null:
+            refusal = f"{target.text} = {TRAP};{remark(target.path, NOT_NULLABLE)}"
+            lines = _guard([f"!({is_null})"], lines, refusal if target.nulling is None else target.nulling)
+        return self._guard_value(conditions, lines, target, scope)
 
     def _assign(self, target: Spot, value: str, source: Spot | None, scope: _Scope) -> list[str]:
         assert isinstance(target.core, Basic)
-        comment = _remark_misfit(target, value) if source else ""
+        comment = (
+            _remark_misfit(target, value)
+            if source
+            else remark(target.path, f"({target.core}) {RESULT_MISFIT}") * (OVERFLOW in value)
+        )
         if not isinstance(target.type, Pointer):
             return [f"{target.text} = {value};{comment}"]
         if (
@@ -332,10 +423,15 @@ class ProgramDraft:
         if scope.loops:
             hint = "declare the elements NOT NULL, or keep their type"
             raise NotExpressibleError("E-code cannot make what the pointers in an array lead to", hint)
-        return self._declare(type_, next(name for n in count() if self._unused(name := f"v{n}") not in self._variables))
+        return self._declare_next(type_)
 
-    def _declare(self, type_: str, name: str) -> str:
-        self._variables[self._unused(name)] = type_
+    def _declare_next(self, type_: str, extent: str = "") -> str:
+        return self._declare(
+            type_, next(name for n in count() if self._unused(name := f"v{n}") not in self._variables), extent
+        )
+
+    def _declare(self, type_: str, name: str, extent: str = "") -> str:
+        self._variables[self._unused(name)] = f"{type_} {self._unused(name)}{extent};"
         return self._unused(name)
 
     def _unused(self, name: str) -> str:
@@ -369,6 +465,8 @@ def fill_to_mentions(fill: Fill) -> tuple[Mention, ...]:
     """The fields that a fill reads."""
     if isinstance(fill, Take):
         return (Mention(fill.path),)
+    if isinstance(fill, Elements):
+        return tuple(mention for part in fill.parts for mention in fill_to_mentions(part))
     return () if fill is None else fill.mentions
 
 
@@ -382,12 +480,23 @@ def _unlike(source: Spot, target: Spot) -> NotExpressibleError:
     return NotExpressibleError(f"E-code does not convert {source.type} to {target.type}")
 
 
+def _is_text(spot: Spot) -> bool:
+    is_row = isinstance(spot.type, Array) and spot.type.element == CHAR and len(spot.type.dims) == 1
+    return is_row and spot.notes.logical in (None, "binary")
+
+
+def _find_length(array: Spot, axis: int) -> str:
+    assert isinstance(array.core, Array)
+    extent = array.core.dims[axis]
+    return array.beside(extent).text if isinstance(extent, str) else str(extent)
+
+
 def _size(target: Spot, source: Spot, axis: int, counts: dict[str, str]) -> tuple[str, list[str]]:
     """The bound of the loop over one dimension, and the statements that give the target this extent."""
     assert isinstance(target.core, Array)
     assert isinstance(source.core, Array)
     want, have = target.core.dims[axis], source.core.dims[axis]
-    length = source.beside(have).text if isinstance(have, str) else str(have)
+    length = _find_length(source, axis)
     if isinstance(want, str):
         control = target.beside(want)
         if want not in counts:

@@ -13,14 +13,18 @@ True
 
 from __future__ import annotations
 
+import logging
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 
+from ecode.syntax.lexer import INCLUDE
 from morph import MorphError, compile_transform
 from morph.evolution.complete import complete_transform
 from morph.namesakes import means_same
-from morph.shortform.fills import Changes
+from morph.shortform.fills import Changes, parse_fills
+from morph.shortform.inverse import draft_upgrade
 from morph.shortform.writer import hidden_structs
 from morph.versions import record_to_shape
 from pbio_spark.errors import PbioError
@@ -36,6 +40,8 @@ from pbio_spark.formats.format import Format, OptInfo
 from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.layout import unused_name
 from pbio_spark.formats.spellings import RecordType, is_nameless, type_to_format
+
+log = logging.getLogger("pbio_spark.source")
 
 _BASE = re.compile(r"([(* \t]*)([^)\[]*?)([ \t]*(?:[)\[].*)?)$", re.DOTALL)
 """A type string: what comes before the name of its innermost element, the name, and the rest."""
@@ -55,8 +61,8 @@ def evolve(
     the old formats. Chain calls to add transforms to several older formats.
 
     Args:
-        old, new: a format, a record type, its JSON as text or dict, a dataclass, a structured dtype or an Arrow schema.
-            The last two get the name of the other version.
+        old, new: a format, a record type, its JSON as text or dict, a dataclass, a structured dtype, or a schema of
+            Arrow or Spark. The last two get the name of the other version; nullable columns get null masks.
         ecode: a program that fills the record `old` from the record `new`. Without `changes` it is the whole transform.
         changes: for an old field, an expression over the new fields, or None to leave it null. Every other field is
             copied from the one of its name, and converted if its unit differs, unless `ecode` writes it.
@@ -71,9 +77,9 @@ def evolve(
     """
     if is_nameless(old) and not is_nameless(new):
         new = type_to_format(new)
-        old = type_to_format(old, name=new.name)
-    old = type_to_format(old)
-    new = type_to_format(new, name=old.name)
+        old = type_to_format(old, name=new.name, nulls="mask")
+    old = type_to_format(old, nulls="mask")
+    new = type_to_format(new, name=old.name, nulls="mask")
     if not isinstance(ecode, str) and (ecode is not None or changes is None):
         hint = 'say what changes, changes={"old field": "expression over the new fields"} or changes={}; or give '
         hint += 'E-code as a string: "{ old.load = new.user + new.system; }"'
@@ -88,7 +94,9 @@ def evolve(
     if ecode is not None and "\0" in ecode:
         reason = "the text of a transform contains a NUL, which would end it in a body"
         raise PbioError("PBIO_BAD_OPT_INFO", reason, hint="leave the character out")
-    transform = FormatTransform(old.id, *complete_transform(old.record, new.record, changes, ecode, upgrade))
+    transform = FormatTransform(
+        old.id, *complete_transform(old.record, new.record, changes, ecode, upgrade, log.warning)
+    )
     compile_transform(transform.ecode, new.record, old.record)
     return with_transforms(new, [transform], history)
 
@@ -104,7 +112,7 @@ def with_transforms(form: Format, transforms: Sequence[FormatTransform], history
         *(block for transform in transforms for block in upgrade_to_opt_info(transform)),
     )
     form = _with_blocks(form, blocks)
-    if _redefines_ancestor(form, history):
+    if _redefines_ancestor(form, history) or any(_is_beyond_1_1(form, step, history) for step in transforms):
         form = _with_blocks(form, with_versioned_notes(blocks))
     return replace(form, history=history)
 
@@ -125,6 +133,16 @@ def _redefines_ancestor(form: Format, ancestors: Sequence[Format]) -> bool:
         return not all(means_same(history.graph, route) for version, route in routes.items() if version.shape == shape)
     except MorphError:  # a program on the way cannot be analysed, which its readers report
         return False
+
+
+def _is_beyond_1_1(form: Format, step: FormatTransform, ancestors: Sequence[Format]) -> bool:
+    """Whether releases up to 1.1.0 cannot run a step, and would match its fields by name."""
+    for old in (ancestor.record for ancestor in ancestors if ancestor.id == step.prior and step.upgrade):
+        with suppress(MorphError):  # its readers report it
+            fills = parse_fills(dict(step.upgrade), "upgrade", old, form.record)
+            if draft_upgrade(old, form.record, fills)[0].reshaped:
+                return True
+    return any("text.h" in names for names in INCLUDE.findall(step.ecode))
 
 
 def _rename_structs(new: Format, old: Format) -> Format:

@@ -64,11 +64,12 @@ def without_history(formats: Iterable[Format], with_records: Container[bytes] = 
     return [form for form in formats if form.id not in priors or form.id in with_records] or formats
 
 
-def are_one_history(names: Iterable[str], formats: Iterable[Format]) -> bool:
-    """Whether transforms among some formats link all of some names, so that their records are one table."""
+def are_one_history(names: Iterable[str], formats: Iterable[Format], own: Iterable[set[str]] = ()) -> bool:
+    """Whether transforms among some formats, and a reader's own between names, make one table of some names."""
     unlinked = list(dict.fromkeys(names))
     by_id = {form.id: form for form in formats} if len(unlinked) > 1 else {}
     links = [{form.name, by_id[prior].name} for form in by_id.values() for prior in prior_ids(form) if prior in by_id]
+    links += own if by_id else ()
     family = set(unlinked[:1])
     while joining := [link for link in links if link & family and link - family]:
         family = family.union(*joining)

@@ -41,8 +41,8 @@ _LABEL = re.compile(r"[^{]+@\d+|(?:[0-9a-fA-F]{2}){8,12}")
 def type_to_format(
     type_: RecordType, machine: str | Machine = "native", *, name: str = DEFAULT_NAME, nulls: Nulls = "none"
 ) -> Format:
-    """The format of a `Record`, its JSON as text or dict, a dataclass, a structured dtype, a ctypes structure or an
-    Arrow schema. A format is returned as it is.
+    """The format of a `Record`, its JSON as text or dict, a dataclass, a structured dtype, a ctypes structure or a
+    schema of Arrow or Spark. A format is returned as it is.
 
     Args:
         machine: on the native one, a dtype and a ctypes structure keep their own offsets and byte order.
@@ -56,9 +56,11 @@ def type_to_format(
     if is_python_type(type_):
         return python_to_format(type_, machine, name)
     if _is_schema(type_):
+        from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
         from pbio_spark.formats.arrow.written import columns_to_record  # which imports Arrow
 
-        type_ = columns_to_record(type_, name, nulls)
+        schema = spark_json_to_arrow(type_.jsonValue()) if hasattr(type_, "jsonValue") else type_
+        type_ = columns_to_record(schema, name, nulls)
     elif isinstance(type_, str | Mapping):
         type_ = json_to_record(type_)
     if not isinstance(type_, Record):
@@ -107,4 +109,5 @@ def is_nameless(type_: RecordType) -> bool:
 
 
 def _is_schema(type_: object) -> bool:
-    return "pyarrow" in sys.modules and isinstance(type_, sys.modules["pyarrow"].Schema)
+    classes = {"pyarrow": "Schema", "pyspark.sql.types": "StructType"}
+    return any(isinstance(type_, getattr(sys.modules.get(module), name, ())) for module, name in classes.items())

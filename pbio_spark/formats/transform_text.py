@@ -22,7 +22,7 @@ class TransformText:
     """The arguments of `evolve`, with names for the two types.
 
     Attributes:
-        source, target: an ID, a name or JSON; an empty source is the format that is written.
+        source, target: an ID, a name or JSON; an empty source is the format that is written. Readers may omit both.
     """
 
     source: str = ""
@@ -30,6 +30,11 @@ class TransformText:
     ecode: str | None = None
     changes: Mapping[str, str | None] | None = field(default=None, hash=False)
     upgrade: Mapping[str, str | None] | None = field(default=None, hash=False)
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether it only copies fields by name."""
+        return not (self.ecode or self.upgrade) and all(name == text for name, text in (self.changes or {}).items())
 
 
 def json_to_transform(value: Any) -> TransformText:

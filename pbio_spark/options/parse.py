@@ -109,6 +109,7 @@ def parse_options(given: Mapping[str, str], *scopes: Scope) -> Options:
     if set(scopes) <= {*READS, *WRITES}:
         _check_place(parsed, scopes)
     _check_needed(parsed)
+    _check_parents(parsed, scopes)
     if "c_header" in parsed:
         from pbio_spark.options.raw_files import with_raw_files
 
@@ -116,6 +117,12 @@ def parse_options(given: Mapping[str, str], *scopes: Scope) -> Options:
     elif set(scopes) <= set(DECODES):
         _check_without_header(parsed, given, scopes)
     return Options(**parsed)  # type: ignore[arg-type]
+
+
+def _check_parents(parsed: Mapping[str, Any], scopes: tuple[Scope, ...]) -> None:
+    if set(scopes) <= set(WRITES) and not all(text.target for text in parsed.get("transforms", ())):
+        hint = 'a write names the version that it evolves from, as in "to": "latest"'
+        raise PbioError("PBIO_BAD_OPTION", "option 'transforms': 'to' is missing", hint=hint)
 
 
 def _overridden(given: Mapping[str, str], own: Mapping[str, str]) -> dict[str, str]:

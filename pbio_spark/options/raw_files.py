@@ -14,10 +14,13 @@ from typing import TYPE_CHECKING, Any
 
 from ecode.json_text import parse_json
 from ecode.suggest import suggest_names
+from morph.transforms import record_to_meaning
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CHeader, CStruct, said_header
+from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.machine import machine_named
+from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.globs import compile_glob, expand
 
@@ -104,9 +107,11 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
             paths = (("cUnionMembers", header.union_members), ("cSkipFields", header.skip_fields))
             check_chosen([path for name, listed in paths if name in own for path in listed], taken)
         versions.append(RawVersion(pattern, header, layout))
-        for struct in layout.structs:
-            is_read = struct.format.is_called(parsed.get("format_name", ())) or len(layout.structs) == 1
-            for name in (pattern, struct.name) if is_read else (struct.name,):
+    versions = _tell_apart(versions, parsed.get("transforms", ()), parsed.get("format_name", ()))
+    for version in versions:
+        for struct in version.layout.structs if version.layout else ():
+            is_read = struct in _list_read(version, parsed.get("format_name", ()))
+            for name in (version.pattern, struct.name) if is_read else (struct.name,):
                 ids.setdefault(name, set()).add(struct.format.id.hex())
     if not structs:
         raise PbioError("PBIO_BAD_OPTION", "option 'cHeader' has no header", hint=f"give a header, or {_MAPPING}")
@@ -141,6 +146,37 @@ def _header(options: Mapping[str, Any], pattern: str) -> CHeader:
         skip_fields=options.get("c_skip_fields", ()),
         enums_as=options.get("c_enums_as", "name"),
     )
+
+
+def _list_read(version: RawVersion, names: Sequence[str]) -> list[CStruct]:
+    structs = version.layout.structs if version.layout else ()
+    return [struct for struct in structs if len(structs) == 1 or struct.format.is_called(names)]
+
+
+def _tell_apart(
+    versions: list[RawVersion], transforms: Sequence[TransformText], names: Sequence[str]
+) -> list[RawVersion]:
+    """Equal structs have one format. If a transform gives one of them another meaning, its format gets a parent, and so
+    is another version. The reader's transform takes precedence over that idle step."""
+    read = {v.pattern: structs[0] for v in versions if len(structs := _list_read(v, names)) == 1}
+    meanings = {pattern: record_to_meaning(struct.format.record) for pattern, struct in read.items()}
+    steps = {text.source: text for text in transforms if meanings.get(text.source, 0) == meanings.get(text.target)}
+
+    def find_format(pattern: str) -> Format:
+        if (text := steps.pop(pattern, None)) is not None:
+            parent, own = find_format(text.target), formats[pattern]
+            formats[pattern] = evolve(parent, own, changes={}) if parent.transforms or not text.is_idle else own
+        return formats[pattern]
+
+    def mark(version: RawVersion) -> RawVersion:
+        if version.layout is None or (own := read.get(version.pattern)) is None:
+            return version
+        marked = replace(own, format=find_format(version.pattern))
+        structs = tuple(marked if struct is own else struct for struct in version.layout.structs)
+        return replace(version, layout=replace(version.layout, structs=structs))
+
+    formats = {pattern: struct.format for pattern, struct in read.items()}
+    return list(map(mark, versions))
 
 
 def _entries(value: str) -> dict[str, dict[str, str] | None]:

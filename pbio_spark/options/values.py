@@ -441,6 +441,6 @@ def _parse_transform(value: object) -> TransformText:
         transform = json_to_transform(value)
     except ValueError as error:
         raise NotAValue(str(error)) from None
-    if not transform.target:
+    if not transform.target and (transform.source or transform.ecode is not None):
         raise NotAValue("'to' is missing")
     return transform

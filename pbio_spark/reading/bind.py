@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -12,23 +11,21 @@ import pyarrow as pa
 
 from ecode.suggest import did_you_mean
 from ecode.types import Record
-from morph import MorphError, Policy, Transform, compile_transform
-from morph.evolution.complete import complete_transform
-from morph.transforms import record_to_meaning
-from morph.units import Path
+from morph import Policy
+from morph.units import Path, record_to_fields
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from pbio_spark.formats.arrow.claims import list_claims
 from pbio_spark.formats.arrow.metadata import has_notes
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.reading.catalogue import Catalogue, ReaderType, record_to_known
+from pbio_spark.formats.spellings import with_name
+from pbio_spark.reading.catalogue import Catalogue, ReaderType
 from pbio_spark.reading.names import is_mentioned
+from pbio_spark.reading.own_transforms import OwnTransforms, bind_transforms
 from pbio_spark.reading.request import BoundRequest, ReadRequest, records_to_targets
 from pbio_spark.reading.resolve import merge_formats
-
-log = logging.getLogger("pbio_spark.source")
+from pbio_spark.reading.version_names import is_end
 
 
 def bind_request(
@@ -48,7 +45,7 @@ def bind_request(
             and programs are written for it.
         earlier, kept: the formats that a stream has read, and the versions that its columns have meant.
 
-    Raises PBIO_NO_SCHEMA, PBIO_BAD_OPTION, and what `Catalogue.find`, `_bind_transforms` and `merge_formats` raise.
+    Raises PBIO_NO_SCHEMA, PBIO_BAD_OPTION, and what `Catalogue.find`, `bind_transforms` and `merge_formats` raise.
     """
     columns = request.selection.data_schema if request.is_projection else None
     has_program = request.filter is not None or request.transform is not None
@@ -64,18 +61,23 @@ def bind_request(
         return None
     if not request.is_stream:
         _check_weights(request.policy, [*types, *(form.record for form in formats)])
-    transforms, named = _bind_transforms(request, catalogue, formats, types) if request.transforms else ((), ())
+    own = (
+        bind_transforms(request, catalogue, formats, types or _find_unwritten(request, formats))
+        if request.transforms
+        else OwnTransforms()
+    )
     bound = BoundRequest(
         targets=targets,
         columns=request.context.output if columns is None else _columns_to_type(columns, request),
         policy=request.policy if channel is None else _on_channel(request.policy, types, channel),
-        transforms=transforms,
+        transforms=own.transforms,
+        unused_changes=own.unused,
         filter=request.filter,
         transform=request.transform,
         context=request.context,
         on_reject=request.on_reject,
         has_threshold=request.has_threshold,
-        described=(*named, *catalogue.find_stored(types), *Catalogue(versions.values()).formats),
+        described=(*own.formats, *catalogue.find_stored(types), *Catalogue(versions.values()).formats),
         table=_find_table_type(request) if columns is None and not targets else None,
         named=tuple((name, form.id.hex()) for name, form in versions.items()),
         chosen=tuple(type_.format.id.hex() for type_ in wanted if type_.format and type_.is_exact),
@@ -90,12 +92,22 @@ def bind_request(
     return replace(bound, input_type=merge_formats(bound, formats, catalogue.formats, catalogue.store, is_needed))
 
 
+def find_reader_types(request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format]) -> list[ReaderType]:
+    """The reader's own transforms order what stored ones leave unordered. Raises what `bind_request` raises."""
+    if not (request.transforms and any(map(is_end, request.reader_types))):
+        return catalogue.find_types(request.reader_types, formats)
+    others = catalogue.find_types((type_ for type_ in request.reader_types if not is_end(type_)), formats)
+    own = bind_transforms(request, catalogue, formats, [type_.record for type_ in others])
+    linked = Catalogue((*catalogue.formats, *own.formats), catalogue.store, own=own.transforms)
+    return [(linked if is_end(type_) else catalogue).find_types([type_], formats)[0] for type_ in request.reader_types]
+
+
 def _find_wanted(
     request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format], channel: Format | None
 ) -> list[ReaderType]:
-    wanted = catalogue.find_types(request.reader_types, formats)
     if channel is None:
-        return wanted
+        return find_reader_types(request, catalogue, formats)
+    wanted = catalogue.find_types(request.reader_types, formats)
     own = ReaderType(channel.record, channel, is_exact=True)
     if not wanted and (not request.is_projection or request.filter is not None or request.transform is not None):
         return [own]
@@ -105,6 +117,16 @@ def _find_wanted(
 def _columns_to_type(columns: pa.Schema, request: ReadRequest) -> Record:
     """A program can fill a structure in place, but cannot make a pointer to one."""
     return arrow_to_record(columns if request.transform is None else _in_place(columns), "columns")
+
+
+def _find_unwritten(request: ReadRequest, formats: Sequence[Format]) -> list[Record]:
+    """The columns as a type, if changes that name no types speak of one that no record has yet."""
+    table = _find_table_type(request) if request.is_projection and request.transform is None else None
+    if table is None or not formats:
+        return []
+    lacking = set(record_to_fields(table)).difference(*(record_to_fields(form.record) for form in formats))
+    entries = " ".join(f"{text.changes} {text.upgrade}" for text in request.transforms if not text.target)
+    return [with_name(table, formats[0].name)] * any(is_mentioned(entries, path[-1]) for path in lacking)
 
 
 def _find_table_type(request: ReadRequest) -> Record | None:
@@ -160,80 +182,3 @@ def _in_place(schema: pa.Schema) -> pa.Schema:
         return pa.list_(field(of.value_field)) if pa.types.is_list(of) else of
 
     return pa.schema([field(column) for column in schema])
-
-
-def _bind_transforms(
-    request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format], targets: Sequence[Record]
-) -> tuple[tuple[Transform, ...], tuple[Format, ...]]:
-    """The reader's own transforms, and formats of the record types that they name.
-
-    In a stream, a transform is left out until records of its source type have appeared.
-
-    Raises PBIO_UNKNOWN_FORMAT, PBIO_BAD_TYPE; PBIO_BAD_PROGRAM for a transform that does not compile, keeps state, or
-    leads from a record type to itself; PBIO_BAD_OPTION for two between the same types, or one without a source.
-    """
-    known = catalogue.with_stored()
-    wanted = [record_to_known(record, known) for record in targets]
-    transforms: dict[tuple[Record, Record], Transform] = {}
-    named: list[Format] = []
-    for text in request.transforms:
-        source, to = text.source, text.target
-        if not source:
-            raise PbioError(
-                "PBIO_BAD_OPTION",
-                f"a transform of the option 'transforms', to {to!r}, lacks its `from`",
-                hint='give a JSON list, not a folder, with the type that each reads: [{"from": ..., '
-                '"to": ..., "changes": ...}], or with "ecode" for a program',
-            )
-        try:
-            if request.is_stream:
-                catalogue.check_lasting(source)
-                catalogue.check_lasting(to, [record.name for record in targets])
-                is_wanted = source.lstrip().startswith("{") and catalogue.find(source, formats) in wanted
-                if not is_wanted and not catalogue.has(source, formats):  # old records may need its inverse
-                    log.info("the transform from %r to %r waits for records of its type", source, to)
-                    continue
-            sources = catalogue.find_alike(source, formats)
-            own = [form for form in wanted if form.name == to]  # the reader's own name takes precedence
-            old = own[0] if len(own) == 1 else catalogue.find(to, formats, wanted)
-        except PbioError as error:
-            raise PbioError(
-                error.code, error.reason, field=f"transforms, from {source!r} to {to!r}", hint=error.hint or ""
-            ) from None
-        for new in sources:
-            transform = _make_transform(text, new, old)
-            ends = record_to_meaning(new.record), record_to_meaning(old.record)
-            if transforms.setdefault(ends, transform).ecode != transform.ecode:
-                raise PbioError(
-                    "PBIO_BAD_OPTION",
-                    f"option 'transforms' has two programs from {source!r} to {to!r}",
-                    hint="leave one of them out",
-                )
-        named += [*sources, old]
-    return tuple(transforms.values()), tuple(dict.fromkeys(named))
-
-
-def _make_transform(text: TransformText, new: Format, old: Format) -> Transform:
-    """A user's transform as a complete program. Raises PBIO_BAD_PROGRAM if it is wrong or useless."""
-    what = f"from {text.source!r} to {text.target!r}"
-    if record_to_meaning(new.record) == record_to_meaning(old.record):
-        raise PbioError(
-            "PBIO_BAD_PROGRAM",
-            f"the transform {what} leads from a record type to itself: no record ever needs it",
-            hint="`from` is the type that records have, `to` the one that they become; name versions as "
-            f"{new.name}@1, or types as JSON",
-        )
-    try:
-        ecode, upgrade = complete_transform(old.record, new.record, text.changes, text.ecode, text.upgrade)
-        program = compile_transform(ecode, new.record, old.record, is_own=True)
-    except MorphError as error:
-        reason = error.reason.removeprefix("the transform ")
-        reason = f"is wrong: {reason}" if reason == error.reason else reason
-        raise PbioError("PBIO_BAD_PROGRAM", f"the transform {what} {reason}", hint=error.hint) from error
-    if program.statics:
-        raise PbioError(
-            "PBIO_BAD_PROGRAM",
-            f"the transform {what} keeps state ({', '.join(program.statics)}), but the records of a read have no order",
-            hint="keep state in Spark",
-        )
-    return Transform(new.id.hex(), old.id.hex(), ecode, is_own=True, upgrade=upgrade)

@@ -15,7 +15,7 @@ from ecode.types import NO_NOTES, Record, Struct
 from morph import Transform
 from morph.transforms import record_to_meaning
 from morph.twins import count_nullable, has_null_elements, with_null_elements, without_nulls
-from morph.units import Units
+from morph.units import record_to_fields
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
@@ -24,7 +24,7 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.formats.spellings import ANY_NAME, DEFAULT_NAME, is_label, with_name
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.reading.version_names import LATEST, OLDEST, find_called, find_end, find_numbered, show_versions
+from pbio_spark.reading.version_names import find_called, find_end, find_numbered, is_end, show_versions
 
 T = TypeVar("T")
 
@@ -42,14 +42,19 @@ class Catalogue:
 
     Attributes:
         store: for formats that files do not describe.
-        warnings: about the numbers that were looked up, by name; whoever plans a query logs them.
+        warnings: about the numbers and the transforms that were looked up; whoever plans a query logs them.
     """
 
     def __init__(
-        self, formats: Iterable[Format] = (), store: FormatStore | None = None, declared: Iterable[Format] = ()
+        self,
+        formats: Iterable[Format] = (),
+        store: FormatStore | None = None,
+        declared: Iterable[Format] = (),
+        own: tuple[Transform, ...] = (),
     ) -> None:
-        """`declared` are the formats of C headers, which count as read whether or not a file has their records."""
-        self.store = store
+        """`declared` are the formats of C headers, which count as read whether or not a file has their records.
+        A reader's `own` transforms count for `latest` and `oldest`."""
+        self.store, self._own = store, own
         self.warnings: dict[str, str] = {}
         self._declared = tuple(declared)
         self._formats = dict.fromkeys(_and_histories((*self._declared, *formats)))
@@ -149,14 +154,21 @@ class Catalogue:
         if name.lstrip().startswith("{"):
             record = self._settle_name(json_to_record(name), read, wanted)
             seen = _seen(record)
-            same = {record_to_meaning(form.record): form for form in known if alike and _seen(form.record) == seen}
+            same = {
+                record_to_meaning(form.record): form
+                for form in known
+                if alike and _seen(form.record) == seen and _agree(record, form.record)
+            }
             return [record_to_known(form.record, known) for form in same.values()] or [record_to_known(record, known)]
         if by_id := [form for form in known if name.lower() == form.id.hex()]:
             return by_id[:1]
         by_key = {form.id.hex(): form for form in known}
         history, read = formats_to_history(tuple(by_key.values())), list(read)
-        if name.lower() in (LATEST, OLDEST) and not any(form.name == name for form in known):
-            twins = (by_key[key] for key in find_end(name.lower(), history, [form.id.hex() for form in read]).keys)
+        if is_end(name) and not any(form.name == name for form in known):
+            linked = formats_to_history(tuple(by_key.values()), self._own) if self._own else history
+            twins = (
+                by_key[key] for key in find_end(name.lower(), history, linked, [form.id.hex() for form in read]).keys
+            )
             return [max(twins, key=lambda form: (count_nullable(form.record), carries_transforms(form)))]
         if not (matches := find_called(name, history)):
             key, warning = find_numbered(name, history)
@@ -211,10 +223,20 @@ def record_to_known(record: Record, known: Sequence[Format]) -> Format:
     if same := [form for form in known if record_to_meaning(form.record) == meaning]:
         history = formats_to_history(tuple({form.id: form for form in known}.values()))
         return min(same, key=lambda form: len(history.version_of(form.id.hex()).ancestors))
-    units = Units().stated_by(record)
-    fitting = (form for form in reversed(known) if _bare(form.record) == bare and not units.conflict(form.record))
+    fitting = (form for form in reversed(known) if _bare(form.record) == bare and _agree(record, form.record))
     alike = {record_to_meaning(form.record): form for form in fitting}
     return next(iter(alike.values())) if len(alike) == 1 else record_to_format(record, "x86-64")
+
+
+def _agree(record: Record, other: Record) -> bool:
+    """Whether two types have the same units, logical types and names of values wherever both state them."""
+    theirs = record_to_fields(other)
+    pairs = ((field.notes, theirs[path].notes) for path, field in record_to_fields(record).items() if path in theirs)
+    return not any(
+        a and b and a != b
+        for x, y in pairs
+        for a, b in ((x.units, y.units), (x.logical, y.logical), ({*x.symbols}, {*y.symbols}))
+    )
 
 
 def _seen(record: Record) -> Record:

@@ -40,7 +40,7 @@ from pbio_spark.columns import AnyConverter, RecordRoute, SharedPlans, schema_to
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.merge import merge
-from pbio_spark.reading.bind import bind_request
+from pbio_spark.reading.bind import bind_request, find_reader_types
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.compile import (
     choose_route,
@@ -152,7 +152,7 @@ class ReadPlanner:
         """
         self.catalogue.add(formats)
         if self.request.reader_types:
-            return merge(type_.record for type_ in self.catalogue.find_types(self.request.reader_types, formats))
+            return merge(type_.record for type_ in find_reader_types(self.request, self.catalogue, formats))
         bound = bind_request(self.request, self.catalogue, formats, None) or BoundRequest()
         return merge_formats(bound, formats, self.catalogue.formats, self.catalogue.store, is_needed)
 

@@ -189,6 +189,7 @@ class BoundRequest:
         input_type: what `filter` and `transform` see where there are no targets, filled from the record as it came;
             without it, `filter` sees `columns`.
         transforms: the reader's own, beside those that formats carry; keys are hexadecimal IDs.
+        unused_changes: the fields whose entries in that option name no types, and fit none.
         described: formats that these name, which no file need have.
         units: those of the reader's columns, which a route must reach.
         table: the record type of inferred columns.
@@ -215,6 +216,7 @@ class BoundRequest:
     earlier: tuple[Format, ...] = ()
     kept: tuple[tuple[Path, str], ...] = ()
     channel: Format | None = None
+    unused_changes: tuple[str, ...] = ()
 
 
 def records_to_targets(records: Iterable[Record]) -> tuple[tuple[str, Record], ...]:

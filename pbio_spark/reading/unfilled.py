@@ -23,7 +23,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.formats_to_graph import versions
+from pbio_spark.formats.formats_to_graph import formats_to_history, versions
 from pbio_spark.formats.merge import merge
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.column_paths import (
@@ -209,28 +209,27 @@ class Unfilled:
                 )
 
     def _check_programs(self, pairs: Sequence[tuple[ReadPlan, Format]]) -> None:
-        """Report the user's transforms that no record uses."""
+        """Report the user's transforms that fit no type. One that this read merely does not need is no mistake."""
         request = pairs[0][0].selection.request if pairs else None
-        if request is None or not request.transforms or self.is_open:
+        if request is None or self.is_open:
             return
         formats = [form for _, form in pairs]
+        for name in request.unused_changes:
+            hint = "one type must have this field, and another the fields of its expression; "
+            hint += listed(names_at([form.record for form in formats], name.rpartition(".")[0]))
+            self._fail(f"the change of {name!r} in the option transforms fits no record type", "", hint)
+        if not request.transforms:
+            return
+        known = {form.id.hex(): form for form in (*self.catalogue.formats, *request.described, *formats)}
+        history = formats_to_history(tuple(known.values()), request.transforms)
         used = {hop.invert() if hop.is_derived else hop for plan, form in pairs for hop in self.hops_of(plan, form)}
-        types = {form.id.hex(): form for form in (*request.described, *formats)}
-        done = {(hop.ecode, hop.target) for hop in used}
-        for transform in request.transforms:
-            # Record types that differ only in how they write nulls need not all use one transform.
-            if transform not in used and (transform.ecode, transform.target) not in done:
-                names = {form.id.hex(): form.name for form in (*formats, *request.described)}
-                what = (
-                    f"{names[transform.source]} ({transform.source}) to {names[transform.target]} ({transform.target})"
-                )
-                self._fail(
-                    f"no record uses the transform from {what}",
-                    "",
-                    _why_unused(types[transform.source], formats)
-                    if request.targets or request.columns is not None
-                    else "name the reader schema with readerFormat or .schema(...)",
-                )
+        read = {history.version_of(form.id.hex()) for form in formats}
+        for transform in (transform for transform in request.transforms if transform not in used):
+            ends = {history.version_of(transform.source), history.version_of(transform.target)}
+            if not (ends <= read or read <= {*history.find_family(ends)}):
+                source, target = known[transform.source], known[transform.target]
+                what = f"{source.name} ({transform.source}) to {target.name} ({transform.target})"
+                self._fail(f"no record uses the transform from {what}", "", _why_unused(source, formats))
 
     def _fail(self, reason: str, path: str, hint: str, *, is_mistake: bool = True) -> None:
         action = self.request.on_unfilled

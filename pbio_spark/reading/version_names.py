@@ -18,20 +18,33 @@ SHOWN = 8
 """The most versions that an error lists."""
 
 
-def find_end(word: str, history: History, read: Collection[Key]) -> Version:
-    """The latest or the oldest relative of some formats. Raises PBIO_SEVERAL_FORMATS, PBIO_NO_SCHEMA."""
+def is_end(type_: object) -> bool:
+    return isinstance(type_, str) and type_.lower() in (LATEST, OLDEST)
+
+
+def find_end(word: str, stored: History, linked: History, read: Collection[Key]) -> Version:
+    """The latest or the oldest relative of some formats: by stored steps, or else with those that the reader has added.
+
+    Raises PBIO_SEVERAL_FORMATS, PBIO_NO_SCHEMA.
+    """
+
+    def list_ends(history: History) -> list[Version]:
+        versions = [version for version in history.versions if not keys or not keys.isdisjoint(version.keys)]
+        return history.find_ends(versions, is_latest=word == LATEST)
+
     keys = set(read)
-    versions = [version for version in history.versions if not keys or not keys.isdisjoint(version.keys)]
-    ends = history.find_ends(versions, is_latest=word == LATEST)
+    stored_ends, ends = list_ends(stored), list_ends(linked)
+    if len(stored_ends) == 1 and (stored_ends[0] in stored.chained or len(ends) > 1):
+        return stored_ends[0]
     if not ends:
         reason = f"no file and no store describes a format, so there is no {word} version"
         raise PbioError("PBIO_NO_SCHEMA", reason, hint="check the path, or give the record type as JSON")
     if len(ends) > 1:
         raise PbioError(
             "PBIO_SEVERAL_FORMATS",
-            f"the formats' own transforms do not say which version is the {word}; it may be "
-            + show_versions(ends, history),
-            hint="name one of them with readerFormat, or link them with pbio.evolve(old, new, changes={...})",
+            f"the transforms do not say which version is the {word}; it may be " + show_versions(ends, linked),
+            hint="name one of them with readerFormat, or link them with pbio.evolve(old, new, changes={...}) "
+            "or the option transforms",
         )
     return ends[0]
 

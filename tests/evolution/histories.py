@@ -24,6 +24,7 @@ NAMES = {"flo": "abcd", "int": "klmn", "str": "pq"}
 DEFAULTS = {"flo": 7.5, "int": 7, "str": "none"}
 KEYS = ("id", "items.id")
 CHANGES = [*["rename", "unit", "drop", "add"] * 3, "move", "widen", "widen", "nullable", "scale", "split", "swap"]
+CHANGES += ["epoch", "float"]
 
 
 @dataclass(frozen=True)
@@ -84,7 +85,7 @@ class History:
             fields = dict(parent.fields)
             for _ in range(chance.randint(1, 3)):
                 self._change_field(fields)
-            if fields == parent.fields and chance.random() < 0.8:
+            if fields == parent.fields and chance.random() < 0.6:
                 return
         parents = [parent, chance.choice(ancestors)] if ancestors and chance.random() < 0.15 else [parent]
         steps = {old: self._link(old.fields, fields) for old in parents}
@@ -139,8 +140,9 @@ class History:
         """Replace a quantity with one or two from which it follows."""
         old, place = fields[path], get_place(path)
         first, second = (replace(old, quantity=next(self._quantities), default=None) for _ in range(2))
-        fields[path] = first
-        if self._chance.random() < 0.5:
+        becomes_float = change == "float" and old.is_integer
+        fields[path] = first = replace(first, type="float64", unit=None) if becomes_float else first
+        if becomes_float or self._chance.random() < 0.5:
             self._put(fields, place, first)
             del fields[path]
         if change == "split":
@@ -148,13 +150,21 @@ class History:
             self._formulas.append(
                 (old.quantity, Rule((first.quantity, second.quantity), "{} - {}", operator.sub, None))
             )
+        elif becomes_float:
+            rule = Rule(
+                (first.quantity,), "{} * 100", lambda value: round(value * 100, 9), None, lambda value: value / 100
+            )
+            self._formulas.append((old.quantity, rule))
+        elif change == "epoch":
+            rule = Rule((first.quantity,), "{} + 1000", lambda value: value + 1000, None, lambda value: value - 1000)
+            self._formulas.append((old.quantity, rule))
         elif old.is_integer:
             self._formulas.append((old.quantity, Rule((first.quantity,), "{} / 4", lambda value: value / 4, None)))
         else:
             self._formulas += [(old.quantity, scale(first.quantity, 4.0)), (first.quantity, scale(old.quantity, 0.25))]
 
     def _link(self, old, new):
-        """The step between two types; None if it would drop a name that stays, or change a type into itself."""
+        """The step between two types; None if it would drop a name that stays."""
         paths, changes = {member.quantity: path for path, member in new.items()}, {}
         for path, member in old.items():
             formulas = [rule for quantity, rule in self._formulas if quantity == member.quantity]
@@ -163,8 +173,6 @@ class History:
         used = {path for rule in changes.values() for path in rule.inputs}
         changes = {path: Rule((path,)) for path in old if new.get(path) == old[path] and path not in used} | changes
         if (old.keys() & new.keys()) - changes.keys():
-            return None
-        if old == new and any(rule != Rule((path,)) for path, rule in changes.items()):
             return None
         added = [path for path in list_numbers(new) if path not in used and path not in old]
         pairs = [(path, source) for path in added for source in list_numbers(old) if old[source].type == new[path].type]

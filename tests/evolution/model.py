@@ -57,6 +57,7 @@ class Rule:
     text: str = "{}"
     compute: Callable | None = None
     factor: float | None = 1
+    invert: Callable | None = None
 
     def __str__(self):
         return self.text.format(*self.inputs)
@@ -106,6 +107,8 @@ def find_rules(source, target):
         if rule.compute is None:
             if not new.is_integer or old.unit == new.unit or (old.unit, new.unit) == ("s", "ms"):
                 inverses[rule.inputs[0]] = Rule((path,))
+        elif rule.invert:
+            inverses.setdefault(rule.inputs[0], Rule((path,), "", rule.invert, None))
         elif rule.factor and not new.is_integer:
             inverses.setdefault(rule.inputs[0], scale(path, 1 / rule.factor))
     return inverses | step.upgrade
@@ -130,6 +133,8 @@ def apply_rule(rule, values, have, want):
         elements = [apply_rule(rule, row, have, want) for row in rows]
         outcomes = [[None if element[0] == EMPTY else element[0] for element in elements]]
         is_computed = rule.compute or have.unit != want.unit
+        if FAILS in outcomes[0]:
+            return [FAILS]
         if is_computed and (EMPTY in values or None in values or None in outcomes[0]):
             return [*outcomes, None, FAILS]
         return outcomes + [FAILS] * any(FAILS in element for element in elements)
@@ -137,7 +142,10 @@ def apply_rule(rule, values, have, want):
         return [EMPTY] if rule.factor else [EMPTY, None]
     if None in values:
         return [None, FAILS] if want.is_array and rule.compute else [None]
-    return [want.wrap(rule.compute(*values))] if rule.compute else copy_value(values[0], have, want)
+    if rule.compute is None:
+        return copy_value(values[0], have, want)
+    result = int(rule.compute(*values)) if want.is_integer else rule.compute(*values)
+    return [result if want.wrap(result) == result else FAILS]
 
 
 def take_step(record, source, target):

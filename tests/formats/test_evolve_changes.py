@@ -2,7 +2,8 @@
 
 import pickle
 from dataclasses import dataclass
-from decimal import Decimal
+from decimal import ROUND_HALF_UP, Context, Decimal
+from random import Random
 
 import numpy as np
 import pyarrow as pa
@@ -219,7 +220,10 @@ def test_ecode_stands_beside_changes() -> None:
         ({"changes": {"rh": "id > 0 ? -(id / 2) : 0.5"}}, "divides integers"),
         ({"changes": {"rh": None}, "upgrade": {"humidity": "id / 2"}}, "divides integers"),
         ({"changes": {"rh": "humidty"}}, "did you mean 'humidity'"),
-        ({"changes": {"rh": "site"}}, "does not convert string to float64"),
+        ({"changes": {"rh": "{1, 2}"}}, "a list fills only an array"),
+        ({"changes": {"rh[0]": "id"}}, "list all elements"),
+        ({"changes": {"rh": "id ? NULL : 1"}}, "the field cannot be null"),
+        ({"changes": {"rh": "id +"}}, "does not compile"),
         ({"changes": {"rh": "1; old.id = 2"}}, "';' has no place"),
         ({"changes": {"rh": "1) + (2"}}, r"'\)' has no place"),
         ({"changes": {"rh": "1 /* "}}, "comment is not closed"),
@@ -262,13 +266,12 @@ def test_an_upgrade_is_in_the_body() -> None:
     assert pbio.Format.from_body(form.body).transforms[0].upgrade == (("site", '"roof"'),)
 
 
-@pytest.mark.parametrize("changes", [{"x": "x * 100"}, {"x": None}, {"x": "y", "y": "x"}], ids=str)
-def test_changes_between_equal_types_are_refused(changes) -> None:
-    old, reordered = typed(x="double", y="double"), typed(y="double", x="double")
-    with pytest.raises(MorphError, match=r"(?s)MORPH_BAD_CHANGES.*same record type.*declare the units"):
-        pbio.evolve(old, reordered, changes=changes)
-    assert pbio.evolve(old, reordered, changes={}).transforms
-    assert pbio.evolve(old, old, "old.x = new.x * 100;").transforms
+@pytest.mark.parametrize(
+    ("changes", "x", "y"), [({"x": "x * 100"}, 100, 2), ({"x": None}, None, 2), ({"x": "y", "y": "x"}, 2, 1)], ids=str
+)
+def test_changes_between_equal_types_apply(tmp_path, changes, x, y) -> None:
+    form = pbio.evolve(typed(x="double", y="double"), typed(y="double", x="double"), changes=changes)
+    assert read_as_old(tmp_path, form, {"x": 1.0, "y": 2.0}) == [{"x": x, "y": y}]
 
 
 @pytest.mark.parametrize(
@@ -325,10 +328,17 @@ def test_a_division_by_zero_in_an_expression_stays_a_trap(tmp_path) -> None:
         read_as_old(tmp_path, form, {"y": 0})
 
 
-@pytest.mark.parametrize(("old", "new"), [("10,2", "20,4"), ("20,4", "10,2"), ("20,2", "22,4")])
-def test_wide_decimals_are_not_converted(old, new) -> None:
-    with pytest.raises(MorphError, match=r"'x' cannot be filled.*more than 18 digits"):
-        pbio.evolve(typed(x=f"decimal({old})"), typed(x=f"decimal({new})"), changes={})
+@pytest.mark.parametrize(
+    ("old", "new"), [((10, 2), (38, 20)), ((38, 24), (18, 2)), ((20, 2), (22, 4)), ((38, 9), (38, 0))], ids=str
+)
+def test_wide_decimals_are_rescaled(tmp_path, old, new) -> None:
+    chance, context = Random(1), Context(prec=80, rounding=ROUND_HALF_UP)
+    numbers = [chance.randrange(10**digits) for digits in range(new[0] + 1)] + [5 * 10**n for n in range(new[0])]
+    values = [Decimal(sign * number).scaleb(-new[1], context) for number in numbers for sign in (1, -1)]
+    form = pbio.evolve(typed(x=f"decimal{old}"), typed(y=f"decimal{new}"), changes={"x": "y"})
+    rounded = [value.quantize(Decimal(10) ** -old[1], context=context) for value in values]
+    rows = read_as_old(tmp_path, form, [{"y": value} for value in values], mode="DROPMALFORMED")
+    assert rows == [{"x": value} for value in rounded if value.copy_abs() < 10 ** (old[0] - old[1])]
 
 
 def test_wide_decimals_are_copied(tmp_path) -> None:

@@ -22,7 +22,7 @@ from morph.planning.plans import ColumnSource, FormatPlan
 from morph.shortform.expressions import Formula, Mention
 from morph.shortform.factors import SAME
 from morph.shortform.numbers import type_to_c
-from morph.shortform.writer import Fill, ProgramDraft, Take
+from morph.shortform.writer import Fill, ProgramDraft, Take, fill_to_mentions
 from morph.units import Path, field_at
 from pbio_spark.columns.programs.route import RecordRoute
 from pbio_spark.errors import PbioError
@@ -113,7 +113,7 @@ def _add_structures(fills: dict[Path, Fill], record: Record, source: Record, tab
 
 
 def _origin(fill: Fill) -> Path:
-    return () if fill is None else fill.path if isinstance(fill, Take) else fill.mentions[0].path
+    return next((mention.path for mention in fill_to_mentions(fill)), ())
 
 
 @lru_cache(maxsize=256)

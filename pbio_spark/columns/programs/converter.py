@@ -278,7 +278,7 @@ class Programs:
         name, form = self.names[trap.program], f"{self.form.name} ({self.form.id.hex()})"
         reason = trap.reason
         if trap.kind is TrapKind.DIVISION_BY_ZERO:
-            reason = find_refusal(self.program.program_texts[trap.program], trap.line)
+            reason = find_refusal(self.program.program_texts[trap.program], trap.line, trap.column)
         if reason:
             hint = "name a type that has the value with readerFormat, or a wider column"
             if reason.endswith(NOT_NULLABLE):

@@ -15,6 +15,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import are_one_history
 from pbio_spark.options.options import Options
+from pbio_spark.reading.own_transforms import list_linked_names
 from pbio_spark.reading.planner import InputSummary
 from pbio_spark.reading.raw import junk_to_error
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance, advance, formats_before
@@ -365,7 +366,8 @@ class FileFollower:
         if self._options.format_name or self._options.format_id or self._options.reader_format:
             return (), formats, new
         names = tuple(dict.fromkeys((*start.names, *(f.name for f in used))))
-        if not are_one_history(names, (*start.bodies, *described)):
+        known = (*start.bodies, *described)
+        if not are_one_history(names, known, list_linked_names(self._options.transforms, known)):
             raise several_formats(names)
         return names, formats, new
 

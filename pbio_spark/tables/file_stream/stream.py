@@ -80,7 +80,7 @@ class FileStream(Follower):
         is_inferred: bool = False,
     ) -> None:
         self._inferred_units = dict(schema_to_units(schema).wanted) if is_inferred and not options.reader_format else {}
-        self._options, self._types = options, types or ReaderTypes(options.reader_format)
+        self._options, self._types = options, types or ReaderTypes(options.reader_format, transforms=options.transforms)
         self._paths = paths
         self._follower = FileFollower(paths, options)
         self.limits = TriggerLimits(options.max_files_per_trigger, options.max_bytes_per_trigger, "files")

@@ -71,7 +71,7 @@ class FileTable:
         options = self._options
         if not (is_projection or options.reader_format or options.c_header is not None):
             refuse_inference(options.schema_inference)
-        types = ReaderTypes(options.reader_format)
+        types = ReaderTypes(options.reader_format, transforms=options.transforms)
         if self.snapshot is not None:
             catalogue = options_to_catalogue(options, self.snapshot.described)
             types = replace(types, inferred=types.look_up(catalogue, self.snapshot.formats))

@@ -10,7 +10,10 @@ from ecode.types import Record
 from morph.versions import record_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.transform_text import TransformText
+from pbio_spark.reading.bind import find_reader_types
 from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.reading.request import ReadRequest
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -21,10 +24,12 @@ class ReaderTypes:
 
     Attributes:
         inferred: what each name meant when the columns of this run were inferred; empty if the user named them.
+        transforms: the reader's own, which count for `latest` and `oldest`.
     """
 
     types: Sequence[Record | str]
     inferred: Mapping[str, Format] = field(default_factory=dict)
+    transforms: tuple[TransformText, ...] = ()
 
     @property
     def names(self) -> list[str]:
@@ -32,7 +37,8 @@ class ReaderTypes:
 
     def look_up(self, catalogue: Catalogue, read: Sequence[Format]) -> dict[str, Format]:
         """What the names mean now. Raises what `Catalogue.find` raises."""
-        formats = {name: catalogue.find(name, read) for name in self.names}
+        types = find_reader_types(ReadRequest(reader_types=(*self.names,), transforms=self.transforms), catalogue, read)
+        formats = {name: type_.format for name, type_ in zip(self.names, types, strict=True) if type_.format}
         for warning in catalogue.warnings.values():
             log.warning("%s", warning)
         return formats

@@ -19,7 +19,9 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.history import are_one_history, without_history
 from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.options.options import Options, declared_formats
+from pbio_spark.reading.bind import find_reader_types
 from pbio_spark.reading.names import is_mentioned, renamed
+from pbio_spark.reading.own_transforms import list_linked_names
 from pbio_spark.reading.plan import CORRUPT_TYPE
 from pbio_spark.reading.planner import ReadPlanner
 from pbio_spark.reading.request import ReadRequest
@@ -59,7 +61,8 @@ def wanted_formats(file_indexes: Sequence[FileIndex], options: Options) -> list[
     if not wanted and counts and (names or ids) and has_all:
         raise no_such_format(options, counts)
     described = (form for file_index in file_indexes for form in file_index.formats)
-    if not (names or ids or options.reader_format or are_one_history((form.name for form in wanted), described)):
+    own = list_linked_names(options.transforms, wanted)
+    if not (names or ids or options.reader_format or are_one_history((form.name for form in wanted), described, own)):
         at_least = "" if all(file_index.is_whole for file_index in file_indexes) else "at least "
         totals: dict[str, int] = {}
         for format in wanted:  # noqa: A001
@@ -144,7 +147,9 @@ def claim_version(
     if not known.has_steps or len(options.reader_format) > 1 or options.transform or options.field_aliases:
         return schema
     if options.reader_format:
-        (wanted,) = catalogue.find_types(options.reader_format, formats)
+        (wanted,) = find_reader_types(
+            ReadRequest(reader_types=options.reader_format, transforms=options.transforms), catalogue, formats
+        )
         version = known.history.find_version(wanted.record)
         form = wanted.format or (None if version is None else known.formats_of(version)[0])
         claimed = {} if form is None else dict.fromkeys(schema.names, form)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 
 from ecode import Program
 from ecode.limits import Limits
@@ -11,7 +12,7 @@ from ecode.syntax.lexer import Lexer
 from ecode.types import Record
 from morph import MorphError, compile_transform
 from morph.effects import Computed, Linear, programs_to_effects
-from morph.evolution.complete import complete_transform
+from morph.evolution.complete import complete_transform, write_program
 from morph.twins import count_nullable
 from morph.versions import record_to_shape
 from pbio_spark.formats import Format
@@ -71,12 +72,15 @@ def find_taken(text: TransformText, record: Record, known: KnownVersions) -> Ite
 
 
 def _is_program_of(text: TransformText, stored: str, new: Record, old: Record) -> bool:
-    try:
-        sources = stored, complete_transform(old, new, text.changes, text.ecode).ecode
-        first, second = (_describe_program(compile_transform(source, new, old)) for source in sources)
-    except MorphError:  # the changes are about other fields
-        return False
-    return first == second
+    """Releases up to 1.1.0 stored expressions as they were given, so either text counts."""
+    with suppress(MorphError):  # the changes are about other fields
+        meaning = _describe_program(compile_transform(stored, new, old))
+        exact = compile_transform(complete_transform(old, new, text.changes, text.ecode).ecode, new, old)
+        return meaning == _describe_program(exact) or (
+            text.changes is not None
+            and meaning == _describe_program(write_program(old, new, text.changes, text.ecode)[0])
+        )
+    return False
 
 
 def _describe_program(program: Program) -> object:

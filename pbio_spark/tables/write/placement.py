@@ -110,7 +110,7 @@ def _place_steps(options: Options, schema: pa.Schema, known: KnownVersions, held
         raise
     for parent, text in steps:
         if text.target.lower() == LATEST and _has_type(parent, record) and not any(find_taken(text, record, known)):
-            if len(steps) == 1 and not (text.changes or text.ecode or text.upgrade):
+            if len(steps) == 1 and text.is_idle:
                 return _place_as(parent, schema, KnownVersions((*known.formats, parent)))
             raise _has_other_changes(parent, KnownVersions((*known.formats, parent)))
     return Placement(schema, name, steps)

@@ -1,0 +1,166 @@
+"""A reader's option `transforms` -> steps of the history, between known formats or ones that are made for it."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from functools import lru_cache
+from typing import NamedTuple
+
+from ecode.types import Record
+from morph import MorphError, Transform, compile_transform
+from morph.evolution.complete import complete_transform
+from morph.evolution.links import link_types
+from morph.transforms import record_to_meaning
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.formats_to_graph import formats_to_history
+from pbio_spark.formats.transform_text import TransformText
+from pbio_spark.reading.catalogue import Catalogue, record_to_known
+from pbio_spark.reading.request import ReadRequest
+
+log = logging.getLogger("pbio_spark.source")
+
+
+class OwnTransforms(NamedTuple):
+    """
+    Attributes:
+        formats: of the record types that they name.
+        unused: the fields whose changes name no types, and fit none.
+    """
+
+    transforms: tuple[Transform, ...] = ()
+    formats: tuple[Format, ...] = ()
+    unused: tuple[str, ...] = ()
+
+
+def bind_transforms(
+    request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format], targets: Sequence[Record]
+) -> OwnTransforms:
+    """In a stream, a transform is left out until records of its source type have appeared.
+
+    Raises PBIO_UNKNOWN_FORMAT, PBIO_BAD_TYPE; PBIO_BAD_PROGRAM for a transform that does not compile, keeps state, or
+    leads from a version to itself; PBIO_BAD_OPTION for two between the same types, or one without a source.
+    """
+    known = catalogue.with_stored()
+    wanted = [record_to_known(record, known) for record in targets]
+    transforms: dict[object, Transform] = {}
+    named: dict[Format, None] = {}
+    for text in (text for text in request.transforms if text.target):
+        for new, old in _find_ends(text, catalogue, formats, wanted, is_stream=request.is_stream):
+            ends = _identify(new, known), _identify(old, known)
+            if ends[0] == ends[1]:
+                _check_idle(text, new)
+                continue
+            transform = _make_transform(text, new, old, catalogue)
+            if transforms.setdefault(ends, transform).ecode != transform.ecode:
+                reason = f"option 'transforms' has two programs from {text.source!r} to {text.target!r}"
+                raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
+            named |= dict.fromkeys((new, old))
+    own = OwnTransforms(tuple(transforms.values()), tuple(named))
+    if entries := [text for text in request.transforms if not text.target]:
+        return _link(entries, own, catalogue, [*formats, *wanted])
+    return own
+
+
+def list_linked_names(transforms: Iterable[TransformText], formats: Iterable[Format]) -> Iterator[set[str]]:
+    """The names of the records at the ends of each transform."""
+    catalogue = Catalogue(formats)
+    for text in transforms:
+        with suppress(PbioError):  # `bind_transforms` reports it
+            yield {catalogue.find(end).name for end in (text.source, text.target)}
+
+
+def _find_ends(
+    text: TransformText, catalogue: Catalogue, formats: Sequence[Format], wanted: Sequence[Format], *, is_stream: bool
+) -> Iterator[tuple[Format, Format]]:
+    source, to = text.source, text.target
+    if not source:
+        raise PbioError(
+            "PBIO_BAD_OPTION",
+            f"a transform of the option 'transforms', to {to!r}, lacks its `from`",
+            hint='give a JSON list, not a folder, with the type that each reads: [{"from": ..., '
+            '"to": ..., "changes": ...}], or with "ecode" for a program',
+        )
+    try:
+        if is_stream:
+            catalogue.check_lasting(source)
+            catalogue.check_lasting(to, [form.name for form in wanted])
+            is_wanted = source.lstrip().startswith("{") and catalogue.find(source, formats) in wanted
+            if not is_wanted and not catalogue.has(source, formats):  # old records may need its inverse
+                log.info("the transform from %r to %r waits for records of its type", source, to)
+                return
+        own = [form for form in wanted if form.name == to]  # the reader's own name takes precedence
+        old = own[0] if len(own) == 1 else catalogue.find(to, formats, wanted)
+        sources = catalogue.find_alike(source, formats)
+        if any(record_to_meaning(new.record) == record_to_meaning(old.record) for new in sources):
+            sources = [catalogue.find(source, formats)]  # the step itself is about nulls or names of values
+    except PbioError as error:
+        place = f"transforms, from {source!r} to {to!r}"
+        raise PbioError(error.code, error.reason, field=place, hint=error.hint or "") from None
+    yield from ((new, old) for new in sources)
+
+
+def _identify(form: Format, known: Sequence[Format]) -> object:
+    """Its type, and which of the stored versions of that type it is."""
+    history = formats_to_history(tuple({other.id: other for other in known}.values()))
+    return record_to_meaning(form.record), history.version_of(form.id.hex()).key if form in known else None
+
+
+def _check_idle(text: TransformText, form: Format) -> None:
+    if not text.is_idle:
+        raise PbioError(
+            "PBIO_BAD_PROGRAM",
+            f"the transform from {text.source!r} to {text.target!r} leads from a record type to itself: "
+            "no record shows which it is",
+            hint="`from` is the type that records have, `to` the one that they become; name versions as "
+            f"{form.name}@1, by the patterns of cHeader, or types as JSON",
+        )
+
+
+def _link(
+    entries: Sequence[TransformText], own: OwnTransforms, catalogue: Catalogue, formats: Sequence[Format]
+) -> OwnTransforms:
+    """With the steps of the entries that name no types."""
+    names = {form.name for form in formats}
+    by_key = {form.id.hex(): form for form in (*catalogue.with_stored(), *formats, *own.formats)}
+    history = formats_to_history(tuple(by_key.values()), own.transforms)
+    try:
+        steps, unused = link_types(history, [(text.changes or {}, text.upgrade or {}) for text in entries], names)
+    except MorphError as error:
+        raise PbioError("PBIO_BAD_OPTION", f"option 'transforms': {error.reason}", hint=error.hint) from None
+    transforms, named = list(own.transforms), dict.fromkeys(own.formats)
+    for source, target, changes, upgrade in steps:
+        text = TransformText(source, target, None, changes, upgrade or None)
+        transforms.append(_make_transform(text, by_key[source], by_key[target], catalogue))
+        named |= dict.fromkeys((by_key[source], by_key[target]))
+    return OwnTransforms(tuple(transforms), tuple(named), tuple(unused))
+
+
+def _make_transform(text: TransformText, new: Format, old: Format, catalogue: Catalogue) -> Transform:
+    transform, warnings = _complete(text, new, old)
+    catalogue.warnings |= {warning: f"in the option transforms, {warning}" for warning in warnings}
+    return transform
+
+
+@lru_cache(maxsize=1 << 11)
+def _complete(text: TransformText, new: Format, old: Format) -> tuple[Transform, list[str]]:
+    """A user's transform as a complete program, and the doubts about it. Raises PBIO_BAD_PROGRAM."""
+    what, warnings = f"from {text.source!r} to {text.target!r}", list[str]()
+    try:
+        ecode, upgrade = complete_transform(
+            old.record, new.record, text.changes, text.ecode, text.upgrade, warnings.append
+        )
+        statics = text.ecode is not None and compile_transform(ecode, new.record, old.record, is_own=True).statics
+    except MorphError as error:
+        reason = error.reason.removeprefix("the transform ")
+        reason = f"is wrong: {reason}" if reason == error.reason else reason
+        raise PbioError("PBIO_BAD_PROGRAM", f"the transform {what} {reason}", hint=error.hint) from error
+    if statics:
+        raise PbioError(
+            "PBIO_BAD_PROGRAM",
+            f"the transform {what} keeps state ({', '.join(statics)}), but the records of a read have no order",
+            hint="keep state in Spark",
+        )
+    return Transform(new.id.hex(), old.id.hex(), ecode, is_own=True, upgrade=upgrade), warnings

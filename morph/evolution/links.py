@@ -8,7 +8,7 @@ Each two types get a direct step, so that no field is lost or rounded in a third
 >>> entries = [({"a": "b"}, {}), ({"b": "c / 2"}, {}), ({"x": "y"}, {})]
 >>> links = link_types(History(TransformGraph(types)), entries, ["r"])
 >>> links.steps, links.unused
-([Step(source='c', target='a', changes={'a': 'c / 2'}, upgrade={})], ['x'])
+([DeclaredStep(source='c', target='a', changes={'a': 'c / 2'}, upgrade={})], ['x'])
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from morph.twins import count_nullable
 from morph.units import record_to_fields
 
 
-class Step(NamedTuple):
+class DeclaredStep(NamedTuple):
     source: Key
     target: Key
     changes: Changes
@@ -39,7 +39,7 @@ class Step(NamedTuple):
 class Links(NamedTuple):
     """`unused` are the fields whose changes fit none of the types."""
 
-    steps: list[Step]
+    steps: list[DeclaredStep]
     unused: list[str]
 
 
@@ -71,7 +71,7 @@ def link_types(history: History, entries: Sequence[tuple[Changes, Changes]], nam
     records = {key: graph.known(key) for key in keys}
     down = [rule for changes, _ in entries for rule in _parse_rules(changes, "new", records.values())]
     up = [rule for _, upgrade in entries for rule in _parse_rules(upgrade, "old", records.values())]
-    steps, fitting = list[Step](), set[_Rule]()
+    steps, fitting = list[DeclaredStep](), set[_Rule]()
     for name in sorted(names):
         linker = _Linker({key: record for key, record in records.items() if record.name == name}, down, up)
         steps += linker.link(history) if linker.fitting else ()
@@ -117,7 +117,7 @@ class _Linker:
             weight = bool(used) + any(not rule.is_rename for rule in used)  # only a rename also serves the other way
             self._ages.update({new: weight, old: -weight})
 
-    def link(self, history: History) -> Iterator[Step]:
+    def link(self, history: History) -> Iterator[DeclaredStep]:
         families: dict[object, list[Key]] = {}
         for key in self._records:
             families.setdefault(frozenset(history.find_family([history.version_of(key)])), []).append(key)
@@ -130,7 +130,7 @@ class _Linker:
             old, new = min(pairs, key=lambda pair: (len(paths[pair[0]] ^ paths[pair[1]]), age[pair[1]] - age[pair[0]]))
             yield self._write_step(new, old)
 
-    def _write_step(self, source: Key, target: Key) -> Step:
+    def _write_step(self, source: Key, target: Key) -> DeclaredStep:
         new, old = self._records[source], self._records[target]
         downs = _derive_all(self._up, new, old, "new") | _derive_all(self._down, new, old, "new")
         changes = {name: text for name, (text, _) in downs.items()}
@@ -140,7 +140,7 @@ class _Linker:
         upgrade |= {name: text for name, (text, _) in crossed if not text_to_path(name, old)}
         origins = {text_to_path(name, old) or (): text and text_to_path(text, new) for name, text in changes.items()}
         gaps = ProgramDraft(new, old, {path: Take(origin) if origin else None for path, origin in origins.items()}).gaps
-        return Step(source, target, dict.fromkeys(map(".".join, gaps)) | changes, upgrade)
+        return DeclaredStep(source, target, dict.fromkeys(map(".".join, gaps)) | changes, upgrade)
 
 
 def _has_side(rule: _Rule, record: Record) -> bool:

@@ -11,7 +11,7 @@ from ecode.types import Record
 from morph.errors import MorphError
 from morph.shortform.exact import Exact, make_exact
 from morph.shortform.expressions import NotExpressibleError, parse_formula, split_list, text_to_path
-from morph.shortform.writer import NO_SOURCE, Elements, Fill, Take
+from morph.shortform.writer import NO_SOURCE, ElementList, Fill, Take
 from morph.units import Path, field_at, record_to_paths
 
 T = TypeVar("T")
@@ -28,7 +28,7 @@ def parse_fills(changes: Changes, argument: str, source: Record, target: Record)
 
     def parse(text: str, path: Path) -> Fill:
         if text_to_path(text, source) is None and (parts := split_list(text)) is not None:
-            return Elements(tuple(parse(part, path) for part in parts))
+            return ElementList(tuple(parse(part, path) for part in parts))
         formula = parse_formula(text, source, _FILLED[argument][1])
         return Take(formula.copied) if formula.copied else formula
 

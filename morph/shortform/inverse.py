@@ -41,7 +41,7 @@ from morph.linear import narrowest
 from morph.shortform.expressions import parse_formula, path_to_text, struct_of
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.fills import Changes, parse_fills
-from morph.shortform.writer import NO_SOURCE, Elements, Fill, ProgramDraft, Take, fill_to_mentions, hidden_structs
+from morph.shortform.writer import NO_SOURCE, ElementList, Fill, ProgramDraft, Take, fill_to_mentions, hidden_structs
 from morph.twins import is_nullable
 from morph.units import Path, field_at
 
@@ -150,7 +150,7 @@ def _gather_elements(program: ecode.Program, old: Record, new: Record) -> Iterat
             arrays.setdefault(assigned.source, {}).setdefault(write.element or 0, Take(write.path, scale))
     for path, takes in arrays.items():
         if shape(find_field(new, path).type).dims == (len(takes),) and sorted(takes) == [*range(len(takes))]:
-            yield path, Elements(tuple(takes[index] for index in sorted(takes)))
+            yield path, ElementList(tuple(takes[index] for index in sorted(takes)))
 
 
 def _merge_copies(effects: Effects, lacking: Collection[Path], old: Record, new: Record) -> Iterator[tuple[Path, Fill]]:

@@ -21,7 +21,7 @@ from morph.shortform.expressions import Formula, NotExpressibleError, path_to_te
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.inverse import find_field, invert_effects
 from morph.shortform.numbers import notes_to_scale, scale_number
-from morph.shortform.writer import Elements, Fill, ProgramDraft, Take, fill_to_mentions
+from morph.shortform.writer import ElementList, Fill, ProgramDraft, Take, fill_to_mentions
 from morph.twins import is_nullable
 from morph.units import Path
 
@@ -67,7 +67,7 @@ def _invert_fills(
     readers = Counter(source for paths in sources.values() for source in paths)
     for path, fill in fills.items():
         have, name = find_field(old, path), path_to_text(path, "old")
-        if isinstance(fill, Elements):
+        if isinstance(fill, ElementList):
             yield from _invert_elements(fill, path, have, new)
         elif isinstance(fill, Formula) and path in rewritten and len(sources[path]) == 1:
             want, line = find_field(new, source := min(sources[path])), rewritten[path].line
@@ -77,7 +77,7 @@ def _invert_fills(
                 yield source, text
 
 
-def _invert_elements(elements: Elements, path: Path, have: Field, new: Record) -> Iterator[tuple[Path, str]]:
+def _invert_elements(elements: ElementList, path: Path, have: Field, new: Record) -> Iterator[tuple[Path, str]]:
     """A field that can be null is so where the array is too short."""
     array = flat(have.type)
     assert isinstance(array, Array)

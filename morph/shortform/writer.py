@@ -44,13 +44,13 @@ class Take:
 
 
 @dataclass(frozen=True, slots=True)
-class Elements:
+class ElementList:
     """What fills the first elements of an array, one by one."""
 
     parts: tuple[Fill, ...]
 
 
-Fill: TypeAlias = Take | Formula | Elements | None
+Fill: TypeAlias = Take | Formula | ElementList | None
 """What fills a field; None leaves it unwritten."""
 
 NO_SOURCE = NotExpressibleError("nothing fills it")
@@ -163,7 +163,7 @@ class ProgramDraft:
 
     def _fill(self, target: Spot, fill: Fill, scope: _Scope, counts: dict[str, str]) -> list[str]:
         """The statements for a field or an element. `counts` has the value of each count that is set already."""
-        if isinstance(fill, Elements):
+        if isinstance(fill, ElementList):
             return self._fill_elements(target, fill, scope, counts)
         if isinstance(fill, Formula) and (
             isinstance(target.core, Basic) or (_is_text(target) and self._is_single(fill, scope))
@@ -240,7 +240,7 @@ class ProgramDraft:
         paths = (mention.path for mention in formula.mentions if not mention.is_indexed)
         return not any(isinstance(self._reach(path, scope, stops_at_array=True)[0].core, Array) for path in paths)
 
-    def _fill_elements(self, target: Spot, elements: Elements, scope: _Scope, counts: dict[str, str]) -> list[str]:
+    def _fill_elements(self, target: Spot, elements: ElementList, scope: _Scope, counts: dict[str, str]) -> list[str]:
         if not isinstance(target.type, Array) or len(target.type.dims) > 1:
             raise NotExpressibleError("a list fills only an array of one dimension")
         (extent,), length = target.type.dims, len(elements.parts)
@@ -465,7 +465,7 @@ def fill_to_mentions(fill: Fill) -> tuple[Mention, ...]:
     """The fields that a fill reads."""
     if isinstance(fill, Take):
         return (Mention(fill.path),)
-    if isinstance(fill, Elements):
+    if isinstance(fill, ElementList):
         return tuple(mention for part in fill.parts for mention in fill_to_mentions(part))
     return () if fill is None else fill.mentions
 

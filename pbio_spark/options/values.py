@@ -415,7 +415,8 @@ def weights(value: str) -> dict[str, float]:
 
 def transforms(value: str) -> tuple[TransformText, ...]:
     """a JSON list of `{"from": type, "to": type, "changes": {field: expression}}`, with types as in `readerFormat` \
-and `upgrade` and `ecode` as in `evolve`; for writing also a folder of files `<to>.ecode`"""
+and `upgrade` and `ecode` as in `evolve`; a reader may leave out both types; \
+for writing also a folder of files `<to>.ecode`"""
     if value.lstrip().startswith("["):
         return tuple(map(_parse_transform, parse_json(value)))
     fs, folder = locate(value)

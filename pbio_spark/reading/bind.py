@@ -22,7 +22,7 @@ from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.spellings import with_name
 from pbio_spark.reading.catalogue import Catalogue, ReaderType
 from pbio_spark.reading.names import is_mentioned
-from pbio_spark.reading.own_transforms import OwnTransforms, bind_transforms
+from pbio_spark.reading.own_transforms import bind_transforms
 from pbio_spark.reading.request import BoundRequest, ReadRequest, records_to_targets
 from pbio_spark.reading.resolve import merge_formats
 from pbio_spark.reading.version_names import is_end
@@ -61,11 +61,7 @@ def bind_request(
         return None
     if not request.is_stream:
         _check_weights(request.policy, [*types, *(form.record for form in formats)])
-    own = (
-        bind_transforms(request, catalogue, formats, types or _find_unwritten(request, formats))
-        if request.transforms
-        else OwnTransforms()
-    )
+    own = bind_transforms(request, catalogue, formats, types or _find_unwritten(request, formats))
     bound = BoundRequest(
         targets=targets,
         columns=request.context.output if columns is None else _columns_to_type(columns, request),
@@ -121,7 +117,11 @@ def _columns_to_type(columns: pa.Schema, request: ReadRequest) -> Record:
 
 def _find_unwritten(request: ReadRequest, formats: Sequence[Format]) -> list[Record]:
     """The columns as a type, if changes that name no types speak of one that no record has yet."""
-    table = _find_table_type(request) if request.is_projection and request.transform is None else None
+    table = (
+        _find_table_type(request)
+        if request.transforms and request.is_projection and request.transform is None
+        else None
+    )
     if table is None or not formats:
         return []
     lacking = set(record_to_fields(table)).difference(*(record_to_fields(form.record) for form in formats))

@@ -43,6 +43,8 @@ def bind_transforms(
     Raises PBIO_UNKNOWN_FORMAT, PBIO_BAD_TYPE; PBIO_BAD_PROGRAM for a transform that does not compile, keeps state, or
     leads from a version to itself; PBIO_BAD_OPTION for two between the same types, or one without a source.
     """
+    if not request.transforms:
+        return OwnTransforms()
     known = catalogue.with_stored()
     wanted = [record_to_known(record, known) for record in targets]
     transforms: dict[object, Transform] = {}

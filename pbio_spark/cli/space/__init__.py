@@ -100,6 +100,9 @@ def evolve(
     """
     from pbio_spark.formats import Format
     from pbio_spark.formats.evolve import evolve as evolve_format
+    from pbio_spark.formats.history import prior_ids
+    from pbio_spark.formats.known_versions import KnownVersions
+    from pbio_spark.tables.write.parents import find_taken
 
     if (type_ is not None and like is not None) or (type_ is None and like is None and (transform or keep is None)):
         raise typer.BadParameter("give the new type with either --type or --like, or give only --keep")
@@ -108,7 +111,12 @@ def evolve(
     before = channel.info
     if new is not None and transform is not None:
         text = parse_transform(transform)
-        if (new.record if isinstance(new, Format) else new) != channel.format.record:  # or it has evolved already
+        current = channel.format
+        priors = (prior for prior in current.history if prior.id in prior_ids(current))
+        is_same = (new.record if isinstance(new, Format) else new) == current.record
+        if not (
+            is_same and (text.is_idle or {*priors} & {*find_taken(text, current.record, KnownVersions([current]))})
+        ):
             new = evolve_format(channel.format, new, text.ecode, changes=text.changes, upgrade=text.upgrade)
     info = channel.space.evolve_channel(channel, new, keep=keep).info
     outcome = "unchanged" if (info.format, info.keep) == (before.format, before.keep) else "changed"

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
+from itertools import combinations
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -31,7 +32,7 @@ from pbio_spark.columns.programs.binding import WireBinding
 from pbio_spark.columns.programs.conform import conform
 from pbio_spark.columns.programs.direct import ColumnGroup, find_fallible, split_columns
 from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED, BlockFilter, program_to_excluding
-from pbio_spark.columns.programs.hops import Hop, hops_before, route_to_hops, with_presence
+from pbio_spark.columns.programs.hops import Hop, fields_read_by, hops_before, route_to_hops, with_presence
 from pbio_spark.columns.programs.joining import JoiningDecoder, OptionalDecoder, RetryingDecoder
 from pbio_spark.columns.programs.output import ProgramOutput
 from pbio_spark.columns.programs.route import RecordRoute
@@ -61,12 +62,23 @@ def route_to_converter(
         if inner is not None and route.filter is None:
             return inner
         converter = _with_own_programs(form, route, spec, inner)
-        if route.plan is None or not (fallible := find_fallible(route.plan, route)):
-            return converter
-        fallback = _with_own_programs(form, replace(route, plan=route.plan.without(fallible)), spec, inner)
+        fallback = None
+        for emptied in reversed(_list_retries(route, spec)):
+            fallback = replace(_with_own_programs(form, emptied, spec, inner), fallback=fallback)
         return replace(converter, fallback=fallback)
     except ecode.ParameterError as error:
         raise PbioError("PBIO_INCOMPATIBLE_TYPE", error.message, format=form.name, hint=error.hint or None) from error
+
+
+def _list_retries(route: RecordRoute, spec: ColumnSpec) -> list[RecordRoute]:
+    """The route without each set of the optional columns that the reader's programs read and that may trap, the
+    smallest first. Each takes a kernel, so of more than three columns only one is emptied, or all."""
+    if route.plan is None or not (fallible := find_fallible(route.plan, route)):
+        return []
+    read = fields_read_by(filter(None, (route.filter, route.transform)), route.plan.reached, Names(spec.aliases))
+    paths = [path for path in fallible if path[0] in read]
+    sizes = range(1, len(paths) + 1) if len(paths) <= 3 else (1, len(paths))
+    return [replace(route, plan=route.plan.without(some)) for size in sizes for some in combinations(paths, size)]
 
 
 def _with_own_programs(

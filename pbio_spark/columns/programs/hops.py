@@ -116,7 +116,7 @@ def hops_before(programs: Sequence[ecode.Program], record: Record, route: Record
 
     Raises PBIO_AMBIGUOUS_NAME, and what `renumber` raises.
     """
-    fields = _fields_read_by(programs, route.reached or record, names)
+    fields = fields_read_by(programs, route.reached or record, names)
     if route.plan is not None and route.plan.foreign:
         route = conform(route, list(_parts_read_by(programs, route.plan.reached, fields, names)))
     route = renumber(route, record, fields)
@@ -135,7 +135,7 @@ def _parts_read_by(
         yield from [path for path in parts if path[-1].lower() in mentioned] or parts
 
 
-def _fields_read_by(programs: Iterable[ecode.Program], reached: Record, names: Names) -> set[str]:
+def fields_read_by(programs: Iterable[ecode.Program], reached: Record, names: Names) -> set[str]:
     top, used = reached.structs[0], set[str]()
     for program in programs:
         nodes = list(walk(program.typed.body))

@@ -398,8 +398,8 @@ class Options:
         None,
         *DECODES,
         doc="What happens to a column of `.schema()` or `readerFormat` that no record, transform or default can "
-        "fill, a name in `defaults` or `fieldAliases` that matches nothing, and one of `transforms` that no record "
-        "needs. By default such a column is null with a warning, unless it looks like a misspelling of a field or no "
+        "fill, a name in `defaults` or `fieldAliases` that matches nothing, and one of `transforms` that fits no "
+        "type. By default such a column is null with a warning, unless it looks like a misspelling of a field or no "
         "column would be filled. Those two cases, names and transforms fail where all formats are known, and warn in "
         "streams, beyond `scanLimit`, and with a `formatStore` in `from_pbio`. A column that only "
         "some formats lack is null there, with one warning per query; `ignore` gives no warning.",

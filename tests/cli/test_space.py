@@ -249,3 +249,7 @@ def test_evolve(pbio: Pbio, root: Path) -> None:
         assert pbio("space", "publish", root, "notes", root.parent / "more.jsonl").code == 0
     bodies = [json.loads(line)["event"]["body"] for line in pbio("space", "tail", root, "notes").out.splitlines()]
     assert bodies == ["note 0", "note 1", "note 2", "text", "body"]
+    for outcome in ("changed", "unchanged"):
+        shifted = pbio(*evolve, *renamed, "--transform", '{"changes": {"n": "n - 100"}}')
+        assert (shifted.out.split()[1], "version 3 " in shifted.out) == (f"{outcome};", True)
+    assert json.loads(pbio("space", "tail", root, "notes").out.splitlines()[-1])["event"]["n"] == 101

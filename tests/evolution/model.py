@@ -263,9 +263,14 @@ def may_pass_by_name(path, route):
     return (returns or turns(route)) and len({route[0].fields[path].unit, route[-1].fields[path].unit} - {None}) < 2
 
 
+def is_idle_for(path, loop):
+    """Whether the steps between two versions of one type give a field back, or only lose it."""
+    return comes_back(path, loop) or not any(is_changed(path, *pair) for pair in pairwise(loop))
+
+
 def follow_route(record, route):
     loops = find_loops(route)
-    idle = [(i, j) for i, j in loops if all(passes_by_name(path, route[i : j + 1]) for path in route[i].fields)]
+    idle = [(i, j) for i, j in loops if all(is_idle_for(path, route[i : j + 1]) for path in route[i].fields)]
     arrived, place, rest = record, 0, route[:1]
     while place < len(route) - 1:
         end = next((end for start, end in idle if start == place), None)

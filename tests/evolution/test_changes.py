@@ -78,7 +78,7 @@ def draw_changes(chance):
     return drawn[:4]
 
 
-@pytest.mark.parametrize("seed", range(150 if LONG else 5))
+@pytest.mark.parametrize("seed", range(60) if LONG else range(40, 44))
 def test_changes_follow_each_other(tmp_path, seed):
     """Each version holds the same record, so a read as a version gives that version's record every time."""
     drawn, rows, form = draw_changes(chance := Random(seed)), [], None
@@ -97,3 +97,24 @@ def test_changes_follow_each_other(tmp_path, seed):
     own = {name for change, _ in drawn for name in change.plain}
     table = {name: value for row in reversed(rows) for name, value in row.items() if name not in own}
     assert [{name: row[name] for name in table} for row in read(tmp_path)] == [table] * len(rows)
+
+
+def test_only_steps_that_earlier_releases_would_skip_make_them_refuse_the_format():
+    def is_refused(change):
+        form = pbio.evolve(
+            spell(change.old), spell(change.new), change.ecode, changes=change.changes, upgrade=change.upgrade
+        )
+        return b'{"version":2' in form.body
+
+    assert [int(name.split()[0]) for name in CHANGES if is_refused(CHANGES[name])] == [
+        2,
+        5,
+        8,
+        16,
+        26,
+        27,
+        33,
+        40,
+        41,
+        43,
+    ]

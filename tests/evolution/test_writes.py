@@ -347,3 +347,12 @@ def test_a_channel_recognises_a_replayed_batch_with_another_id(space, publish):
     with pytest.raises(pbio.PbioError, match="PBIO_OTHER_BATCH"):
         publish(space, 101.0, "cm * 0.01")
     assert column(space.root, "m", channel="trips") == [1]
+
+
+def test_a_daily_job_recognises_the_unchecked_program_of_an_earlier_release(tmp_path):
+    old, new = (pa.schema([pa.field(name, "int32", nullable=False)]) for name in ("ms", "s"))
+    with pbio.open_writer(tmp_path / "a.ffs", pbio.evolve(old, new, "{ old.ms = new.s * 1000; }")) as writer:
+        writer.write({"s": 1})
+    step = '[{"to": "latest", "changes": {"ms": "s * 1000"}}]'
+    save(tmp_path, pa.RecordBatch.from_pylist([{"s": 2}], new), transforms=step)
+    assert sorted(pbio.read_arrow(tmp_path, readerFormat="oldest")["ms"].to_pylist()) == [1000, 2000]

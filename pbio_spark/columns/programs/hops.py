@@ -25,7 +25,7 @@ from morph.effects import (
     programs_to_effects,
 )
 from morph.shortform.numbers import notes_to_scale
-from morph.units import Path, record_to_leaves
+from morph.units import Path, record_to_fields, record_to_leaves
 from pbio_spark.columns.programs.absences import HopInput, NullPassage
 from pbio_spark.columns.programs.conform import conform
 from pbio_spark.columns.programs.renumbering import renumber
@@ -75,20 +75,31 @@ def _make_hops(record: Record, route: RecordRoute, fields: Collection[str], *, f
 def _find_running(programs: Sequence[ecode.Program], fields: Collection[str]) -> dict[int, frozenset[str]]:
     """By its number, the outermost fields that each program must fill, unless it only passes them on.
 
-    The first and the last one always run: they meet other types than those of their neighbours.
+    The first and the last one always run: they meet other types than those of their neighbours. So does one before
+    a program with pointers, for which a kernel copies the whole input, if a field has several types on the way.
     """
-    running, needed = {}, frozenset(fields)
+    running, needed = dict[int, frozenset[str]](), frozenset(fields)
     for number, program in reversed(list(enumerate(programs))):
         output = parameter_type(program, ecode.Mode.OUT)
         marks = {name for struct in output.structs for name in struct.null_marks}
         needed = _with_counts(output.structs[0], needed)
         changed = (path[0] for path in list_changed(program) if path[-1] not in marks)
-        if number in (0, len(programs) - 1) or not needed.isdisjoint(changed):
+        is_needed = number in (0, len(programs) - 1) or not needed.isdisjoint(changed)
+        if is_needed or (number + 1 in running and _copies_retyped(programs[: number + 2], running[number + 1])):
             running[number] = needed
             reads = program.slices.reads((name,) for name in needed)
             top = parameter_type(program, ecode.Mode.IN).structs[0]
             needed = frozenset([field.name for field in top.fields] if () in reads else [path[0] for path in reads])
     return running
+
+
+def _copies_retyped(programs: Sequence[ecode.Program], needed: frozenset[str]) -> bool:
+    if not any(
+        isinstance(getattr(node, "type", None), Pointer) for node in walk(programs[-1].writing(needed).checked.body)
+    ):
+        return False
+    *earlier, last = (record_to_fields(parameter_type(program, ecode.Mode.IN)) for program in programs[1:])
+    return any(fields.get(path, field).type != field.type for fields in earlier for path, field in last.items())
 
 
 def _with_counts(struct: Struct, names: frozenset[str]) -> frozenset[str]:

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
-from ecode.types import Basic, Field, Record, references
+from ecode.types import CHAR, Basic, Field, Record, references
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Linear, effect_at, effect_to_assignment, unwritten_paths
 from morph.errors import Problem
@@ -128,6 +128,9 @@ def _of_original(
     origin = find_original(graph, source.route, path, source.effect.sources) if source.route else None
     if origin and (new := field_at(stored, origin)) and old.notes.units == new.notes.units:
         yield from (change for change in value_changes(path, old, new) if change.loss == TOO_WIDE)
+        have, want = shape(new.type), shape(old.type)
+        if have.dims != want.dims and all((*have.dims, *want.dims)) and CHAR not in (have.core, want.core):
+            yield FieldChange(ChangeKind.RETYPED, path, old, new, "the transform cuts or pads the array")
 
 
 def _has_symbols(old: Field, new: Field) -> bool:

@@ -15,14 +15,25 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from itertools import combinations, permutations, product
 from typing import NamedTuple
 
 from ecode.types import Record
 from morph.errors import MorphError
 from morph.history import History
-from morph.shortform.expressions import CONSTANTS, NotExpressibleError, path_to_text, split_names, text_to_path
+from morph.shortform.exact import make_exact
+from morph.shortform.expressions import (
+    CONSTANTS,
+    NotExpressibleError,
+    parse_formula,
+    path_to_text,
+    split_names,
+    text_to_path,
+)
 from morph.shortform.fills import Changes
+from morph.shortform.inverse import find_field
+from morph.shortform.upgrades import invert_line
 from morph.shortform.writer import ProgramDraft, Take
 from morph.transforms import Key
 from morph.twins import count_nullable
@@ -134,13 +145,28 @@ class _Linker:
         new, old = self._records[source], self._records[target]
         downs = _derive_all(self._up, new, old, "new") | _derive_all(self._down, new, old, "new")
         changes = {name: text for name, (text, _) in downs.items()}
+        # A type that has both the old field and the new one keeps each, so the change only serves the way up.
+        kept = {name: changes.pop(name) for name in list(changes) if text_to_path(name, new)}
         ups = _derive_all(self._up, old, new, "old").items()
-        upgrade = {name: text for name, (text, rules) in ups if not self._given.isdisjoint(rules)}
+        upgrade = dict(pair for name, text in kept.items() if text for pair in _invert(name, text, old, new))
+        upgrade |= {name: text for name, (text, rules) in ups if not self._given.isdisjoint(rules)}
         crossed = _derive_all(self._down, old, new, "old").items()  # where each type has made a change of its own
-        upgrade |= {name: text for name, (text, _) in crossed if not text_to_path(name, old)}
+        upgrade |= {name: text for name, (text, _) in crossed}
+        upgrade = {name: text for name, text in upgrade.items() if not text_to_path(name, old)}
         origins = {text_to_path(name, old) or (): text and text_to_path(text, new) for name, text in changes.items()}
         gaps = ProgramDraft(new, old, {path: Take(origin) if origin else None for path, origin in origins.items()}).gaps
         return DeclaredStep(source, target, dict.fromkeys(map(".".join, gaps)) | changes, upgrade)
+
+
+def _invert(name: str, text: str, old: Record, new: Record) -> Iterator[tuple[str, str | None]]:
+    """The entry of `upgrade` for a rename or a linear function."""
+    with suppress(NotExpressibleError):
+        path, formula = text_to_path(name, old) or (), parse_formula(text, new, "new")
+        if formula.copied:
+            yield ".".join(formula.copied), name
+        elif line := make_exact(text, new, "new", find_field(old, path)).line:
+            source = formula.mentions[0].path
+            yield ".".join(source), invert_line(line, path_to_text(path, "old"), find_field(new, source)) or None
 
 
 def _has_side(rule: _Rule, record: Record) -> bool:

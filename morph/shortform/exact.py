@@ -144,8 +144,8 @@ class _Reader:
         term = terms.settle(
             self._read(node, _Use(use.bounds, use.bits if is_cut else None, is_cut, is_cut, self._target))
         )
-        if self.has_names and term.field and term.field.notes.symbols and (self._target.notes.symbols or not number):
-            return self._match_names(term, term.field, core)
+        if term.type and (own := term.field) and self._is_copy(node, own):
+            return self._convert(term, own, core)
         if term.type is None or number is None:
             return term
         if core.kind is Kind.BOOLEAN:
@@ -164,14 +164,23 @@ class _Reader:
             return terms.cut_fraction(term, least, most)
         return term if use.bits else terms.confine(term, least, most)
 
-    def _match_names(self, term: Term, own: Field, core: Basic) -> Term:
+    def _is_copy(self, node: syntax.Expression, own: Field) -> bool:
+        """Whether a field keeps its meaning, not its number: an enumeration beside names, and an element by itself."""
+        wanted = self._target.notes
+        if self.has_names and own.notes.symbols:
+            return bool(wanted.symbols) or shape(self._target.type).core == STRING
+        return node is self.tree and len({own.notes.units, wanted.units} - {None}) > 1
+
+    def _convert(self, term: Term, own: Field, core: Basic) -> Term:
         have = shape(own.type).core
         assert isinstance(have, Basic)
         source, target = (
             Spot(self._source, term.text, have, notes=own.notes),
             Spot(self._source, "", core, notes=self._target.notes),
         )
-        return combine(convert_value(source, target, None).replace(TRAP, OVERFLOW), "?", plain(core), [term])
+        return combine(
+            convert_value(source, target, None).replace(TRAP, OVERFLOW), "?", plain(core), [term], is_changed=True
+        )
 
     # Operands
 
@@ -202,7 +211,8 @@ class _Reader:
             case syntax.Cast():
                 return self._read_cast(node, alone)
             case syntax.Call(function=syntax.Name(name=name)):
-                return _call(name, [self._read(part, replace(alone, is_cut=use.is_cut)) for part in node.arguments])
+                arguments = (self._read(part, replace(alone, is_cut=use.is_cut)) for part in node.arguments)
+                return _call(name, list(map(self._pass_null, arguments)))
             case syntax.Comma():
                 parts = [terms.settle(self._read(part, alone)) for part in node.parts]
                 return combine(f"({', '.join(part.text for part in parts)})", ".", parts[-1].type, parts)
@@ -233,6 +243,12 @@ class _Reader:
         own = field_at(self._source, path)
         is_open = bool(self._tested and self._branches) and not any(path[: len(t)] == t for t in self._tested)
         return is_open and self.has_room_for_null and own is not None and is_nullable(own)
+
+    def _pass_null(self, argument: Term) -> Term:
+        """A function would end the record for a null string."""
+        is_open = self.has_room_for_null and not (self._tested or self._branches)
+        is_text = argument.type is None and argument.field is not None and shape(argument.field.type).core == STRING
+        return replace(argument, nulls=(*argument.nulls, f"!{argument.text}")) if is_open and is_text else argument
 
     def _read_symbol(self, name: str, use: _Use) -> Term:
         mentioned = [field_at(self._source, mention.path) for mention in self._mentions.values()]

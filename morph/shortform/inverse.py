@@ -38,7 +38,7 @@ from morph.effects import (
 from morph.errors import MorphError
 from morph.field_map import fills_by_name
 from morph.linear import narrowest
-from morph.shortform.expressions import parse_formula, path_to_text, struct_of
+from morph.shortform.expressions import Mention, parse_formula, path_to_text, struct_of
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.fills import Changes, parse_fills
 from morph.shortform.writer import NO_SOURCE, ElementList, Fill, ProgramDraft, Take, fill_to_mentions, hidden_structs
@@ -62,13 +62,10 @@ def invert_transform(
     given = parse_fills(upgrade, "upgrade", old, new)
     effects = programs_to_effects([program])
     takes = invert_effects({path: _without_guard(path, effect) for path, effect in effects.items()}, old, new)
-    fills: dict[Path, Fill] = {
-        **dict(_gather_elements(program, old, new)),
-        **takes,
-        **dict(_merge_copies(effects, lacking, old, new)),
-    }
+    fills: dict[Path, Fill] = {**dict(_gather_elements(program, old, new)), **takes}
     fills = {path: fill for path, fill in fills.items() if not any(path[:n] in given for n in range(len(path)))}
     fills = _add_structures(_leave_out(lacking, fills | given, old, new), old, new)
+    fills |= {path: fill for path, fill in _merge_copies(effects, lacking, old, new) if path in fills.keys() - given}
     draft, source = draft_upgrade(old, new, fills)
     for path, gap in draft.gaps.items():
         if gap is not NO_SOURCE and fills_by_name(old, new, path):
@@ -233,6 +230,8 @@ def _add_structures(fills: dict[Path, Fill], old: Record, new: Record) -> dict[P
     for path in sorted(structures, key=len, reverse=True):
         parts = {part: fill for part, fill in fills.items() if part[:-1] == path}
         origins = {fill.path[:-1] for fill in parts.values() if isinstance(fill, Take)}
+        mentions = (mention for fill in parts.values() for mention in fill_to_mentions(fill) or [Mention(())])
+        origins = origins or {() if mention.is_tested else mention.path[:-1] for mention in mentions}
         if len(origins) != 1 or not (origin := origins.pop()):
             continue
         have, want = find_field(old, origin), find_field(new, path)

@@ -73,7 +73,7 @@ def _invert_fills(
             want, line = find_field(new, source := min(sources[path])), rewritten[path].line
             if rewritten[path].has_names and have.notes.symbols and want.notes.symbols:
                 yield source, _invert_names(fill, name, have, want)
-            elif line and readers[source] == 1 and (text := _invert_line(line, name, want)):
+            elif line and readers[source] == 1 and (text := invert_line(line, name, want)):
                 yield source, text
 
 
@@ -90,7 +90,7 @@ def _invert_elements(elements: ElementList, path: Path, have: Field, new: Record
                 yield part.path, text
 
 
-def _invert_line(line: Scale, name: str, want: Field) -> str:
+def invert_line(line: Scale, name: str, want: Field) -> str:
     """Empty if an integer would get a fraction."""
     factor, offset = inverse = line.invert()
     if _find_kind(want) is Kind.FLOAT:

@@ -41,7 +41,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.merge import merge
 from pbio_spark.reading.bind import bind_request, find_reader_types
-from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.reading.catalogue import Catalogue, ReaderType
 from pbio_spark.reading.compile import (
     choose_route,
     compile_converter,
@@ -144,6 +144,10 @@ class ReadPlanner:
         self._report_implied_units(summaries)
         return [self._prune(*pair) for pair in zip(compiled, summaries, strict=True)]
 
+    def find_types(self, formats: Sequence[Format]) -> list[ReaderType]:
+        """What the reader's types mean for the records of some formats. Raises what `bind_request` raises."""
+        return find_reader_types(self.request, self.catalogue, formats)
+
     def find_table_type(self, formats: Sequence[Format], is_needed: Callable[[str], bool] | None = None) -> Record:
         """The record type of the rows: that of the reader types, or else of all versions of some formats together.
         Fields that conflict are left out unless they are needed; by default all are.
@@ -152,7 +156,7 @@ class ReadPlanner:
         """
         self.catalogue.add(formats)
         if self.request.reader_types:
-            return merge(type_.record for type_ in find_reader_types(self.request, self.catalogue, formats))
+            return merge(type_.record for type_ in self.find_types(formats))
         bound = bind_request(self.request, self.catalogue, formats, None) or BoundRequest()
         return merge_formats(bound, formats, self.catalogue.formats, self.catalogue.store, is_needed)
 

@@ -110,3 +110,10 @@ def test_patterns_tell_equal_structs_apart(tmp_path):
     steps = [{"from": f"{n}.bin", "to": f"{n - 1}.bin", "changes": changes[n]} for n in changes]
     for version, time in ((None, 1005), ("2.bin", 1005), ("3.bin", 5), ("latest", -5)):
         assert read(tmp_path, steps, cHeader=headers, readerFormat=version)["t"] == [time] * 5
+
+
+def test_a_type_with_both_fields_keeps_each(tmp_path):
+    write(tmp_path, ["lat:int32 fix:int8", "lat:int32 x:float64 fix:int8 sats:int8", "x:float64 sats:int8"])
+    table = read(tmp_path, [{"changes": {"lat": "round(x * 10)", "fix": "sats"}}])
+    assert (table["lat"], table["x"]) == ([VALUES["lat"], VALUES["lat"], 20], [VALUES["lat"] / 10, 1, 2])
+    assert (table["fix"], table["sats"]) == ([3, 3, 9], [3, 9, 9])

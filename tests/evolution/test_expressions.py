@@ -10,6 +10,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
+from morph.compatibility import compatibility
 from tests.evolution.changes import spell, states
 from tests.formats.test_evolve_changes import read_as_old, run, typed
 from tests.selection import LONG
@@ -197,3 +198,36 @@ def test_another_sort_of_value_arrives_or_is_a_bad_record(tmp_path, old, new, va
     assert read_as_old(tmp_path, form, table, mode="DROPMALFORMED") == [
         {"x": x} for x in values.values() if x is not ...
     ]
+
+
+def test_an_element_by_itself_is_a_copy():
+    form = pbio.evolve(spell("x:float64@m n:int32@m"), spell("at:float64[2]@km"), changes={"x": "at[0]", "n": "at[1]"})
+    assert run(form, at=[1.0, 0.0016]) == {"id": 0, "x": 1000.0, "n": 2}
+
+
+def test_a_function_of_a_null_string_is_null(tmp_path):
+    form = pbio.evolve(typed(x="*float64"), typed(s="string"), changes={"x": "atof(s)"})
+    assert read_as_old(tmp_path, form, [{"s": "2"}, {"s": None}]) == [{"x": 2.0}, {"x": None}]
+
+
+@pytest.mark.parametrize(
+    ("old", "changes", "value"),
+    [
+        ({"a": "*double", "b": "*double"}, {"u.a": "u.n", "u.b": "u.n"}, 5.0),
+        ({"b": "int"}, {"u.b": "round(u.n * 10)"}, 0.5),
+    ],
+)
+def test_an_inverse_keeps_a_null_structure(tmp_path, old, changes, value):
+    form = pbio.evolve(typed({"s": old}, u="*s"), typed({"t": {"n": "*double"}}, u="*t"), changes=changes)
+    with pbio.open_writer(tmp_path / "a.ffs", form.history[0]) as writer:
+        writer.write([{"u": None}, {"u": {"b": 5}}])
+    assert pbio.read_arrow(tmp_path, readerFormat=form)["u"].to_pylist() == [None, {"n": value}]
+
+
+@pytest.mark.parametrize("length", [2, 4])
+def test_a_resized_array_is_not_called_lossless(length):
+    form = pbio.evolve(typed(v="int[3]"), typed(v=f"int[{length}]"), changes={})
+    (change,) = compatibility(
+        form.history[0].id.hex(), form.id.hex(), pbio.formats_to_graph([form, *form.history])
+    ).changes
+    assert "cuts or pads" in change.loss

@@ -11,8 +11,8 @@ from morph.versions import record_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.reading.bind import find_reader_types
 from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.reading.planner import ReadPlanner
 from pbio_spark.reading.request import ReadRequest
 
 log = logging.getLogger("pbio_spark.source")
@@ -37,7 +37,8 @@ class ReaderTypes:
 
     def look_up(self, catalogue: Catalogue, read: Sequence[Format]) -> dict[str, Format]:
         """What the names mean now. Raises what `Catalogue.find` raises."""
-        types = find_reader_types(ReadRequest(reader_types=(*self.names,), transforms=self.transforms), catalogue, read)
+        request = ReadRequest(reader_types=(*self.names,), transforms=self.transforms)
+        types = ReadPlanner(request, catalogue).find_types(read)
         formats = {name: type_.format for name, type_ in zip(self.names, types, strict=True) if type_.format}
         for warning in catalogue.warnings.values():
             log.warning("%s", warning)

@@ -19,7 +19,6 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.history import are_one_history, without_history
 from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.options.options import Options, declared_formats
-from pbio_spark.reading.bind import find_reader_types
 from pbio_spark.reading.names import is_mentioned, renamed
 from pbio_spark.reading.own_transforms import list_linked_names
 from pbio_spark.reading.plan import CORRUPT_TYPE
@@ -147,9 +146,8 @@ def claim_version(
     if not known.has_steps or len(options.reader_format) > 1 or options.transform or options.field_aliases:
         return schema
     if options.reader_format:
-        (wanted,) = find_reader_types(
-            ReadRequest(reader_types=options.reader_format, transforms=options.transforms), catalogue, formats
-        )
+        request = ReadRequest(reader_types=options.reader_format, transforms=options.transforms)
+        (wanted,) = ReadPlanner(request, catalogue).find_types(formats)
         version = known.history.find_version(wanted.record)
         form = wanted.format or (None if version is None else known.formats_of(version)[0])
         claimed = {} if form is None else dict.fromkeys(schema.names, form)

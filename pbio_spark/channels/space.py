@@ -228,6 +228,8 @@ class ChannelSpace:
             else source.info.as_of(known.input)
         )
         info, form, checked = self._control.bind(seen, modulator, is_new=known is None)
+        if known is None:
+            self._control.warn_of_other_version(name, info, source.binding.meant)
         type_ = form if modulator.type is None else modulator.type
         return self._create(name, type_, (info, checked.derivation), keep, exist_ok, source.is_live)
 

@@ -124,6 +124,12 @@ class Control:
                     return other, *self.derivation(other, modulator, is_temporary=is_temporary, when=when)
             raise
 
+    def warn_of_other_version(self, name: str, parent: ChannelInfo, used: str | None) -> None:
+        """New code may have been written for the version that its program, or the code before it, has used."""
+        if used and used != parent.format and used in parent.types and not self._only_adds(parent, used):
+            message = "the new code of %r sees version %d of %r, not version %d as before; check its units and meanings"
+            log.warning(message, name, len(parent.types), parent.name, parent.types.index(used) + 1)
+
     def _only_adds(self, info: ChannelInfo, earlier: str) -> bool:
         pair = stored_format(earlier, self.formats), channel_format(info, self.formats)
         return earlier in info.types and load_versions(info.lineage, self.formats).only_adds(*pair)
@@ -140,6 +146,7 @@ class Control:
             known = self._derivation(info)
             parent = state.channels[known.parent].as_of(info.input if keeps_input else None)
         parent, own, made = self.bind(parent, modulator, is_temporary=known.is_temporary, when=known.when)
+        self.warn_of_other_version(info.name, parent, info.input)
         self.formats.put(own)
 
         def change(state: State) -> Replace:
@@ -300,8 +307,8 @@ class Control:
                     log.warning("%r keeps the parameters that were set: set_parameters changes them", presence)
                 if is_new and subscriber and not is_moving and self._has_other_code(folder, parent, info, subscriber):
                     log.warning(
-                        "%r has other code at the sources of %r, which stays until it expires; that channel's "
-                        "unsubscribe(%r) ends all of it",
+                        "%r has other code at the sources of %r, which keeps its unread events until it expires; "
+                        "that channel's unsubscribe(%r) ends all of it",
                         subscriber,
                         parent.name,
                         subscriber,

@@ -297,3 +297,16 @@ def test_a_live_channel(space):
     assert values(space.channel("stored")) == [row(2, 4, None)]
     with pytest.raises(pbio.PbioError, match="keeps no events"):
         space.evolve_channel(live, keep="1d")
+
+
+def test_new_code_that_gets_another_version_than_before_is_warned_of(tmp_path, caplog):
+    old, new = ({"r": {"t": {"type": "float64", "units": unit}}} for unit in ("degF", "degC"))
+    space, is_hot = pbio.ChannelSpace.create(tmp_path / "own"), "{ return input.t > 150; }"
+    space.derive_channel("replaced", space.create_channel("c", old), filter=is_hot)
+    space.evolve_channel("c", pbio.evolve(old, new, changes={}))
+    space.derive_channel("knowing", "c", filter=is_hot)
+    restarted = pbio.ChannelSpace.open(space.root)
+    restarted.derive_channel("bound", restarted.create_channel("c", old, exist_ok=True), filter=is_hot)
+    restarted.derive_channel("named", "c", filter=is_hot)
+    restarted.replace_channel("replaced", filter=is_hot)
+    assert [message.split("'")[1] for message in caplog.messages if "not version 1" in message] == ["named", "replaced"]

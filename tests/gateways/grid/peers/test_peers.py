@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import socket
 import subprocess
 import sys
 from collections.abc import AsyncIterator, Iterator
@@ -251,3 +252,15 @@ def test_the_blocking_face_can_be_used_where_a_loop_runs_as_in_a_notebook() -> N
             assert [one.name for one in consumer.names()] == [NAME]
 
     asyncio.run(cell())
+
+
+def test_a_connection_that_is_left_at_once_is_closed() -> None:
+    async def leave(server):
+        async with await GridConsumer.connect(f"127.0.0.1:{server.getsockname()[1]}", TYPES) as consumer:
+            return consumer
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        consumer = asyncio.run(leave(server))
+        with server.accept()[0] as accepted:
+            accepted.settimeout(60)
+            assert accepted.recv(1) == b"", consumer

@@ -178,7 +178,8 @@ class FormatPlanner:
         is_whole = route and all(version is binding.nearest for version in binding.references.values())
         is_whole = is_whole and not passages.direct.is_detour
         reached = passage.record if is_whole else _with_name(plan.reached, passage.record.name)
-        if unwritten and (self._scorer.counts_unwritten(route) or not passage.can_run):
+        is_missing = self._scorer.counts_unwritten(route, is_joined=passages.direct.is_detour)
+        if unwritten and (is_missing or not passage.can_run):
             reached = without_fields(reached, unwritten)
         candidate = self._scorer.compare(route[-1].target if route else key, reached, wanted)
         return (

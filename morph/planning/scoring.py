@@ -57,9 +57,12 @@ class Scorer:
         """The pair with one wanted type; None if its name does not match."""
         return next(iter(self.matcher.best(key, record, 1, wanted)[0]), None)
 
-    def counts_unwritten(self, route: Route) -> bool:
-        """Whether the fields that a route leaves empty count as missing."""
-        is_own = any(hop.is_own for hop in route)
+    def counts_unwritten(self, route: Route, *, is_joined: bool = False) -> bool:
+        """Whether the fields that a route leaves empty count as missing.
+
+        A reader's own transform leaves them so on purpose, but was not written for a type that only joins it.
+        """
+        is_own = not is_joined and any(hop.is_own for hop in route)
         return any(hop.is_derived for hop in route) or (self.policy.unwritten_is_missing and not is_own)
 
     def answer(

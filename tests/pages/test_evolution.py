@@ -17,16 +17,48 @@ def test_the_examples_run() -> None:
     assert (results.failed, results.attempted > 20) == (0, True)
 
 
+def states(*names):
+    return {"type": "enumeration32", "symbols": {name: number for number, name in enumerate(names)}}
+
+
+GPS = {"at": {"lat": "double"}}
+XY = {"x": "double", "y": "double"}
+TYPES = [
+    ({"a": "int32"}, {"a": "int64", "b": "double"}),
+    ({"a": "char[4]"}, {"a": "char[9]"}),
+    ({"a": "int"}, {"a": "int", "roll": "double", "side": "string", "tags": "int[]"}),
+    ({"rh": "double"}, {"humidity": "double"}),
+    ({"a": "int", "flag": "int"}, {"a": "int"}),
+    ({"a": "int", "serial": "int"}, {"a": "int"}),
+    ({"total": "int", "free": "int"}, {"total": "int", "used": "int"}),
+    ({"lat": "int32"}, {"deg": "double"}),
+    ({"ms": "int64"}, {"us": "int64"}),
+    ({"t": "double"}, {"t": "double"}),
+    (XY, XY),
+    ({"n": "uint8"}, {"n": "uint32"}),
+    ({"p": "int"}, {"p": "*int32"}),
+    ({"flags": "uint32"}, {"armed": "bool"}),
+    ({"s": states("IDLE")}, {"s": states("IDLE", "HOLD")}),
+    ({"a": "string", "b": "string"}, {"name": "string"}),
+    (XY, {"at": "double[]"}),
+    ({"at": "double[2]"}, XY),
+    ({"lat": "double"}, {"gps": "at"}, {}, GPS),
+    ({"gps": "at"}, {"lat": "double"}, GPS, {}),
+    ({"hosts": "host[]"}, {"nodes": "node[]"}, {"host": {"name": "string"}}, {"node": {"label": "string"}}),
+    ({"volts": "double[]"}, {"raw": "int[]", "gain": "double"}),
+    ({"temp F": "double"}, {"temp C": "double"}),
+]
+"""For each example of `changes` in the table: the old and the new fields, and the structures that they use."""
+
+
 def test_the_table_of_changes() -> None:
     table = PAGE.read_text(encoding="utf-8").partition("| change | `changes` |")[2].partition("\n\n")[0]
-    numbers = ("humidity", "total", "used", "u", "v", "lat", "gain", "temp C")
-    fields = dict.fromkeys(numbers, "double") | {"gps": "at", "nodes": "node[]", "raw": "int[]"}
-    new = {"r": fields, "at": {"lat": "double"}, "node": {"label": "string"}}
-    types = {"gps": "at", "hosts": "host[]", "volts": "double[]"}
-    inner = {"gps": {"at": {"lat": "double"}}, "hosts": {"host": {"name": "string"}}}
-    examples = [ast.literal_eval(text) for text in re.findall(r"`(\{.+?\})`", table.replace("`{}`", ""))]
-    assert len(examples) == 9
-    for changes in examples:
-        name = next(iter(changes)).partition(".")[0]
-        old = {"r": {name: types.get(name, "double")}, **inner.get(name, {})}
-        assert (name in pbio.evolve(old, new, changes=changes).transforms[0].ecode) == (name != "flag")
+    rows = [
+        [[ast.literal_eval(text) for text in re.findall(r"`(\{.*?\})`", cell)] for cell in row.split("|")[2:4]]
+        for row in table.splitlines()[2:]
+    ]
+    examples = [(changes, upgrades[0] if upgrades else None) for cell, upgrades in rows for changes in cell]
+    for (changes, upgrade), (old, new, *structures) in zip(examples, TYPES, strict=True):
+        inner_old, inner_new = structures or ({}, {})
+        evolved = pbio.evolve({"r": old, **inner_old}, {"r": new, **inner_new}, changes=changes, upgrade=upgrade)
+        assert {name for name in old if name not in evolved.transforms[0].ecode} == {"flag"} & set(old)

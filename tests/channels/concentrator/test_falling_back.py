@@ -304,7 +304,7 @@ def test_channels_come_and_go_meanwhile(counts: Channel) -> None:
         writer.channel("new").submit([{"n": 2}])
         a.submit([{"n": 3}])
         counts.space.drop_channel("counts")
-        with pytest.raises(PbioError, match="unknown channel 'counts'") as caught:
+        with pytest.raises(PbioError, match="'counts' has been dropped") as caught:
             a.submit([{"n": 4}])
         assert caught.value.code == "PBIO_UNKNOWN_CHANNEL"
         counts.space.create_channel("counts", COUNT)

@@ -121,9 +121,12 @@ def test_what_the_reader_calls_so_is_meant_where_the_files_have_other_types_of_t
 def test_a_transform_that_fits_no_record_says_how_the_nearest_type_differs(sensors: Path) -> None:
     """It may be why a column is empty, so it is told before that."""
     (sensors / "2.ffs").unlink()
-    other = '{"sensor": {"id": "int32", "temp": "float64", "place": "string"}}'
-    with pytest.raises(PbioError, match=r"PBIO_UNFILLED(.|\n)*the nearest, differs: ~ id: int32 -> int64") as caught:
-        load(sensors, readerFormat=record_to_json(V2), transforms=option(json.loads(other), "sensor"))
+    near = {"sensor": {"id": "int32", "temp": "float64", "place": "string"}}
+    rows = load(sensors, readerFormat=record_to_json(V2), transforms=option(near, "sensor"))
+    assert [row["kelvin"] for row in rows] == [274.0] * 3
+    far = {"sensor": {"id": "int32", "temp": "float64", **dict.fromkeys("abcdefg", "int8")}}
+    with pytest.raises(PbioError, match=r"PBIO_UNFILLED(.|\n)*the nearest, differs: .*id: int32 -> int64") as caught:
+        load(sensors, readerFormat=record_to_json(V2), transforms=option(far, "sensor", "{ old.kelvin = new.temp; }"))
     assert "did you mean" not in str(caught.value)
 
 

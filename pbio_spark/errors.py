@@ -66,7 +66,7 @@ CODES: dict[str, str] = {
     # explore
     "PBIO_MISSING_EXTRA": "A function needs a library that comes with an optional extra of this package.",
     # channels
-    "PBIO_BAD_LOG": "A file of a channel space or a stream's receipt is corrupt, missing or out of place.",
+    "PBIO_BAD_LOG": "A file of a channel space or a write's receipt is corrupt, missing or out of place.",
     "PBIO_CANNOT_CREATE": "The file system cannot create a file only if it is new, as channels and streams need.",
     "PBIO_CANNOT_EVOLVE": "A new type would not serve an event, a derived channel or an earlier type of a channel.",
     "PBIO_CHANNEL_EXISTS": "A channel with that name already exists.",
@@ -76,6 +76,7 @@ CODES: dict[str, str] = {
     "PBIO_BAD_SETUP": "Java or the kernel cache cannot be used, or `ecode` or `morph` is another project's package.",
     "PBIO_SPARK_VERSION": "This version of Spark cannot do what was asked.",
     "PBIO_OTHER_PYTHON": "Spark starts a Python other than the one that runs the program.",
+    "PBIO_CONCURRENT_WRITE": "Another job overwrites the same rows at the same time; this write has not happened.",
     "PBIO_OTHER_BATCH": "A batch has the number of a batch that was written, but other rows.",
     "PBIO_NOT_DELIVERED": "Events are published, but some subscribers have not acknowledged them in time.",
     "PBIO_OVERWRITES_ITSELF": "A query overwrites files that it reads.",

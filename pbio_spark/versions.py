@@ -106,4 +106,5 @@ CHANNEL_OFFSET = StoredFormat("offset of a channel stream", 1, "PBIO_BAD_OFFSET"
 BP5_OFFSET = StoredFormat("offset of a BP5 stream", 1, "PBIO_BAD_OFFSET")
 RELAY_PROGRESS = StoredFormat("progress of a Kafka relay", 1, "PBIO_BAD_OFFSET")
 """Version 1 is plain text, a position and the ID of a topic; any later one must be a JSON object."""
+WRITE = StoredFormat("record of an unfinished write", 1, "PBIO_BAD_LOG")
 RECEIPT = StoredFormat("receipt of a batch", 1, "PBIO_BAD_LOG")

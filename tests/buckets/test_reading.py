@@ -51,7 +51,7 @@ def test_folders_are_listed_flat_and_files_fetched_together(s3):
         s3.put(f"data/day={day:02}/hour=0/a.ffs", file_of(day))
     with s3.together(12, lambda request: request.kind == "GET"):
         reader = pbio.read_batches(f"{s3.root}/data", **s3.options)
-    assert s3.count("LIST") == 2
+    assert s3.count("LIST") == 3  # the folder, its partitions, and whether a write has come between
     s3.requests.clear()
     with s3.together(12, lambda request: request.kind == "GET"):
         assert reader.read_all()["n"].to_pylist() == list(range(12))

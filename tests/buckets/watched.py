@@ -29,6 +29,7 @@ class Request:
     """Of a listing, its prefix."""
     access_key: str
     token: str | None
+    is_exclusive: bool = False
     sent: int = 0
 
 
@@ -38,7 +39,7 @@ def _request_of(environ):
     kind = "COPY" if "HTTP_X_AMZ_COPY_SOURCE" in environ else next((names[n] for n in names if n in query), kind)
     key = query["prefix"][0] if "prefix" in query else "/".join(environ["PATH_INFO"].split("/")[2:])
     access_key = environ.get("HTTP_AUTHORIZATION", "").partition("Credential=")[2].partition("/")[0]
-    return Request(kind, key, access_key, environ.get("HTTP_X_AMZ_SECURITY_TOKEN"))
+    return Request(kind, key, access_key, environ.get("HTTP_X_AMZ_SECURITY_TOKEN"), "HTTP_IF_NONE_MATCH" in environ)
 
 
 class Watched:

@@ -2,6 +2,7 @@
 
 table          `FileTable`
 listing        paths -> files
+unfinished     files that unfinished writes hide
 partitions     `k=v` folders -> columns
 indexing       files -> what is known without decoding: formats, places to split
 summaries      the same from the summaries of folders

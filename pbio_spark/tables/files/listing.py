@@ -31,10 +31,11 @@ from pbio_spark.storage.listing import (
     map_requests,
     space_above,
 )
-from pbio_spark.storage.locations import check_key, from_where, full_path, like, locate
+from pbio_spark.storage.locations import check_key, from_where, full_path, like, locate, protocols
 from pbio_spark.storage.pickling import pickled_as_call
 from pbio_spark.storage.pool import at_once
 from pbio_spark.storage.version import FileVersion
+from pbio_spark.tables.files.unfinished import Marks, entries_to_marks, find_writes, list_stagings, list_until_steady
 from pbio_spark.wire.container import refuse_bp_folder
 from pbio_spark.wire.hints.sidecar import find_sidecar, sidecar_path
 from pbio_spark.wire.hints.summary import FOLDER as SUMMARY_FOLDER
@@ -45,6 +46,8 @@ if TYPE_CHECKING:
     from pbio_spark.reading.raw import RawLayout
 
 NULL_PARTITION = "__HIVE_DEFAULT_PARTITION__"
+PAGE = 1000
+"""The keys that a bucket lists in one request."""
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -116,8 +119,24 @@ def list_files(
     Raises PBIO_PATH_NOT_FOUND, PBIO_BAD_PARTITIONS, PBIO_CHANNEL_SPACE, PBIO_NOT_FFS for another format's folder, and
     PBIO_BAD_OPTION for a file outside `basePath`.
     """
-    by_path: dict[str, ListedFile] = {}
+    files = list(list_until_steady(partial(_list_once, paths, options, may_be_gone, mark)).values())
+    if options.base_path is not None and files and not options.recursive_file_lookup:
+        _, base = locate(like(options.base_path, paths[0]))
+        files = [replace(file, partition=_below(base, file.path, is_folder=mark is not None)) for file in files]
+    named = {tuple(name for name, _ in file.partition): file for file in files}
+    if len(named) > 1:
+        first, other, *_ = named.values()
+        raise PbioError(
+            "PBIO_BAD_PARTITIONS",
+            f"the `k=v` folders of the files differ: {first.path} and {other.path}",
+            hint="load the folders one by one, or with recursiveFileLookup=true, which makes no columns from them",
+        )
+    return files
 
+
+def _list_once(
+    paths: Sequence[str], options: ListingOptions, may_be_gone: Callable[[str], bool], mark: str | None
+) -> tuple[dict[str, ListedFile], bool]:
     def lister_of(path: str) -> _Lister | None:
         try:
             return _Lister(path, options, mark)
@@ -134,21 +153,16 @@ def list_files(
             roots = [root.rpartition("/")[0] for root in roots]
         if (inside := space_above(fs, *roots, tree=listers[0].tree if len(listers) == 1 else None)) is not None:
             raise _space_to_error(inside)
-    for listed in each(_Lister.files, listers):
-        by_path |= {file.path: file for file in listed}
-    files = list(by_path.values())
-    if options.base_path is not None and files and not options.recursive_file_lookup:
-        _, base = locate(like(options.base_path, paths[0]))
-        files = [replace(file, partition=_below(base, file.path, is_folder=mark is not None)) for file in files]
-    named = {tuple(name for name, _ in file.partition): file for file in files}
-    if len(named) > 1:
-        first, other, *_ = named.values()
-        raise PbioError(
-            "PBIO_BAD_PARTITIONS",
-            f"the `k=v` folders of the files differ: {first.path} and {other.path}",
-            hint="load the folders one by one, or with recursiveFileLookup=true, which makes no columns from them",
-        )
-    return files
+    files = {file.path: file for listed in each(_Lister.files, listers) for file in listed}
+    is_busy = False
+    for fs in dict.fromkeys(lister.fs for lister in listers if mark is None and "http" not in protocols(lister.fs)):
+        seen = {folder: marks for lister in listers if lister.fs == fs for folder, marks in lister.marks.items()}
+        hidden, has_writes = find_writes(fs, seen)
+        for path, latest in hidden.items():
+            if (file := files.get(full_path(fs, path))) and file.modified <= latest:
+                del files[file.path]
+        is_busy |= has_writes
+    return files, is_busy
 
 
 def _below(base: str, path: str, *, is_folder: bool) -> tuple[tuple[str, str | None], ...]:
@@ -204,6 +218,8 @@ class _Lister:
         glob = options.path_glob_filter
         self.wanted = None if glob is None else compile_glob(glob, hidden=True)
         self.tree = FolderTree(self.fs)
+        self.marks: dict[str, Marks | None] = {}
+        """Of the folders whose writes may have met the listing; None for one that was not listed."""
         root = self.tree.entry(self.path)
         if root is not None and root.kind == "file" and path.endswith("/") and bucket_of(self.fs) is not None:
             with suppress(FileNotFoundError):  # a folder may have the same name
@@ -255,6 +271,9 @@ class _Lister:
         return [file for files in map_requests(self.fs, self._root, self.roots) for file in files]
 
     def _root(self, root: PathEntry) -> list[ListedFile]:
+        folder = root.path.rpartition("/")[0]
+        if (root.kind == "folder" and "=" in root.name) or (root.kind == "file" and root.path != self.path):
+            self.marks.setdefault(_strip_partitions(folder), None)  # a part of this table is read
         if root.kind == "folder":
             return list(self._folder(root, (), (), self._summaries_above(root.path)))
         if root.kind == "other":
@@ -262,7 +281,6 @@ class _Lister:
             raise PbioError("PBIO_NOT_FFS", reason, file=full_path(self.fs, root.path), hint=hint)
         if not self._may_be_read(root):
             return []
-        folder = root.path.rpartition("/")[0]
         own = () if self.tree.lacks(folder, SUMMARY_FOLDER) else (full_path(self.fs, folder),)
         summaries = (*own, *self._summaries_above(folder)) if len(self.roots) > 1 else ()
         file = self._file(root, (), find_sidecar(self.fs, root.path, self.tree.file), summaries)
@@ -270,7 +288,7 @@ class _Lister:
 
     def _summaries_above(self, folder: str) -> tuple[str, ...]:
         """The folder of the table that a `k=v` folder is a part of."""
-        table = re.sub(r"(/[^/]*=[^/]*)+$", "", folder)
+        table = _strip_partitions(folder)
         return () if table == folder else (full_path(self.fs, table),)
 
     def _folder(
@@ -301,6 +319,9 @@ class _Lister:
         shown = [(entry.name, entry) for name, entry in sorted(entries.items()) if not is_hidden(name)]
         enters_all = self.options.recursive_file_lookup or self.mark is not None
         below = [name for name, entry in shown if entry.kind == "folder" and (enters_all or "=" in name)]
+        marks, is_one_request = entries_to_marks(entries), bucket_of(self.fs) and not below and len(entries) < PAGE
+        if list_stagings(folder.path, marks) or (len(above) == 1 and not is_one_request):
+            self.marks[folder.path] = marks
         self.tree.expect(folder.path, below)
         for name, entry in shown:
             if entry.kind == "other":
@@ -351,6 +372,10 @@ class _Lister:
             return None
         path = full_path(self.fs, entry.path)
         return ListedFile(path, entry.version, partition, sidecar is not None, None, None, sidecar or "", summaries)
+
+
+def _strip_partitions(folder: str) -> str:
+    return re.sub(r"(/[^/]*=[^/]*)+$", "", folder)
 
 
 def _walk(tree: FolderTree, glob: str) -> list[PathEntry]:

@@ -1,6 +1,7 @@
 """Batches -> a folder of files.
 
-job           tasks -> one commit: complete files or none
+job           tasks -> files for one commit
+commit        all files of a batch write, or none
 staging       the files that tasks wrote, and their move into the folder
 sink          the batches of a stream, each once
 write_format  the format to write: made from the columns, or an existing one

@@ -1,8 +1,7 @@
 """Writing a folder of files: complete files or none.
 
-Tasks write to a hidden staging folder, under names that no other attempt uses. The commit moves the files of successful
-attempts into place, removes what an overwrite replaces, and creates `_SUCCESS`; an abort removes only the staging
-folder. A task that outlives its failed job may leave a staging folder; no reader sees it.
+Tasks write to a hidden staging folder, under names that no other attempt uses. The commit takes the files of successful
+attempts. A task that outlives its failed job may leave a staging folder; no reader sees it.
 """
 
 from __future__ import annotations
@@ -27,16 +26,17 @@ from pbio_spark.formats.arrow.claims import list_claims
 from pbio_spark.options.options import Options, machine_of, nulls_of
 from pbio_spark.pushdown.predicates import TRUE, Predicate
 from pbio_spark.reading.ranges import RangeMaker, limited, ranges_kernel
-from pbio_spark.storage.atomic import past_conflicts
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.errors import into_what_is_there, translated
-from pbio_spark.storage.files import make_folder, remove_files, remove_folder
+from pbio_spark.storage.files import remove_folder
 from pbio_spark.storage.listing import find_entry, space_above
 from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.storage.pool import REQUESTS, submit
 from pbio_spark.tables.files.indexing import indexes_to_formats
 from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.tables.files.unfinished import read_write
 from pbio_spark.tables.query.schema import formats_with_records
+from pbio_spark.tables.write.commit import commit_files
 from pbio_spark.tables.write.file import OutputFile, WrittenFile
 from pbio_spark.tables.write.folders import FolderColumns
 from pbio_spark.tables.write.meanings import check_meanings
@@ -48,7 +48,7 @@ from pbio_spark.tables.write.overwrite import (
     replaced_files,
 )
 from pbio_spark.tables.write.placement import names_version, place_columns
-from pbio_spark.tables.write.staging import StagedFile, place_files
+from pbio_spark.tables.write.staging import StagedFile
 from pbio_spark.tables.write.write_format import (
     files_there,
     format_to_write,
@@ -98,6 +98,10 @@ def refuse_spaces(fs: AbstractFileSystem, root: str, files: Iterable[StagedFile]
             hint="choose another folder, or publish: save to the space, and name a channel of it with the option "
             "channel, or for each row with channelColumn; `pbio space ls` lists them",
         )
+
+
+def _list_folders(outputs: Iterable[TaskOutput]) -> set[str]:
+    return {file.path.rpartition("/")[0] for output in outputs for file in output.files}
 
 
 def warn_of_masks(path: str) -> None:
@@ -226,8 +230,7 @@ class WriteJob:
             raise
 
     def commit(self, outputs: Sequence[TaskOutput]) -> None:
-        """Make the written files visible, then remove what they replace: after a crash in between rows may be
-        duplicated, without `_SUCCESS`, but none is lost."""
+        """Make all written files visible in place of what they replace, or none. Raises what `commit_files` raises."""
         fs, root = locate(self.path)
         with translated(root, fs):
             self._commit(fs, root, outputs)
@@ -237,23 +240,20 @@ class WriteJob:
     def _commit(self, fs: AbstractFileSystem, root: str, outputs: Sequence[TaskOutput]) -> None:
         written = [file for output in outputs for file in output.files]
         refuse_spaces(fs, root, written)
-        replaced = self._replaced(fs, root, outputs) if self.overwrite else []
-        make_folder(fs, root)
-        if not written:
-            written = [self.write_empty()]
-        remove_files(fs, [f"{root}/_SUCCESS"])
-        gone = set(replaced) - {f"{root}/{file.path}" for file in written}
-        is_kept = (lambda path: f"{root}/{path}" not in gone) if gone else None
-        place_files(fs, f"{root}/{self.staging}", root, written, is_kept)
-        remove_files(fs, [path for path in replaced if path in gone])
-        remove_folder(fs, f"{root}/{self.staging}")
-        past_conflicts(lambda: fs.pipe_file(f"{root}/_SUCCESS", b""))  # mounted buckets refuse `touch`
+        written = written or [self.write_empty()]
+        if not self.overwrite:
+            commit_files(fs, f"{root}/{self.staging}", written, frozenset(), tuple)
+            return
+        folders = self._replaced_folders(outputs)
+        replaces = None if folders is None else frozenset(folders | _list_folders(outputs))
+        commit_files(fs, f"{root}/{self.staging}", written, replaces, partial(self._replaced, fs, root, outputs))
 
     def abort(self) -> None:
-        """Remove what tasks have written."""
+        """Remove what tasks have written, unless a commit that could not end still needs it."""
         fs, root = locate(self.path)
         with suppress(FileNotFoundError), translated(root, fs):
-            remove_folder(fs, f"{root}/{self.staging}")
+            if read_write(fs, f"{root}/{self.staging}") is None:
+                remove_folder(fs, f"{root}/{self.staging}")
         if self._is_new and is_local(fs):
             with suppress(OSError):  # it is not empty, or no task has created it
                 os.rmdir(root)
@@ -289,7 +289,7 @@ class WriteJob:
         if modes == {None} and self.replaced is None:
             modes = {output.overwrites and output.overwrites.lower() for output in outputs}
         if "dynamic" in modes and self.folders.names:
-            return {file.path.rpartition("/")[0] for output in outputs for file in output.files}
+            return _list_folders(outputs)
         if self.replaced is None or self.replaced == TRUE:
             return None
         return matching_folders(self.path, self.replaced, self.folders)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import logging
 import os
 from collections.abc import Collection, Iterable, Sequence
+from functools import partial
 from itertools import compress
 from typing import TYPE_CHECKING
 
@@ -25,6 +26,7 @@ from pbio_spark.storage.listing import SPACE, FolderTree, folder_entries, map_re
 from pbio_spark.storage.locations import full_path, is_local, real_path
 from pbio_spark.tables.files.listing import list_files, refuse_folder_of_spaces, unescape_name
 from pbio_spark.tables.files.partitions import may_have_rows
+from pbio_spark.tables.files.unfinished import STAGING, find_hidden, list_marks, list_stagings, list_until_steady
 from pbio_spark.tables.write.folders import FolderColumns
 from pbio_spark.wire import MAGIC
 from pbio_spark.wire.hints.sidecar import sidecar_path
@@ -48,14 +50,8 @@ def replaced_files(fs: AbstractFileSystem, root: str, folders: Collection[str] |
     Raises PBIO_CHANNEL_SPACE if a channel space is below the folder, PBIO_NOT_EMPTY, and PBIO_NO_PERMISSION for what
     cannot be looked at, since its records would stay.
     """
-    fs.invalidate_cache()
     with translated(root, fs):
-        below = (
-            _files_below(root, folders)
-            if is_local(fs)
-            else sorted(entry.path for entry in FolderTree(fs).files_below(root))
-        )
-        found = [path for path in below if not _is_beside(path[len(root) :].strip("/"), folders)]
+        found = list(list_until_steady(partial(_list_committed, fs, root, folders)))
     for path in found:
         folder, _, name = path.rpartition("/")
         if name == SPACE:
@@ -86,6 +82,21 @@ def replaced_files(fs: AbstractFileSystem, root: str, folders: Collection[str] |
         )
     here = set(found)
     return [path for one in data for path in (one, sidecar_path(one)) if path in here]
+
+
+def _list_committed(fs: AbstractFileSystem, root: str, folders: Collection[str] | None) -> tuple[dict[str, None], bool]:
+    """The files that no unfinished write stages or hides, for `list_until_steady`."""
+    fs.invalidate_cache()
+    below = (
+        _files_below(root, folders)
+        if is_local(fs)
+        else sorted(entry.path for entry in FolderTree(fs).files_below(root))
+    )
+    staged = {path: path[: match.end()] for path in below if (match := STAGING.search(path, len(root)))}
+    stagings = {*staged.values(), *list_stagings(root, list_marks(fs, root))}
+    hidden = {*find_hidden(fs, stagings), *staged}
+    inside = (path for path in below if not _is_beside(path[len(root) :].strip("/"), folders))
+    return dict.fromkeys(path for path in inside if path not in hidden), bool(stagings)
 
 
 def refuse_row_condition(predicate: Predicate, folders: FolderColumns) -> None:
@@ -137,18 +148,19 @@ def refuse_other_columns(fs: AbstractFileSystem, root: str, names: Sequence[str]
     )
 
 
-def folder_columns(fs: AbstractFileSystem, folder: str) -> tuple[str, ...] | None:
+def folder_columns(fs: AbstractFileSystem, folder: str, hidden: Collection[str] = ()) -> tuple[str, ...] | None:
     """The columns of the `k=v` folders that lead to the first file below a folder; None without a file."""
     try:
         entries = sorted(folder_entries(fs, folder).items())
     except FileNotFoundError:
         return None
-    shown = [(entry.name, entry) for name, entry in entries if not is_hidden(name)]
+    hidden = {*hidden, *find_hidden(fs, list_stagings(folder, dict(entries)))}
+    shown = [(entry.name, entry) for name, entry in entries if not is_hidden(name) and entry.path not in hidden]
     if any(entry.kind == "file" for _, entry in shown):
         return ()
     for name, entry in shown:
         if entry.kind == "folder" and "=" in name:
-            below = folder_columns(fs, entry.path)
+            below = folder_columns(fs, entry.path, hidden)
             if below is not None:
                 return (unescape_name(name.partition("=")[0]), *below)
     return None

@@ -31,11 +31,14 @@ from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import make_folder, opened_in, remove_files, remove_folder
 from pbio_spark.storage.listing import FolderTree, PathEntry, find_file, map_requests
 from pbio_spark.storage.locations import full_path, is_local, like, locate
+from pbio_spark.tables.files.unfinished import list_marks, list_stagings
+from pbio_spark.tables.write.commit import end_writes
 from pbio_spark.tables.write.job import WriteJob, refuse_spaces, warn_of_masks
 from pbio_spark.tables.write.staging import StagedFile, place_files
 from pbio_spark.tables.write.write_format import files_there
 from pbio_spark.versions import RECEIPT
 from pbio_spark.wire.hints.sidecar import file_index_from_json, file_index_to_json
+from pbio_spark.wire.hints.summary import add_to_summary
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -98,6 +101,8 @@ def plan_batch(path: str, options: Options, schema: pa.Schema) -> WriteJob:
                 job = WriteJob(path, options, schema, overwrite=False, earlier=files_there(last_file))
                 if _shape(job) == last.shape:
                     return job
+    with translated(root, fs):
+        end_writes(fs, list_stagings(root, list_marks(fs, root)))
     return WriteJob(path, options, schema, overwrite=False)
 
 
@@ -131,7 +136,7 @@ def commit_batch(path: str, staged: Sequence[StagedBatch], *, fail_on_loss: bool
         last = max(receipts := _receipts(entries, query), default=-1)
         receipt = own if is_created and last == number else _read(fs, receipts[last].path) if receipts else own
         if receipt is own:
-            place_files(fs, f"{root}/{STREAMS}/{own.staging}", root, own.files)
+            add_to_summary(fs, root, place_files(fs, f"{root}/{STREAMS}/{own.staging}", root, own.files))
         elif receipt.staging in entries:
             _finish(fs, root, receipt)
         _tidy(fs, entries, query, number, kept=last)
@@ -188,7 +193,7 @@ def _finish(fs: AbstractFileSystem, root: str, receipt: BatchReceipt) -> None:
     entries = map_requests(fs, lambda file: find_file(fs, f"{staging}/{file.path}"), receipt.files)
     staged = [file for file, entry in zip(receipt.files, entries, strict=True) if entry is not None]
     moved = [file for file, entry in zip(receipt.files, entries, strict=True) if entry is None]
-    place_files(fs, staging, root, staged, moved=moved)
+    add_to_summary(fs, root, place_files(fs, staging, root, staged, moved=moved))
 
 
 def _refuse_other_batch(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
@@ -10,8 +10,8 @@ from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.files import make_folder, move_file
 from pbio_spark.storage.listing import find_file, map_requests
 from pbio_spark.storage.version import FileVersion
-from pbio_spark.wire.hints.sidecar import FileIndex, write_sidecar
-from pbio_spark.wire.hints.summary import Summarized, add_to_summary
+from pbio_spark.wire.hints.sidecar import FileIndex, sidecar_path, write_sidecar
+from pbio_spark.wire.hints.summary import Summarized
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -41,21 +41,20 @@ class StagedFile:
         index = self.index
         return index if index is not None and (index.points or index.sums or index.size >= OUTLINED) else None
 
+    @property
+    def paths(self) -> tuple[str, ...]:
+        """With that of its sidecar."""
+        return (self.path, sidecar_path(self.path)) if self.sidecar else (self.path,)
+
 
 def place_files(
-    fs: AbstractFileSystem,
-    staging: str,
-    root: str,
-    files: Sequence[StagedFile],
-    is_kept: Callable[[str], bool] | None = None,
-    moved: Sequence[StagedFile] = (),
-) -> None:
-    """Move files from a staging folder to a folder, and index them there.
+    fs: AbstractFileSystem, staging: str, root: str, files: Sequence[StagedFile], moved: Sequence[StagedFile] = ()
+) -> list[Summarized]:
+    """Move files from a staging folder to a folder, and index them there. Returns their entries for the summary.
 
     In a bucket they are copied, many at once; the originals go when the staging folder is removed.
 
     Args:
-        is_kept: as for `add_to_summary`.
         moved: files that are only indexed, if they are still there.
     """
     bucket = bucket_of(fs)
@@ -70,7 +69,7 @@ def place_files(
         return _index_placed(fs, root, file, bucket.copy(source, target, size))
 
     placed = map_requests(fs, place, files) + map_requests(fs, lambda file: _index_placed(fs, root, file), moved)
-    add_to_summary(fs, root, [file for file in placed if file is not None], is_kept)
+    return [file for file in placed if file is not None]
 
 
 def _index_placed(

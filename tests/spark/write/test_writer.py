@@ -269,7 +269,7 @@ def test_a_refused_write_leaves_no_folder_that_it_made(tmp_path: Path) -> None:
         assert list(tmp_path.iterdir()) == []
 
 
-def test_abort_after_a_commit_that_failed_keeps_what_is_published(tmp_path: Path) -> None:
+def test_a_commit_that_misses_a_file_publishes_none(tmp_path: Path) -> None:
     writer = PbioWriter(str(tmp_path), Options(), pa.schema([("n", pa.int32())]), overwrite=False)
     fs = fsspec.filesystem("file")
     files = [
@@ -280,7 +280,7 @@ def test_abort_after_a_commit_that_failed_keeps_what_is_published(tmp_path: Path
     with pytest.raises(FileNotFoundError):
         writer.commit([TaskMessage(tuple(files))])
     writer.abort([])
-    assert sorted(path.name for path in tmp_path.iterdir()) == ["a"]
+    assert list(tmp_path.iterdir()) == []
 
 
 SCHEMA = pa.schema([("n", pa.int32())])

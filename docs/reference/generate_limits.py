@@ -16,8 +16,8 @@ from pbio_spark.formats.body.type_string import MAX_DEPTH, MAX_LENGTH
 from pbio_spark.formats.layout import LARGEST_STRUCT
 from pbio_spark.reading import raw_frames
 from pbio_spark.storage.codecs import WINDOW
+from pbio_spark.storage.compressed import EXPANSION, LARGEST_EXPANDED, MEMORY_SHARE
 from pbio_spark.values.inference import MOST_FIELDS
-from pbio_spark.wire.container import EXPANSION, LARGEST_EXPANDED
 
 
 def limits() -> str:
@@ -33,7 +33,8 @@ does not leave it out. A single record beyond a limit is a bad record, which the
 | what | limit | error |
 | --- | --- | --- |
 | a record | 2 GB, and what the process can allocate | `PBIO_RECORD_TOO_LARGE` |
-| a record in a compressed file | {LARGEST_EXPANDED >> 20} MB, or {EXPANSION} times the stored size of the file \
+| a record in a compressed file | {LARGEST_EXPANDED >> 20} MB, or 1/{MEMORY_SHARE} of the memory or \
+{EXPANSION} times the stored size of the file \
 if that is more; decompress the file to read a larger one | `PBIO_RECORD_TOO_LARGE` |
 | the values of a record | 16 MB, or 64 times its size if that is more | `PBIO_RECORD_EXPANDS` |
 | a record of a framed log | {raw_frames.LONGEST >> 20} MB; a greater `cLength` makes the frame invalid | \

@@ -23,6 +23,7 @@ def index(
 
     The sidecar index of `a.ffs` is the hidden file `.a.ffs.outline`. It is valid until the file changes. A
     folder also gets a summary of them, by which a query is planned without opening its files.
+    Checksums that a file has are compared and kept; --checksums makes them anew.
 
     \b
     Example:
@@ -35,7 +36,7 @@ def index(
     from pbio_spark.storage.locations import full_path, locate
     from pbio_spark.tables.files.indexing import index_file
     from pbio_spark.tables.files.listing import ListedFile, list_files
-    from pbio_spark.wire.hints.sidecar import FileIndex, write_sidecar
+    from pbio_spark.wire.hints.sidecar import FileIndex, load_sidecar, write_sidecar
     from pbio_spark.wire.hints.summary import Summarized, add_to_summary
 
     def file_index_of(file: ListedFile) -> FileIndex:
@@ -45,7 +46,10 @@ def index(
             file_index, error = index_file(replace(file, frames=frames_of(source)), source, ranged=True)
             if error is not None:
                 raise error
-            return file_index.with_sums(source) if checksums else file_index
+            earlier = load_sidecar(*locate(file.path)) if file.has_sidecar and not checksums else None
+            for block in (blocks := earlier.blocks if earlier else ()):
+                block.check(source, file.path)
+            return file_index.with_sums(source) if checksums or blocks else file_index
 
     failed, indexed = False, list[Summarized]()
     with progress_bar() as bar:

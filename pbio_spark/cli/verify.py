@@ -14,7 +14,7 @@ from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import IndexCheck, Item, ItemKind, Scanner, decode
-from pbio_spark.wire.hints.sidecar import ChecksumBlock, FileIndex, SplitPoint, find_sidecar, read_sidecar
+from pbio_spark.wire.hints.sidecar import ChecksumBlock, FileIndex, SplitPoint, find_sidecar, load_sidecar, read_sidecar
 from pbio_spark.wire.resync import damage_to_text, resume
 
 
@@ -41,7 +41,8 @@ def verify(
         sound = True
         name = scanner.window.name
         file_index = file_index_of(name)
-        blocks = () if file_index is None else file_index.blocks
+        stored = file_index or (load_sidecar(*locate(name)) if find_sidecar(*locate(name)) is not None else None)
+        blocks = () if stored is None else stored.blocks  # of a copy too, and of the start of a file that has grown
         anchors = () if file_index is None else file_index.points
         source = cast(BinaryIO, scanner.window.source)  # `each_file` has opened it
         lies = () if file_index is None else range_problems(name, source, file_index)

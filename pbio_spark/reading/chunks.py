@@ -21,12 +21,12 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatFinder
 from pbio_spark.reading.request import BatchLimits
 from pbio_spark.reading.walk import Stop, Walked, Walker
+from pbio_spark.storage.compressed import LARGEST_EXPANDED
 from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.container import (
     GO_ON,
     INDEX_BLOCK,
     ITEM_HEAD,
-    LARGEST_EXPANDED,
     LONGEST_HEAD,
     largest_item,
     legible_id,

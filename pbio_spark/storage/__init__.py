@@ -18,6 +18,7 @@ buckets    the requests that are made of an object store
 multipart  the requests that make one object of several parts
 download   an object as a file to read
 upload     an object as a file to write
+growing    a file on a disk as one writer sees it
 files      opening, moving and removing
 atomic     files that appear whole: exclusive creation, and replacement
 pickling   faster pickles of the descriptions of files

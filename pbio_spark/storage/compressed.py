@@ -6,10 +6,13 @@ A reader can start at any frame. It keeps the bytes that it decompressed last, s
 from __future__ import annotations
 
 import os
+import resource
 from bisect import bisect_left, bisect_right
 from collections import deque
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any, BinaryIO, cast
 
 from pbio_spark.errors import LimitError, PbioError
@@ -33,6 +36,16 @@ APART = 1 << 20
 """The least distance of the frames whose places a reader remembers."""
 KEPT = 16 << 20
 """How many plain bytes a reader keeps, besides as many as its longest read."""
+LARGEST_EXPANDED, EXPANSION, MEMORY_SHARE = 256 << 20, 64, 8
+
+
+def largest_expanded(stored: int) -> int:
+    """The most plain bytes that are held at once of a file of a stored size. A small one could claim any number."""
+    memory = [os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"), resource.getrlimit(resource.RLIMIT_AS)[0]]
+    for name in ("memory.max", "memory/memory.limit_in_bytes"):  # of a container
+        with suppress(OSError, ValueError):
+            memory.append(int(Path("/sys/fs/cgroup", name).read_bytes()))
+    return max(LARGEST_EXPANDED, EXPANSION * stored, min(limit for limit in memory if limit > 0) // MEMORY_SHARE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -258,6 +271,12 @@ class Compressing:
         return FrameIndex(*self._ends[-1], tuple(self._ends[:-1]))
 
     def write(self, data: Any) -> int:
+        """Raises PBIO_RECORD_TOO_LARGE for a piece that `largest_expanded` would refuse."""
+        if len(data) > LARGEST_EXPANDED:
+            limit = largest_expanded(self._ends[-1][1])
+            if len(data) > limit and len(data) > EXPANSION * len(self._codec.compress(data)):
+                reason = f"a record of {len(data)} bytes; up to {limit} could be read from a compressed file here"
+                raise LimitError("PBIO_RECORD_TOO_LARGE", reason, hint="write it uncompressed, or as several records")
         self._waiting += memoryview(data)
         if len(self._waiting) >= FRAME:
             self._end_frame()

@@ -15,6 +15,7 @@ from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.compressed import FrameIndex, decompressed
 from pbio_spark.storage.download import Download
 from pbio_spark.storage.errors import translated
+from pbio_spark.storage.growing import GrowingFile
 from pbio_spark.storage.locations import AZURE, BUCKETS, full_path, is_local, locate, protocols
 from pbio_spark.storage.upload import Upload
 from pbio_spark.storage.version import FileVersion
@@ -127,20 +128,23 @@ class _WrittenFile:
         return getattr(self._file, name)
 
 
-def open_to_write(fs: AbstractFileSystem, path: str, mode: str = "wb") -> BinaryIO:
+def open_to_write(fs: AbstractFileSystem, path: str) -> BinaryIO:
     """A file to write. Opening, `write`, `flush` and `close` raise what `translated` raises."""
     with translated(path, fs):
-        if (bucket := bucket_of(fs)) is not None and mode == "wb":
+        if (bucket := bucket_of(fs)) is not None:
             file: Any = Upload(bucket, path)
         else:
-            file = open(path, mode) if is_local(fs) else fs.open(path, mode)  # noqa: SIM115 - the caller closes it
+            file = open(path, "wb") if is_local(fs) else fs.open(path, "wb")  # noqa: SIM115 - the caller closes it
     return cast(BinaryIO, _WrittenFile(file, full_path(fs, path)))
 
 
 def abandon(file: BinaryIO) -> None:
-    """Close a file from `open_to_write` that nobody needs. An object is not stored."""
-    upload = cast(_WrittenFile, file)._file
-    upload.discard() if isinstance(upload, Upload) else file.close()
+    """Close a file that nobody needs. An object is not stored, and a hidden file does not appear."""
+    cast(Any, file).discard() if is_upload(file) or isinstance(file, GrowingFile) else file.close()
+
+
+def is_upload(file: object) -> bool:
+    return isinstance(file, _WrittenFile) and isinstance(file._file, Upload)
 
 
 def make_folder(fs: AbstractFileSystem, path: str) -> None:
@@ -173,14 +177,26 @@ def write_hint(fs: AbstractFileSystem, path: str, data: bytes) -> FileVersion | 
     return None
 
 
+def list_names(fs: AbstractFileSystem, folder: str) -> list[str]:
+    """The names in a folder, without a look at each; none if it is missing."""
+    folder, paths = folder.rstrip("/"), list[str]()
+    with suppress(FileNotFoundError):
+        bucket = bucket_of(fs)
+        paths = fs.ls(folder, detail=False) if bucket is None else [info["name"] for info in bucket.keys(folder)]
+    return sorted({plain.rpartition("/")[2] for path in paths if (plain := path.rstrip("/")) != folder})
+
+
 def remove_files(fs: AbstractFileSystem, paths: Sequence[str]) -> None:
     """Remove files, as far as they exist; from a bucket many at once."""
     if (bucket := bucket_of(fs)) is not None:
         bucket.remove(paths)
         return
     for path in paths:
-        with suppress(FileNotFoundError):
+        try:
             fs.rm_file(path)
+        except OSError as error:  # HDFS reports a missing file as any other failure
+            if not isinstance(error, FileNotFoundError) and (is_local(fs) or fs.exists(path)):
+                raise
 
 
 def remove_folder(fs: AbstractFileSystem, folder: str) -> None:
@@ -208,5 +224,5 @@ def remove_folder(fs: AbstractFileSystem, folder: str) -> None:
         for path in fs.find(folder):
             fs.rm_file(path)
         return
-    with suppress(FileNotFoundError):
+    if fs.exists(folder):
         fs.rm(folder, recursive=True)

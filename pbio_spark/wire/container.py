@@ -28,7 +28,7 @@ from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.lookup3 import id_length
 from pbio_spark.storage.archives import UNPACK, name_archive
-from pbio_spark.storage.compressed import Decompressed, is_truncated
+from pbio_spark.storage.compressed import LARGEST_EXPANDED, Decompressed, is_truncated, largest_expanded
 from pbio_spark.wire.header import length_word
 from pbio_spark.wire.window import CHUNK, Source, Window
 
@@ -40,8 +40,6 @@ DATA_ITEM = 3 << 56
 INDEX_BLOCK = 256
 LARGEST_ITEM = 2**31 - 1
 """A larger record does not fit into columns."""
-LARGEST_EXPANDED, EXPANSION = 256 << 20, 64
-"""In a compressed file, a larger item must not exceed this multiple of the file's stored size."""
 MOST_SEARCHED = 1 << 24
 """How many bytes of a truncated item at the file's end are searched for sound items."""
 
@@ -84,10 +82,10 @@ def archive_of(window: Window) -> str | None:
 
 
 def largest_item(source: Source) -> int:
-    """The most bytes of a record or a format that are read from a file. A small compressed one could claim any."""
+    """The most bytes of a record or a format that are read from a file."""
     if not isinstance(source, Decompressed):
         return LARGEST_ITEM
-    return min(max(LARGEST_EXPANDED, EXPANSION * source.stored_size), LARGEST_ITEM)
+    return min(largest_expanded(source.stored_size), LARGEST_ITEM)
 
 
 def too_large(item: Item, window: Window) -> LimitError:
@@ -95,7 +93,7 @@ def too_large(item: Item, window: Window) -> LimitError:
     what, limit = "record" if item.kind is ItemKind.DATA else "format", largest_item(window.source)
     reason, hint = f"a {what} of {item.length} bytes; up to {limit} can be read", "write it as several records"
     if item.length <= LARGEST_ITEM:
-        reason, hint = f"{reason} from a compressed file of this size", "decompress the file"
+        reason, hint = f"{reason} from a compressed file of this size", "decompress the file, or use more memory"
     hint = f"if its length is right, {hint}"
     return LimitError("PBIO_RECORD_TOO_LARGE", reason, file=window.name, offset=item.offset, hint=hint)
 

@@ -3,22 +3,31 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable
+from bisect import bisect_left
+from collections.abc import Iterable, Sequence
+from contextlib import nullcontext
+from itertools import pairwise
 from types import TracebackType
-from typing import BinaryIO, Self, cast
+from typing import TYPE_CHECKING, BinaryIO, Self, cast
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.storage.codecs import CODECS, Codec, codec_of_frame, codec_of_name
-from pbio_spark.storage.compressed import Compressing, decompressed
-from pbio_spark.storage.files import open_to_write
-from pbio_spark.storage.locations import is_local, locate
+from pbio_spark.storage.compressed import FRAME, Compressing, decompressed
+from pbio_spark.storage.errors import translated
+from pbio_spark.storage.files import abandon, is_upload, open_to_write, opened_as_stored
+from pbio_spark.storage.growing import GrowingFile
+from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.wire.attributes import Attribute, attributes_to_bytes
-from pbio_spark.wire.container import MAGIC, Item, ItemKind, Scanner, TruncatedError
+from pbio_spark.wire.container import ITEM_HEAD, MAGIC, Item, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.encode import encode
 from pbio_spark.wire.header import check_header
 from pbio_spark.wire.hints.index import IndexWriter, check_room, read_block
+from pbio_spark.wire.hints.sidecar import sidecar_path
 from pbio_spark.wire.images import Value
+
+if TYPE_CHECKING:
+    from fsspec import AbstractFileSystem
 
 
 def _opened(file: str | os.PathLike[str] | BinaryIO, *, append: bool) -> tuple[BinaryIO, bool]:
@@ -29,14 +38,25 @@ def _opened(file: str | os.PathLike[str] | BinaryIO, *, append: bool) -> tuple[B
     if not is_local(fs):
         hint = "pass fsspec.open(...).open(), or use pbio_spark.open_writer"
         raise PbioError("PBIO_BAD_PATH", "the path is not on the local disk", file=os.fsdecode(file), hint=hint)
+    if append and not os.path.exists(path) and os.path.isdir(os.path.dirname(path)):
+        raise PbioError("PBIO_PATH_NOT_FOUND", "the file does not exist", file=path, hint="append=False creates it")
+    return open_output(fs, path, append=append), True
+
+
+def open_output(fs: AbstractFileSystem, path: str, *, append: bool, is_hidden: bool = False) -> BinaryIO:
+    """A file for a `FileWriter`; see `GrowingFile`. Raises PBIO_CANNOT_APPEND, and what the file system refuses."""
+    where = full_path(fs, path)
     try:
-        return open_to_write(fs, path, "r+b" if append else "wb"), True
+        with translated(path, fs):
+            if is_local(fs) and (os.path.isfile(path) or not os.path.exists(path)):
+                return cast(BinaryIO, GrowingFile(path, append=append, is_hidden=is_hidden, hints=[sidecar_path(path)]))
+            if append and not (is_local(fs) and os.path.isdir(path)):
+                hint = "write another file beside it: readers take a folder"
+                raise PbioError("PBIO_CANNOT_APPEND", "only files on the local disk can grow", file=where, hint=hint)
+            return open_to_write(fs, path)
     except FileNotFoundError:
-        is_there = os.path.isdir(os.path.dirname(path))
         reason, hint = "the folder of the file does not exist", "make it first"
-        if is_there:
-            reason, hint = "the file does not exist", "append=False creates it"
-        raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=path, hint=hint) from None
+        raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=where, hint=hint) from None
 
 
 def codec_to_write(compression: str | None, path: str = "", *, indexed: bool) -> Codec | None:
@@ -56,7 +76,8 @@ class FileWriter:
     """An FFS file being written; a context manager.
 
     Args:
-        file: a path, or a binary file at its start; an index needs a file that can seek.
+        file: a path, or a binary file at its start; an index needs a file that can seek. An earlier file at the
+            path stays until the first `flush` or the `close`.
         indexed: interleave index blocks; decide this at the start of a file.
         append: continue at the end of a file, which must be readable and whole; an indexed file continues in its last
             block.
@@ -91,21 +112,26 @@ class FileWriter:
         compression: str | None = None,
     ) -> None:
         name = os.fsdecode(file) if isinstance(file, str | os.PathLike) else ""
+        name = file.name if isinstance(file, GrowingFile) else name
         codec = None if append else codec_to_write(compression, name, indexed=indexed)  # before a file is replaced
         self._file, is_own = _opened(file, append=append)
-        self._owned = owned or is_own
+        self._owned, self._stored, self._has_records = owned or is_own, self._file, False
+        self._on_disk = self._file if isinstance(self._file, GrowingFile) else None
         self._formats: dict[bytes, Format] = {}
         self._index = IndexWriter(self._file) if indexed else None
         try:
             is_begun = append and self._file.seek(0, os.SEEK_END) > 0
-            if append:
-                codec = self._go_on(compression) if is_begun else codec_to_write(compression, name, indexed=indexed)
+            if is_begun:
+                with opened_as_stored(name) if self._on_disk else nullcontext(self._file) as stored:
+                    codec = self._go_on(stored, compression)
+            elif append:
+                codec = codec_to_write(compression, name, indexed=indexed)
             if codec is not None:
                 self._file = cast("BinaryIO", Compressing(self._file, codec))
             if not is_begun:
                 self._file.write(MAGIC)
         except BaseException:
-            self._close_file()
+            self._abandon()
             raise
 
     def comment(self, text: str | bytes) -> None:
@@ -134,6 +160,7 @@ class FileWriter:
             )
         if self._index is not None:
             self._index.check_end(len(data))
+        self._check_room()
         self._file.write((ItemKind.COMMENT << 24 | len(data) + 1).to_bytes(4) + data + b"\0")
 
     def data(
@@ -171,11 +198,30 @@ class FileWriter:
             )
         if self._index is not None:
             check_room(format.id, listed)
-            self._index.check_end(len(record) + sum(len(form.body) for form in (format, *format.history)))
-        self.describe(format)
+        self._check_room()
+        self._add(format, record_to_item(record), listed)
+
+    def _add(self, form: Format, item: bytes | memoryview, attributes: bytes = b"") -> None:
+        """Write the item of a record; without an index, of any number of them."""
         if self._index is not None:
-            self._index.data_at_end(format.id, listed)
-        self._file.write(record_to_item(record))
+            self._index.check_end(len(item) - ITEM_HEAD + sum(len(own.body) for own in (form, *form.history)))
+        self.describe(form)
+        if self._index is not None:
+            self._index.data_at_end(form.id, attributes)
+        self._file.write(item)
+        self._has_records = True
+
+    def _add_items(self, form: Format, items: memoryview, offsets: Sequence[int]) -> None:
+        """Write the items that an encoder has made, in pieces after which a frame may end."""
+        if self._index is None:
+            firsts = {bisect_left(offsets, offset) for offset in (*range(0, offsets[-1], FRAME // 8), offsets[-1])}
+            offsets = [offsets[first] for first in sorted(firsts)]
+        for start, end in pairwise(offsets):
+            self._add(form, items[start:end])
+
+    def _check_room(self) -> None:
+        if self._on_disk is not None:
+            self._on_disk.check()
 
     def flush(self) -> None:
         """Passes the written data to the file system; an incomplete index block waits, a compressed frame ends."""
@@ -187,8 +233,17 @@ class FileWriter:
             if self._index is not None:
                 self._index.flush()
             self._file.flush()
-        finally:
-            self._close_file()
+        except BaseException:
+            self._abandon()
+            raise
+        if self._owned:
+            self._file.close()
+
+    def _close_after_error(self) -> None:
+        """A disk keeps the records so far, as a log needs. Without any, and in a bucket, the earlier file stays."""
+        disk = self._on_disk
+        is_given_up = is_upload(self._stored) if disk is None else disk.is_hidden and not self._has_records
+        self._abandon() if is_given_up else self.close()
 
     def __enter__(self) -> Self:
         return self
@@ -196,7 +251,7 @@ class FileWriter:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        self.close()
+        self.close() if error is None else self._close_after_error()
 
     def describe(self, format: Format) -> None:  # noqa: A002
         """Writes the items of a format and of its `history`, if the file lacks them; `data` does so before a record.
@@ -222,12 +277,12 @@ class FileWriter:
                 self._formats[form.id] = form
         self._formats[format.id] = format
 
-    def _go_on(self, compression: str | None) -> Codec | None:
+    def _go_on(self, stored: BinaryIO, compression: str | None) -> Codec | None:
         """Prepare to continue the file, and return its codec."""
         name, indexed = str(getattr(self._file, "name", "")), self._index is not None
-        self._file.seek(0)
-        source = decompressed(self._file, name)
-        codec = None if source is self._file else codec_of_frame(self._file.read(4)) or CODECS["zstd"]
+        stored.seek(0)
+        source = decompressed(stored, name)
+        codec = None if source is stored else codec_of_frame(stored.read(4)) or CODECS["zstd"]
         own = "none" if codec is None else codec.name
         if codec_to_write(compression or own, name, indexed=indexed) != codec:
             reason, hint = f"the compression of the file is {own}", "leave out compression, or write another file"
@@ -253,9 +308,9 @@ class FileWriter:
         self._file.seek(0, os.SEEK_END)
         return codec
 
-    def _close_file(self) -> None:
+    def _abandon(self) -> None:
         if self._owned:
-            self._file.close()
+            abandon(self._stored)
 
 
 def format_to_item(format: Format) -> bytes:  # noqa: A002

@@ -89,9 +89,31 @@ def test_a_flipped_bit_where_the_outline_looks_first_is_one_too(path: Path) -> N
         read(path)
 
 
-def test_a_rewritten_file_has_no_checksums(path: Path, pbio: Pbio) -> None:
-    flip(path, path.stat().st_size - 5)
+@pytest.mark.parametrize("offset", [100_000, -5])
+def test_checksums_outlast_a_copy_and_a_new_index(path, pbio, offset):
+    os.utime(path, (1e9, 1e9))
+    assert pbio("index", path).code == 0
+    flip(path, offset % path.stat().st_size)
     os.utime(path)
+    assert all("PBIO_CHECKSUM" in pbio(verb, path).err for verb in ("index", "verify"))
+    with pytest.raises(PbioError, match="PBIO_CHECKSUM"):
+        read(path)
+    assert pbio("index", "--checksums", path).code == pbio("verify", path).code == 0
+
+
+def test_a_file_that_has_grown_keeps_the_checksums_of_its_start(path, pbio, caplog):
+    with open_writer(path, FORM, append=True) as writer:
+        writer.write({"n": COUNT, "values": np.zeros(1 << 16)})
+    assert read(path) == list(range(COUNT + 1))
+    assert "are not compared" in caplog.text
+    assert pbio("verify", path).code == 0
+    flip(path, 100_000)
+    assert "PBIO_CHECKSUM" in pbio("verify", path).err
+
+
+def test_a_rewritten_file_has_no_checksums(path: Path, pbio: Pbio) -> None:
+    with open_writer(path, FORM) as writer:
+        writer.write(pa.table({"n": range(COUNT), "values": [np.zeros(1 << 16)] * COUNT}))
     assert read(path) == list(range(COUNT))
     assert pbio("verify", path).code == 0
 

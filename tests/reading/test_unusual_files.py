@@ -82,7 +82,8 @@ def test_a_window_beyond_the_limit_is_not_corruption(tmp_path, codec, name):
 
 
 @pytest.mark.parametrize("kind", [container.ItemKind.DATA, container.ItemKind.FORMAT])
-def test_a_small_compressed_file_cannot_claim_much_memory(tmp_path, pbio, kind):
+def test_a_small_compressed_file_cannot_claim_much_memory(tmp_path, pbio, kind, monkeypatch):
+    monkeypatch.setattr("resource.getrlimit", lambda _: (1 << 30, -1))
     zstd, size = pa.Codec("zstd"), 17 << 24
     word, length = (3 << 24, len(CELL.id) + size) if kind is container.ItemKind.DATA else (2 << 24 | 12, size)
     head = zstd.compress(ffs(1) + struct.pack(">II", word, length) + CELL.id, asbytes=True)

@@ -61,7 +61,7 @@ class EarlierFormats:
 
     def _new_walk(self) -> Chunker:
         file, plan = self._file, self._plan
-        file_index = read_sidecar(*locate(file.path), file.version)
+        file_index = read_sidecar(*locate(file.path), file.version, checks=True)
         self._anchors = () if file_index is None else file_index.points
         resumption = Resumption(self._anchors, plan.errors.resync)
         return Chunker(self._source, file.path, self._formats, None, plan.limits, plan.walk, resumption)

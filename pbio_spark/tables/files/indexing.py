@@ -197,7 +197,7 @@ def _file_index(
     """The file index of a file, and why it is not more complete."""
     if file.raw is not None:
         return raw_file_index(file, options, walk=walk, is_read=is_read)
-    known = read_sidecar(*locate(file.path), file.version) if file.has_sidecar else None
+    known = read_sidecar(*locate(file.path), file.version, checks=True) if file.has_sidecar else None
     if known is None and file.size >= REMEMBERED:
         known = _recall(file)
     if known is not None and not (known.is_whole or not walk):
@@ -210,7 +210,7 @@ def _file_index(
             if known.fits(source, cuts(known.points, known.size, options)):
                 return known, None
         if known is not None and known.sums and not options.ignore_corrupt_files:
-            reason = "the file has the size and the time that its sidecar index names, but other bytes"
+            reason = "the file has the size that its sidecar index names, but other bytes than its checksums are of"
             hint = "restore the file, or rewrite its sidecar index with `pbio index --checksums`"
             return known, PbioError("PBIO_CHECKSUM", reason, file=file.path, hint=hint)
         stored.seek(0)

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import logging
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sized
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from types import TracebackType
 from typing import Any, Self, TypeAlias
 
 import numpy as np
 import pyarrow as pa
 
-from pbio_spark.columns import Rows, RowWriter, check_rows, with_row
+from pbio_spark.columns import Encoded, RowWriter, check_rows, with_row
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.format import check_format
@@ -22,10 +22,10 @@ from pbio_spark.formats.spellings import RecordType, type_to_format
 from pbio_spark.options.from_python import options_of, options_to_strings
 from pbio_spark.options.options import Options, Scope, machine_of, name_of, option_name
 from pbio_spark.options.parse import locations_of
-from pbio_spark.storage.errors import into_what_is_there, translated
-from pbio_spark.storage.files import open_to_write
+from pbio_spark.storage.errors import into_what_is_there
+from pbio_spark.storage.files import is_upload
 from pbio_spark.storage.listing import find_file
-from pbio_spark.storage.locations import is_local, locate
+from pbio_spark.storage.locations import locate
 from pbio_spark.tables.files.indexing import indexes_to_formats
 from pbio_spark.tables.query.request import store_of
 from pbio_spark.tables.query.schema import formats_with_records
@@ -34,7 +34,8 @@ from pbio_spark.tables.write.write_format import files_there, format_to_write, i
 from pbio_spark.values.frames import as_batches
 from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.wire import FileWriter
-from pbio_spark.wire.writer import codec_to_write
+from pbio_spark.wire.hints.sidecar import drop_sidecar
+from pbio_spark.wire.writer import codec_to_write, open_output
 
 log = logging.getLogger("pbio_spark")
 
@@ -66,9 +67,10 @@ def open_writer(
     type, which takes some seconds; `FileWriter` needs none, and takes values as `decode` returns them.
 
     Args:
-        path: of the file, which is created or, without `append`, replaced.
+        path: of the file, which is created. Without `append`, it replaces an earlier one at the first `flush` or
+            at the `close`.
         type: of the records: a record type or its JSON, an Arrow schema, a format, or what `Format.of` takes.
-        append: continue an existing file; only on the local disk.
+        append: continue an existing file; only on the local disk, and by one writer at a time.
         indexed: interleave FFS's index blocks.
         beside: more formats for the file to describe, apart from the `history` of the records' format.
         options: writing options of the data source that apply to a single file: `machine`, `nullValue`, `formatStore`,
@@ -99,18 +101,15 @@ def open_writer(
     for one in formats:
         check_format(one)
     file = _open(path, parsed.compression, append=append, indexed=indexed)
-    for one in (form, *formats):
-        file.describe(one)
-    file.flush()
-    return RecordWriter(path, form, file, parsed)
-
-
-@dataclass(slots=True)
-class _Pending:
-    """Rows to be encoded, and the number of rows before them."""
-
-    rows: list[Mapping[str, Any]]
-    before: int = 0
+    try:
+        for one in (form, *formats):
+            file.describe(one)
+        if file._on_disk is None or not file._on_disk.is_hidden:
+            file.flush()
+        return RecordWriter(path, form, file, parsed)
+    except BaseException:
+        file._abandon()
+        raise
 
 
 class RecordWriter:
@@ -125,7 +124,9 @@ class RecordWriter:
         self._path = os.fsdecode(path)
         self._file = file
         self._writer = RowWriter(format, options.null_value)
-        self._pending = _Pending([])
+        self._pending: list[Any] = []
+        self._before = 0
+        """The number of rows before those that wait to be encoded."""
         self._fields = frozenset(field.name for field in format.record.fields)
 
     def write(self, rows: Any) -> None:
@@ -138,14 +139,16 @@ class RecordWriter:
 
         Raises PBIO_UNKNOWN_COLUMN, PBIO_BAD_VALUE, PBIO_CANNOT_BE_NULL, with the number of the row since the writer was
         opened. They may come from `flush` or `close`, since some hundreds of rows are collected and encoded together.
+        After PBIO_NO_ROOM, the rows of earlier calls wait for the next one.
         """
+        self._file._check_room()
         if isinstance(rows, pa.Table | pa.RecordBatch):
-            self.flush()
+            self._encode_pending()
             try:
-                self._encode(rows)
+                self._add(self._writer.items(rows))
             except PbioError as error:
                 raise with_row(error, rows) from None
-            self._pending.before += rows.num_rows
+            self._before += rows.num_rows
             return
         rows = of_ctypes(as_mapping(rows))
         if not isinstance(rows, Mapping):
@@ -156,9 +159,11 @@ class RecordWriter:
             check_rows(rows)
         given: Iterable[Any] = (rows,) if isinstance(rows, Mapping) else rows
         for row in map(as_mapping, given):
-            self._pending.rows.append(_copied(row))
+            if not self._pending and not isinstance(given, Sized):  # there may be no end to them
+                self._file._check_room()
+            self._pending.append(_copied(row))
             is_odd = not isinstance(row, Mapping) or not self._fields.issuperset(row)  # reported at once
-            if is_odd or len(self._pending.rows) >= _PENDING:
+            if is_odd or len(self._pending) >= _PENDING:
                 self._encode_pending()
 
     def comment(self, text: str) -> None:
@@ -173,18 +178,25 @@ class RecordWriter:
 
     def close(self) -> None:
         """Write collected rows, and close the file. Raises what `write` raises, after closing."""
-        try:
-            self._encode_pending()
-        finally:
-            with into_what_is_there(self._path):
-                self._file.close()
+        self._close(has_failed=False)
+
+    def _close(self, *, has_failed: bool) -> None:
+        with into_what_is_there(self._path):
+            try:
+                self._encode_pending()
+            except BaseException:
+                has_failed = True
+                raise
+            finally:
+                self._file._close_after_error() if has_failed else self._file.close()
+        if is_upload(self._file._stored) and not has_failed:
+            drop_sidecar(*locate(self._path))
 
     def __del__(self) -> None:
-        if getattr(self, "_pending", None) and self._pending.rows:  # none are left after closing
-            count = len(self._pending.rows)
+        if count := len(getattr(self, "_pending", ())):  # none are left after closing
             log.warning("%s: the writer was never closed: %d rows are lost; use `with`, or close()", self._path, count)
             with suppress(Exception):
-                self._file.close()
+                self._file._close_after_error()
 
     def __enter__(self) -> Self:
         return self
@@ -192,29 +204,30 @@ class RecordWriter:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        self.close()
+        self._close(has_failed=error is not None)
 
     def _encode_pending(self) -> None:
-        pending, self._pending = self._pending, _Pending([], self._pending.before + len(self._pending.rows))
-        if not pending.rows:
+        rows, self._pending, before = self._pending, [], self._before
+        if not rows:
             return
+        self._before += len(rows)
         try:
-            self._encode(pending.rows)
+            encoded = self._writer.items(rows)
         except PbioError:
             # Find the bad row, and write those before it.
-            for number, row in enumerate(pending.rows, pending.before):
+            for number, row in enumerate(rows, before):
                 try:
-                    self._encode([row])
+                    self._add(self._writer.items([row]))
                 except PbioError as refused:
                     error = with_row(refused, [row])
                     own = error.reason.removeprefix("row 0")
                     error.reason = f"row {number}{own}" if own != error.reason else f"row {number}: {own}"
                     raise error from None
             raise
+        self._add(encoded)
 
-    def _encode(self, rows: Rows) -> None:
-        for record in self._writer.records(rows):
-            self._file.data(self.format, record)
+    def _add(self, encoded: Encoded) -> None:
+        self._file._add_items(self.format, memoryview(encoded.buffer), encoded.offsets.data)
 
 
 def _copied(value: Any) -> Any:
@@ -259,17 +272,8 @@ def _format_of(type_: RecordType, options: Options, given: Mapping[str, str]) ->
 
 def _open(path: Path, compression: str | None, *, append: bool, indexed: bool) -> FileWriter:
     fs, target = locate(path)
-    if append and not is_local(fs):
-        hint = "write another file beside it: readers take a folder"
-        raise PbioError("PBIO_CANNOT_APPEND", "only files on the local disk can grow", file=os.fspath(path), hint=hint)
-    try:
-        with translated(target, fs):
-            if is_local(fs):
-                append = append and os.path.exists(target)
-                return FileWriter(target, indexed=indexed, append=append, compression=compression)
-            codec = codec_to_write(compression, target, indexed=indexed)
-            name = None if codec is None else codec.name
-            return FileWriter(open_to_write(fs, target), indexed=indexed, owned=True, compression=name)
-    except FileNotFoundError:
-        reason, hint = "the folder of the file does not exist", "make it first"
-        raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=os.fspath(path), hint=hint) from None
+    codec = None if append else codec_to_write(compression, target, indexed=indexed)
+    file = open_output(fs, target, append=append)
+    return FileWriter(
+        file, indexed=indexed, append=append, owned=True, compression=codec.name if codec else compression
+    )

@@ -24,8 +24,8 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.storage.compressed import FRAME, Decompressed, FrameIndex
-from pbio_spark.storage.errors import PASSING
-from pbio_spark.storage.files import opened_in, write_hint
+from pbio_spark.storage.errors import PASSING, if_permitted, translated
+from pbio_spark.storage.files import opened_in, remove_files, write_hint
 from pbio_spark.storage.listing import PathEntry, find_file
 from pbio_spark.storage.locations import full_path, is_local
 from pbio_spark.storage.pickling import pickled_as_call
@@ -308,11 +308,10 @@ def sidecar_path(path: str) -> str:
     return f"{folder}{slash}.{name}.outline"
 
 
-def read_sidecar(fs: AbstractFileSystem, path: str, version: FileVersion) -> FileIndex | None:
-    """The file index in a file's sidecar; None if it is missing or does not fit the current file.
+def load_sidecar(fs: AbstractFileSystem, path: str) -> FileIndex | None:
+    """The sidecar beside a file, of whichever state of it; None if it is missing or corrupt.
 
-    Raises LaterVersionError, PBIO_NO_PERMISSION and PBIO_FILE_SYSTEM: without the sidecar, columns may be missing and
-    checksums would not be compared.
+    Raises LaterVersionError, and the failures of the file system, after which checksums would not be compared.
     """
     try:
         with opened_in(fs, sidecar_path(path), [range(PIECE)]) as file:
@@ -324,12 +323,25 @@ def read_sidecar(fs: AbstractFileSystem, path: str, version: FileVersion) -> Fil
             raise
         return None  # it is no file, or is being replaced
     try:
-        file_index = file_index_from_json(text)
+        return file_index_from_json(text)
     except LaterVersionError as error:
         raise error.at(file=full_path(fs, sidecar_path(path))) from None
-    if file_index is None:
+
+
+def read_sidecar(fs: AbstractFileSystem, path: str, version: FileVersion, *, checks: bool = False) -> FileIndex | None:
+    """The sidecar of a file as it is now. Raises what `load_sidecar` raises.
+
+    Args:
+        checks: the caller compares checksums. They are of the content, so they also hold for a copy of another time.
+    """
+    if (file_index := load_sidecar(fs, path)) is None:
         return None
     modified = version.modified
+    if checks and file_index.sums:
+        file_index = replace(file_index, modified=modified)
+        if not file_index.is_of(version):
+            message = "%s has %d bytes, so its checksums, which are of %d, are not compared; run `pbio index`"
+            log.warning(message, full_path(fs, path), version.size, file_index.stored_size)
     # A store may list milliseconds, but states the time of a single object in whole seconds.
     if not is_local(fs) and min(modified, file_index.modified) == max(modified, file_index.modified) // 1:
         file_index = replace(file_index, modified=modified)
@@ -354,6 +366,13 @@ def find_sidecar(
             raise
         return None
     return None if entry is None else entry.version.stamp
+
+
+def drop_sidecar(fs: AbstractFileSystem, path: str) -> None:
+    """Remove the sidecar of a file that was replaced, as far as that is permitted."""
+    with if_permitted(), translated(path, fs):
+        if find_file(fs, sidecar_path(path)) is not None:
+            remove_files(fs, [sidecar_path(path)])
 
 
 def write_sidecar(fs: AbstractFileSystem, path: str, file_index: FileIndex) -> str:

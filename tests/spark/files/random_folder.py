@@ -79,7 +79,7 @@ class RandomFolder:
         numbers = range(self.number, self.number + self.random.choice([1, 3, 5, 200]))
         self.number = numbers.stop
         is_indexed = has_index(path) if append else self.random.random() < 0.2
-        with FileWriter(path, append=append, indexed=is_indexed) as writer:
+        with FileWriter(path if append else path.open("wb"), owned=True, append=append, indexed=is_indexed) as writer:
             for n in numbers:
                 writer.data(formatted(MIDDLE), reading(MIDDLE, n))
         model = self.files.setdefault(path, Model())

@@ -7,7 +7,7 @@ here=$(dirname "$0")
 list_needs() {
     [ -x "$1" ] || { "$here/find-python.sh" --list >/dev/null; } 2>&1
     { "$here/find-java.sh" --list >/dev/null; } 2>&1
-    for tool in mvn npm g++ clang zstd logrotate chromium; do
+    for tool in mvn npm go g++ clang zstd logrotate chromium; do
         command -v "$tool" >/dev/null || echo "$tool"
     done
     if [ "$(uname -sm)" = "Linux x86_64" ]; then

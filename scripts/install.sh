@@ -19,6 +19,7 @@ look_up() {
     python*-venv) what="the venv module of ${1%-venv}" choices="apt-get:$1" ;;
     mvn) what="Maven, for the tests' Kafka broker" choices="apt-get:maven dnf:maven apk:maven brew:maven" ;;
     npm) what="npm, for the tests' emulator of Azure" choices="apt-get:npm dnf:npm apk:npm brew:node" ;;
+    go) what="Go, for the tests' emulator of GCS" choices="apt-get:golang-go dnf:golang apk:go brew:go" ;;
     g++) what="gcc, for the tests' C programs" choices="apt-get:g++ dnf:gcc-c++ apk:g++ brew:gcc" ;;
     gcc-m32) what="gcc -m32, for the tests' 32-bit programs" choices="apt-get:gcc-multilib dnf:glibc-devel.i686" ;;
     clang) what="clang, the tests' cross compiler" choices="apt-get:clang dnf:clang apk:clang brew:llvm" ;;

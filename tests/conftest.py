@@ -36,6 +36,9 @@ if not os.environ.get("PBIO_LONG"):
 
 # A client of a store that has lost its settings fails on this machine, also in Spark's processes: it asks no cloud.
 os.environ.update(
+    GCSFS_EXPERIMENTAL_ZB_HNS_SUPPORT="false",  # with which gcsfs asks Google for the kind of each bucket
+    STORAGE_EMULATOR_HOST="http://127.0.0.1:1",
+    NO_GCE_CHECK="true",
     AWS_ENDPOINT_URL="http://127.0.0.1:1",
     AWS_EC2_METADATA_DISABLED="true",
     AZURE_STORAGE_CONNECTION_STRING="AccountName=nobody;AccountKey=bm9uZQ==;BlobEndpoint=http://127.0.0.1:1/nobody",

@@ -14,9 +14,10 @@ from pbio_spark.formats.format import Format, check_format
 from pbio_spark.formats.history import oldest_first
 from pbio_spark.keywords import check_storage_options
 from pbio_spark.storage.atomic import create_file, sync_folder
+from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.errors import definite, into_what_is_there, translated
-from pbio_spark.storage.files import make_folder, move_file, open_file, open_remote
-from pbio_spark.storage.locations import BUCKETS, is_local, locate, protocols
+from pbio_spark.storage.files import list_names, make_folder, move_file, open_file, open_remote
+from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.storage.pool import at_once
 from pbio_spark.storage.settings import with_options
 
@@ -135,12 +136,9 @@ class FolderStore:
                 raise _conflict(form)
 
     def __iter__(self) -> Iterator[Format]:
-        try:
-            with translated(self._folder, self._fs):
-                paths = self._fs.ls(self._folder, detail=False)
-        except FileNotFoundError:
-            return
-        for name in sorted(path.rpartition("/")[2] for path in paths):
+        with translated(self._folder, self._fs):
+            names = list_names(self._fs, self._folder)
+        for name in names:
             found = self.get(bytes.fromhex(name)) if FORMAT_NAME.fullmatch(name) else None
             if found is not None:
                 yield found
@@ -174,8 +172,8 @@ class FolderStore:
         # A format whose outcome is open can be put again, because `put` looks for it first.
         with into_what_is_there(self.root), translated(path, self._fs), definite():
             make_folder(self._fs, self._folder)
-            if not BUCKETS.isdisjoint(protocols(self._fs)):  # an object appears whole
-                self._fs.pipe_file(path, body)
+            if (bucket := bucket_of(self._fs)) is not None:  # an object appears whole
+                bucket.write(path, body)
             elif not self._is_local:
                 temporary = f"{self._folder}/.{uuid.uuid4().hex}.tmp"
                 self._fs.pipe_file(temporary, body)

@@ -11,20 +11,15 @@ import os
 import uuid
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.backoff import Backoff
-from pbio_spark.storage.errors import is_conflict, translated, uncertain
+from pbio_spark.storage.buckets import requests_of
+from pbio_spark.storage.errors import translated, uncertain
 from pbio_spark.storage.locations import is_local, protocols
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
-
-T = TypeVar("T")
-
-CONFLICT_RETRIES = 6
-"""How often a request that met another is repeated."""
 
 
 def may_create(fs: AbstractFileSystem) -> bool:
@@ -41,14 +36,12 @@ def may_create(fs: AbstractFileSystem) -> bool:
 def create_file(fs: AbstractFileSystem, path: str, pieces: Sequence[Any]) -> bool:
     """Create a file of some buffers durably; returns False, with nothing changed, if it exists.
 
-    Raises PBIO_OUTCOME_UNKNOWN, and PBIO_CANNOT_CREATE for a disk without hard links.
+    Raises PBIO_OUTCOME_UNKNOWN, and PBIO_CANNOT_CREATE for a disk without hard links or a store without conditions.
     """
     if is_local(fs):
         return _write_local(path, pieces, _link)
-    with translated(path, is_sent=True), suppress(FileExistsError):
-        past_conflicts(lambda: fs.pipe_file(path, b"".join(pieces), mode="create"))
-        return True
-    return False
+    with translated(path, is_sent=True):
+        return requests_of(fs).create(path, b"".join(pieces))
 
 
 def replace_file(fs: AbstractFileSystem, path: str, data: bytes) -> None:
@@ -57,20 +50,7 @@ def replace_file(fs: AbstractFileSystem, path: str, data: bytes) -> None:
         _write_local(path, [data], os.replace)
         return
     with translated(path, is_sent=True):
-        past_conflicts(lambda: fs.pipe_file(path, data))
-
-
-def past_conflicts(request: Callable[[], T]) -> T:
-    """The result of a request that changes an object; it is repeated if the store dropped it because of another."""
-    backoff = Backoff(0.05, 1.6, jitter=True)
-    for _ in range(CONFLICT_RETRIES):
-        try:
-            return request()
-        except Exception as error:
-            if not is_conflict(error):
-                raise
-        backoff.sleep()
-    return request()
+        requests_of(fs).write(path, data)
 
 
 def _write_local(path: str, pieces: Sequence[Any], name: Callable[[str, str], None]) -> bool:

@@ -9,11 +9,16 @@ from __future__ import annotations
 import os
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar, cast
+from functools import partial
+from threading import Lock
+from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias, TypeVar, cast
 
-from pbio_spark.storage.atomic import past_conflicts
+from cachetools import LRUCache
+
+from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.storage.backoff import Backoff
-from pbio_spark.storage.locations import AZURE, BUCKETS, S3, protocols
+from pbio_spark.storage.errors import past_conflicts, status_of
+from pbio_spark.storage.locations import AZURE, BUCKETS, GCS, S3, full_path, protocols
 from pbio_spark.storage.multipart import Multipart, S3Multipart, ThroughFile
 from pbio_spark.storage.pool import at_once
 from pbio_spark.storage.version import FileVersion
@@ -38,7 +43,13 @@ def bucket_of(fs: AbstractFileSystem) -> Bucket | None:
     names = protocols(fs)
     if BUCKETS.isdisjoint(names):
         return None
-    return (_S3 if not S3.isdisjoint(names) else _Azure if not AZURE.isdisjoint(names) else Bucket)(fs)
+    kinds = (S3, _S3), (AZURE, _Azure), (GCS, _Gcs)
+    return next((kind for known, kind in kinds if not known.isdisjoint(names)), Bucket)(fs)
+
+
+def requests_of(fs: AbstractFileSystem) -> Bucket:
+    """The same for any file system, as far as they are about single files."""
+    return bucket_of(fs) or Bucket(fs)
 
 
 class Bucket:
@@ -81,6 +92,19 @@ class Bucket:
         reply = past_conflicts(lambda: self.fs.pipe_file(path, data))
         etag = reply.get("ETag") if isinstance(reply, Mapping) else None
         return FileVersion(len(data), 0.0, etag) if etag else None
+
+    def create(self, path: str, data: bytes) -> bool:
+        """Make an object unless it exists. Raises PBIO_CANNOT_CREATE if the store refuses the condition."""
+        try:
+            past_conflicts(lambda: self.fs.pipe_file(path, data, mode="create"))
+        except Exception as error:
+            if isinstance(error, FileExistsError) or status_of(error) == 412:
+                return False
+            if status_of(error) == 501:
+                reason, hint = "the store cannot create a file only if it is new", "use one that honours If-None-Match"
+                raise PbioError("PBIO_CANNOT_CREATE", reason, file=full_path(self.fs, path), hint=hint) from None
+            raise
+        return True
 
     def start_upload(self, path: str, size: int) -> Multipart:
         """Begin an object whose parts have at least a size, but for the last."""
@@ -128,7 +152,12 @@ class _S3(Bucket):
         return {**reply, "name": path, "type": "file", "size": reply["ContentLength"]}
 
     def keys(self, folder: str, *, flat: bool = False, prefix: str = "") -> list[Info]:
-        infos = self._run(lambda: self.fs._lsdir(folder, refresh=True, delimiter="" if flat else "/", prefix=prefix))
+        try:
+            infos = self._run(lambda: self.fs._lsdir(folder, True, delimiter="" if flat else "/", prefix=prefix))
+        except OSError as error:
+            if not prefix or status_of(error) != 400:  # a directory bucket lists only whole folders
+                raise
+            return self.keys(folder, flat=flat)
         self.fs.invalidate_cache(folder)
         return list(infos)
 
@@ -142,7 +171,12 @@ class _S3(Bucket):
         last = max(paths).partition("/")[2]
         prefix, after = os.path.commonprefix([first, last]), first[:-1]  # noqa: RUF071 - of keys
         for _ in range(len(paths) // _PER_LISTING):
-            reply = self._call("list_objects_v2", Bucket=bucket, Prefix=prefix, StartAfter=after)
+            try:
+                reply = self._call("list_objects_v2", Bucket=bucket, Prefix=prefix, StartAfter=after)
+            except OSError as error:
+                if status_of(error) != 400:
+                    raise
+                break
             for entry in reply.get("Contents", ()):
                 after = entry["Key"]
                 versions[f"{bucket}/{after}"] = FileVersion.of_info({**entry, "size": entry["Size"]})
@@ -154,13 +188,15 @@ class _S3(Bucket):
         return S3Multipart(self._call, self._object(path), grows=not getattr(self.fs, "fixed_upload_size", False))
 
     def read(self, path: str, span: range) -> tuple[bytes, FileVersion]:
-        async def get() -> tuple[bytes, FileVersion] | Exception:
+        async def get(is_last: bool) -> tuple[bytes, FileVersion] | None:
             wanted = f"bytes={span.start}-{span.stop - 1}"
             reply = await self.fs._call_s3("get_object", **self._object(path), Range=wanted, **self.fs.req_kw)
             try:
                 data = await reply["Body"].read()
-            except Exception as error:  # the library repeats a request, but not a reply that breaks off
-                return error
+            except Exception:  # the library repeats a request, but not a reply that breaks off
+                if is_last:
+                    raise
+                return None
             finally:
                 reply["Body"].close()
             if "ContentRange" not in reply:  # the whole object
@@ -169,12 +205,11 @@ class _S3(Bucket):
 
         backoff, attempts = Backoff(0.1, 2.0), self.fs.retries
         try:
-            while isinstance(result := self._run(get), Exception):
-                if (attempts := attempts - 1) <= 0:
-                    raise result
+            while (result := self._run(partial(get, attempts <= 1))) is None:
+                attempts -= 1
                 backoff.sleep()
         except OSError as error:
-            if getattr(error.__cause__, "response", {}).get("Error", {}).get("Code") not in ("InvalidRange", "416"):
+            if status_of(error) != 416:
                 raise
             return b"", FileVersion.of_info(self.head(path))
         return result
@@ -273,9 +308,72 @@ class _Azure(Bucket):
         try:
             return self._run(get)
         except Exception as error:
-            if getattr(error, "status_code", None) != 416:
+            if status_of(error) != 416:
                 raise
             return b"", FileVersion.of_info(self.head(path))
+
+
+class _Gcs(Bucket):
+    """A download names its generation, but only the object's metadata has the ETag that listings show."""
+
+    _versions: ClassVar[LRUCache[tuple[str, str], FileVersion]] = LRUCache(1 << 14)
+    _lock = Lock()
+
+    def _get(self, *path: str, **arguments: Any) -> Any:
+        return self._run(lambda: self.fs._call("GET", *path, **arguments))
+
+    def _to_info(self, bucket: str, metadata: Info) -> Info:
+        info: Info = self.fs._process_object(bucket, metadata)
+        if info.get("contentEncoding") != "gzip":
+            with self._lock:
+                self._versions[info["name"], str(info.get("generation"))] = FileVersion.of_info(info)
+        return info
+
+    def head(self, path: str) -> Info:
+        bucket, key, generation = self.fs.split_path(path)
+        return self._to_info(bucket, self._get("b/{}/o/{}", bucket, key, generation=generation, json_out=True))
+
+    def _list(self, folder: str, prefix: str, **arguments: Any) -> Iterator[Info]:
+        (bucket, _, key), token = folder.partition("/"), None
+        while True:
+            start = f"{key}/{prefix}" if key else prefix
+            page = self._get("b/{}/o", bucket, prefix=start, pageToken=token, json_out=True, **arguments)
+            yield from (self._to_info(bucket, metadata) for metadata in page.get("items") or ())
+            yield from ({"name": f"{bucket}/{name[:-1]}", "type": "directory"} for name in page.get("prefixes") or ())
+            if not (token := page.get("nextPageToken")):
+                return
+
+    def keys(self, folder: str, *, flat: bool = False, prefix: str = "") -> list[Info]:
+        return list(self._list(folder, prefix, delimiter=None if flat else "/"))
+
+    def has_keys(self, folder: str) -> bool:
+        return any(self._list(folder, "", maxResults=1))
+
+    def read(self, path: str, span: range) -> tuple[bytes, FileVersion]:
+        """Raises PBIO_BAD_COMPRESSION for an object that the store decompresses, since its size is then unknown."""
+        for _ in range(3):
+            try:
+                headers, data = self._get(self.fs.url(path), headers={"Range": f"bytes={span.start}-{span.stop - 1}"})
+            except Exception as error:
+                if status_of(error) not in (400, 416):  # after its end, or in a bucket that only the library reads
+                    raise
+                break
+            generation = headers.get("x-goog-generation")
+            with self._lock:
+                version = self._versions.get((path, generation))
+            if version is None and (info := self._head_plain(path))["generation"] == (generation or info["generation"]):
+                version = FileVersion.of_info(info)
+            if version is not None:
+                return data if "Content-Range" in headers else data[span.start : span.stop], version
+        self._head_plain(path)
+        return super().read(path, span)
+
+    def _head_plain(self, path: str) -> Info:
+        if (info := self.head(path)).get("contentEncoding") == "gzip":
+            reason = "the object has Content-Encoding: gzip, so the store states one size and sends another"
+            hint = "remove the encoding with `gcloud storage objects update --clear-content-encoding`: gzip is read"
+            raise LimitError("PBIO_BAD_COMPRESSION", reason, file=full_path(self.fs, path), hint=hint)
+        return info
 
 
 @contextmanager

@@ -6,17 +6,23 @@ A failed write has not happened, unless the error is PBIO_OUTCOME_UNKNOWN.
 from __future__ import annotations
 
 import errno
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from traceback import walk_tb
-from typing import TYPE_CHECKING, NoReturn
+from typing import TYPE_CHECKING, NoReturn, TypeVar
 
 from pbio_spark.errors import PbioError
+from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.locations import full_path
 from pbio_spark.storage.secrets import hidden, scrub
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
+
+T = TypeVar("T")
+
+CONFLICT_RETRIES = 6
+"""How often a request that met another is repeated."""
 
 UNKNOWN = "PBIO_OUTCOME_UNKNOWN"
 
@@ -171,6 +177,30 @@ def definite() -> Iterator[None]:
         raise _refusal(where, cause) or _failure(where, cause) from cause
 
 
+def past_conflicts(request: Callable[[], T]) -> T:
+    """The result of a request that changes an object; it is repeated if the store dropped it because of another."""
+    backoff = Backoff(0.05, 1.6, jitter=True)
+    for _ in range(CONFLICT_RETRIES):
+        try:
+            return request()
+        except Exception as error:
+            if not is_conflict(error):
+                raise
+        backoff.sleep()
+    return request()
+
+
+def status_of(error: BaseException | None) -> int | None:
+    """The HTTP status of the reply behind an exception. Stores agree on it, where their codes and bodies differ."""
+    for _ in range(8):  # causes may form a loop
+        response = getattr(error, "response", None)
+        of_s3 = response.get("ResponseMetadata", {}).get("HTTPStatusCode") if isinstance(response, dict) else None
+        if isinstance(status := of_s3 or getattr(error, "status_code", None) or getattr(error, "code", None), int):
+            return status
+        error = error and (error.__cause__ or error.__context__)
+    return None
+
+
 def is_conflict(error: BaseException) -> bool:
     """Whether S3 dropped a conditional write because another one was under way, which may fail in turn."""
     return not {"ConditionalRequestConflict", "OperationAborted"}.isdisjoint(_names(error))
@@ -190,8 +220,8 @@ def _refusal(path: str, error: BaseException) -> PbioError | None:
     """The error for a refusal, after which nothing has happened; None for any other exception."""
     of_store = next((_REFUSALS[name] for name in _names(error) if name in _REFUSALS), None)
     number = error.errno if isinstance(error, OSError) else None
-    if of_store is None and getattr(error, "status_code", None) in (401, 403):  # Azure has many codes for it
-        of_store = _ACCOUNT
+    if of_store is None and status_of(error) in (401, 403):
+        of_store = _ACCOUNT if hasattr(error, "status_code") else "check the credentials, and what they may do"
     is_forbidden = type(error) is OSError and str(error).startswith("Forbidden")  # as gcsfs says it
     if of_store is not None or is_forbidden or isinstance(error, PermissionError) or number == errno.EROFS:
         hint = of_store or "check who may read and write there, and whether it is read-only"

@@ -7,11 +7,13 @@ A `Location` is a path that carries the arguments of its file system, such as cr
 from __future__ import annotations
 
 import inspect
+import io
 import os
+import pickle
 import posixpath
 import pwd
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import cache
 from typing import TYPE_CHECKING, Any, Self
@@ -85,6 +87,23 @@ def among(path: str, given: Iterable[str]) -> str:
         if (found := full_path(*locate(other))).split("/")[:3] == path.split("/")[:3]:
             return like(path, found)
     return path
+
+
+def load_among(given: Sequence[str], pickled: bytes) -> Any:
+    """An object of ours, whose paths take the arguments of the given path in the same bucket or server."""
+    located = (spelling for path in given for spelling in (path, full_path(*locate(path))))
+    arguments = {tuple(path.split("/")[:3]): arguments_of(path) for path in located}
+
+    class Renewed(Location):
+        def __setstate__(self, state: Mapping[str, Any]) -> None:
+            self.arguments = arguments.get(tuple(self.split("/")[:3]), state["arguments"])
+            self.__class__ = Location  # type: ignore[assignment]
+
+    class Renewing(pickle.Unpickler):
+        def find_class(self, module: str, name: str) -> Any:
+            return Renewed if (kind := super().find_class(module, name)) is Location else kind
+
+    return Renewing(io.BytesIO(pickled)).load()
 
 
 def has_scheme(path: str) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, Protocol
 
-from pbio_spark.storage.atomic import past_conflicts
+from pbio_spark.storage.errors import past_conflicts
 
 
 class Multipart(Protocol):

@@ -14,6 +14,7 @@ import pytest
 import pbio_spark as pbio
 from pbio_spark.options.options import Options
 from pbio_spark.storage import listing
+from pbio_spark.storage.files import remove_files
 from pbio_spark.storage.listing import FolderTree
 from pbio_spark.storage.locations import full_path, locate
 from pbio_spark.storage.settings import with_options
@@ -67,7 +68,7 @@ class Folder:
         fs, root = locate(with_options(self.root, self.options))
         paths = [str(full_path(fs, entry.path)) for entry in FolderTree(fs).files_below(root)]
         assert not [path for path in paths if "_staging" in path]
-        assert f"{self.root}/_SUCCESS" in paths
+        assert full_path(fs, f"{root}/_SUCCESS") in paths
         files = [path for path in paths if path.endswith(".ffs")]
         assert sorted(pbio.read_arrow(files, **self.options)["n"].to_pylist()) == sorted(numbers)
 
@@ -267,3 +268,15 @@ def test_a_bucket_without_conditional_writes_takes_writes(s3):
     s3.answer = lambda request: (501, "NotImplemented") if request.is_exclusive else None
     (folder := Folder(f"{s3.root}/data", s3.options)).write(NEW, "static")
     folder.check_plain(NEW)
+
+
+def test_a_store_may_report_a_missing_file_as_any_failure(monkeypatch):
+    def refuse(path):
+        raise OSError(5, "HDFS delete failed")
+
+    fs, root = locate("memory://commit/missing")
+    monkeypatch.setattr(fs, "rm_file", refuse)
+    remove_files(fs, [root])
+    monkeypatch.setattr(fs, "exists", lambda path: True)
+    with pytest.raises(OSError, match="delete failed"):
+        remove_files(fs, [root])

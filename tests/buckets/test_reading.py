@@ -3,6 +3,7 @@
 import io
 import os
 import random
+from contextlib import ExitStack
 
 import fsspec
 import numpy as np
@@ -16,6 +17,7 @@ from pbio_spark.storage.hadoop import hadoop_to_arguments
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.settings import with_options
 from pbio_spark.wire.hints.sidecar import STEP
+from tests.adapter import adapter
 from tests.buckets.conftest import connection, on_azure, on_s3
 from tests.buckets.watched import DENIED, command, file_of
 from tests.spark.by_hand import save
@@ -227,3 +229,37 @@ def test_commands_take_storage_options(s3):
     wrong = command(s3, "cat", "a.ffs", "--storage", "a-secret")
     assert wrong.exit_code == 2
     assert "a-secret" not in wrong.output
+
+
+def test_a_download_that_breaks_off_is_repeated(s3):
+    s3.put("data/a.ffs", file_of(1, 2))
+    s3.answer = lambda request: setattr(request, "is_cut", request.kind == "GET" and s3.count("GET") == 1)
+    assert s3.read("data") == [1, 2]
+    assert any(request.is_cut for request in s3.requests)
+
+
+def test_a_directory_bucket_lists_only_whole_folders(s3):
+    s3.answer = lambda request: (400, "InvalidRequest") if request.kind == "LIST" and request.key[-1] != "/" else None
+    rows = pa.record_batch({"n": range(20), "day": range(10, 30)})
+    save(f"{s3.root}/data", rows, partitionColumns="day", **s3.options)
+    assert s3.read("data") == list(range(20))
+    assert s3.read("data", predicate="n = 3") == [3]
+
+
+def test_a_view_takes_the_credentials_of_each_query_and_keeps_its_files(s3, spark):
+    s3.put("data/a.ffs", file_of(7))
+    with adapter(spark, True), ExitStack() as settings:
+        for name, value in {
+            "endpoint": s3.url,
+            "access.key": "dummy",
+            "secret.key": "x" * 9,
+            "session.token": "old",
+        }.items():
+            spark.conf.set(f"fs.s3a.{name}", value)
+            settings.callback(spark.conf.unset, f"fs.s3a.{name}")
+        frame = spark.read.format("pbio").load(f"s3a://{s3.name}/data")
+        spark.conf.set("fs.s3a.session.token", "new")
+        s3.put("data/b.ffs", file_of(8))
+        s3.requests.clear()
+        assert frame.selectExpr("max(n)").first()[0] == 7
+    assert {request.token for request in s3.requests} == {"new"}

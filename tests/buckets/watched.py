@@ -30,6 +30,7 @@ class Request:
     access_key: str
     token: str | None
     is_exclusive: bool = False
+    is_cut: bool = False
     sent: int = 0
 
 
@@ -43,7 +44,7 @@ def _request_of(environ):
 
 
 class Watched:
-    """A bucket. `answer` may return a status and a code for a request."""
+    """A bucket. `answer` may return a status and a code for a request, or set its `is_cut`."""
 
     def __init__(self):
         self._moto = DomainDispatcherApplication(create_backend_app)
@@ -69,7 +70,7 @@ class Watched:
             return [b"" if request.kind == "HEAD" else f"<Error><Code>{own[1]}</Code><Message/></Error>".encode()]
         body = list(self._moto(environ, start_response))
         request.sent = sum(map(len, body)) * (request.kind == "GET")
-        return body
+        return [b"".join(body)[:-1]] if request.is_cut else body
 
     def put(self, key, data=b""):
         self.client.put_object(Bucket=self.name, Key=key, Body=data)

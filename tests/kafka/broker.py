@@ -59,7 +59,7 @@ class Broker:
     """A broker that can be stopped and started again on the same port and data."""
 
     def __init__(self, folder: Path, options: tuple[str, ...] = FEW_THREADS) -> None:
-        self._port, other, guarded = _free_ports(3)
+        self._port, other, guarded = free_ports(3)
         self.address = f"127.0.0.1:{self._port}"
         self.guarded = f"127.0.0.1:{guarded}"
         self._config = folder / "server.properties"
@@ -114,7 +114,7 @@ def running(folder: Path, options: tuple[str, ...] = FEW_THREADS) -> Iterator[tu
             keeper.wait()
 
 
-def _free_ports(count: int) -> list[int]:
+def free_ports(count: int) -> list[int]:
     with ExitStack() as stack:
         sockets = [stack.enter_context(socket.socket()) for _ in range(count)]
         for one in sockets:

@@ -13,18 +13,23 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager, suppre
 from tempfile import SpooledTemporaryFile
 from typing import TYPE_CHECKING, Any, BinaryIO, TypeAlias, TypeVar, cast
 
-from pbio_spark.channels.layout import FOLDERS, is_own, is_temporary, name_of, new_temporary_path
+from pbio_spark.channels.layout import FOLDERS, is_own, is_temporary, new_temporary_path
 from pbio_spark.errors import PbioError
 from pbio_spark.keywords import check_storage_options
 from pbio_spark.storage.atomic import create_file, may_create, replace_file, sync_folder
+from pbio_spark.storage.buckets import requests_of
 from pbio_spark.storage.errors import definite, translated
-from pbio_spark.storage.files import make_folder, open_file, open_remote
-from pbio_spark.storage.listing import space_above
+from pbio_spark.storage.files import list_names, make_folder, open_file, open_remote, remove_files
+from pbio_spark.storage.listing import find_entry, space_above
 from pbio_spark.storage.locations import full_path, is_local, locate, protocols
 from pbio_spark.storage.settings import with_options
+from pbio_spark.storage.version import FileVersion
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
+
+_ALL = 1 << 40
+"""More bytes than any file has."""
 
 T = TypeVar("T")
 Path: TypeAlias = "str | os.PathLike[str]"
@@ -84,14 +89,12 @@ class Folder:
     @property
     def is_there(self) -> bool:
         """Whether the folder exists; on a file system without folders, whether it holds something."""
-        with self._asking(""):
-            return bool(self._fs.isdir(self._path))
+        return (entry := find_entry(self._fs, self._path)) is not None and entry.kind == "folder"
 
     @property
     def is_file(self) -> bool:
         """Whether the path is a file instead of a folder."""
-        with self._asking(""):
-            return bool(self._fs.isfile(self._path))
+        return (entry := find_entry(self._fs, self._path)) is not None and entry.kind == "file"
 
     def space_above(self) -> str | None:
         """The root of the channel space that the folder is or is inside; None if there is none."""
@@ -115,8 +118,7 @@ class Folder:
             if self.is_local:
                 with open_file(self.path(name), "PBIO_BAD_LOG") as file:
                     return file.read() if most is None else file.read(most + 1)
-            data: bytes = self._fs.cat_file(self.path(name), end=None if most is None else most + 1)
-            return data
+            return self.read_part(name, 0, _ALL if most is None else most + 1)
         return None
 
     def read_part(self, name: str, start: int, length: int) -> bytes:
@@ -126,8 +128,7 @@ class Folder:
                 with open_file(self.path(name), "PBIO_BAD_LOG") as file:
                     file.seek(start)
                     return file.read(min(length, max(os.fstat(file.fileno()).st_size - start, 0)))
-            data: bytes = self._fs.cat_file(self.path(name), start=start, end=start + length)
-            return data
+            return requests_of(self._fs).read(self.path(name), range(start, start + max(length, 1)))[0][:length]
 
     def open(self, name: str) -> Any:
         """A binary file to read. Raises FileNotFoundError."""
@@ -155,13 +156,13 @@ class Folder:
     def size(self, name: str) -> int | None:
         """The size of a file in bytes; None if it does not exist."""
         with suppress(FileNotFoundError), self._asking(name):
-            return int(self._fs.info(self.path(name))["size"])
+            return int(requests_of(self._fs).head(self.path(name))["size"])
         return None
 
     def modified(self, name: str) -> float:
         """When a file was written, in seconds since 1970 UTC. Raises FileNotFoundError."""
         with self._asking(name):
-            return float(self._fs.modified(self.path(name)).timestamp())
+            return FileVersion.of_info(requests_of(self._fs).head(self.path(name))).modified
 
     def now(self) -> float:
         """The time stamp that a file written now would get: the store's, which may differ from this machine's clock."""
@@ -179,11 +180,8 @@ class Folder:
 
     def names(self, folder: str, *, temporary: bool = False) -> list[str]:
         """The names in a folder (`""`: this one), sorted: of complete files, or of those still being written."""
-        found: list[str] = []
-        with suppress(FileNotFoundError), self._asking(folder):
-            found = self._fs.ls(self.path(folder), detail=False)
-        names = (name_of(path) for each in found if (path := each.rstrip("/")) != self.path(folder).rstrip("/"))
-        return sorted(name for name in names if is_temporary(name) is temporary)
+        with self._asking(folder):
+            return [name for name in list_names(self._fs, self.path(folder)) if is_temporary(name) is temporary]
 
     def create(self, name: str, data: bytes | Sequence[Any]) -> bool:
         """Create a file durably, unless it exists: then return False and change nothing.
@@ -226,8 +224,8 @@ class Folder:
 
     def remove(self, name: str) -> None:
         """Remove a file, if it exists."""
-        with suppress(FileNotFoundError), self._asking(name):
-            self._fs.rm_file(self.path(name))
+        with self._asking(name):
+            remove_files(self._fs, [self.path(name)])
 
     def _asking(self, name: str) -> AbstractContextManager[None]:
         """Turn any failure of a read access into a PbioError, PBIO_FILE_SYSTEM by default."""

@@ -19,6 +19,7 @@ from pyspark.sql.datasource import DataSource
 from pyspark.sql.types import StructType
 
 from ecode.tracebacks import CodedError
+from pbio_spark.options.parse import HADOOP, paths_of
 from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.spark.adapter import guards
 from pbio_spark.spark.adapter.file_columns import read_with_file_columns
@@ -27,6 +28,7 @@ from pbio_spark.spark.adapter.notices import check_build
 from pbio_spark.spark.arrow import spark_to_arrow
 from pbio_spark.spark.reader import BatchReader
 from pbio_spark.spark.table import TableSource
+from pbio_spark.storage.locations import load_among
 from pbio_spark.tables.base import Scan
 
 
@@ -40,6 +42,12 @@ def relayed(pickled_source: bytes, query_json: bytes, note: bytes) -> TableSourc
     source: TableSource = pickle.loads(pickled_source)  # noqa: S301 - Spark's own pickles of our objects
     query = json.loads(query_json)
     check_build(query.get("build"))
+    load: Callable[[bytes], Any] = pickle.loads
+    if (hadoop := query.get("hadoop")) not in (None, source.options.get(HADOOP)):  # such as a token that was renewed
+        source.options[HADOOP] = hadoop
+        options, load = source.options, partial(load_among, paths_of(source.options))
+        source = load(pickled_source)
+        source.options = options
     source.relayed = Relayed(
         table=StructType.fromJson(json.loads(query["table"])),
         filters=query["filters"],
@@ -47,7 +55,7 @@ def relayed(pickled_source: bytes, query_json: bytes, note: bytes) -> TableSourc
         is_count=query["count"],
         is_empty=query["empty"],
         parallelism=query["parallelism"],
-        snapshot=pickle.loads(note).value[1] if note else None,  # noqa: S301
+        snapshot=load(note).value[1] if note else None,
         keeps_snapshot=not note and not source.has_snapshot,
     )
     return source

@@ -20,7 +20,8 @@ from pathlib import PurePosixPath
 from typing import TYPE_CHECKING
 
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.atomic import create_file, may_create, past_conflicts
+from pbio_spark.storage.atomic import create_file, may_create
+from pbio_spark.storage.buckets import requests_of
 from pbio_spark.storage.errors import UNKNOWN, definite, if_permitted, translated, uncertain
 from pbio_spark.storage.files import make_folder, remove_files, remove_folder, write_hint
 from pbio_spark.storage.listing import FolderTree, find_entry, find_file, map_requests
@@ -134,7 +135,7 @@ def _create(fs: AbstractFileSystem, path: str, data: bytes) -> bool | None:
     try:
         return create_file(fs, path, [data]) if may_create(fs) else None
     except PbioError as error:
-        if error.code != "PBIO_CANNOT_CREATE" and getattr(error.__cause__, "errno", None) != errno.ENOSYS:
+        if error.code != "PBIO_CANNOT_CREATE":
             raise
         return None
 
@@ -215,7 +216,7 @@ def _forget(fs: AbstractFileSystem, staging: str) -> None:
 
 
 def _mark_success(fs: AbstractFileSystem, root: str) -> None:
-    past_conflicts(lambda: fs.pipe_file(f"{root}/{SUCCESS}", b""))  # mounted buckets refuse `touch`
+    requests_of(fs).write(f"{root}/{SUCCESS}", b"")  # mounted buckets refuse `touch`
 
 
 def _is_abandoned(fs: AbstractFileSystem, staging: str) -> bool:

@@ -114,6 +114,7 @@ final class RelayScan implements SupportsPushDownRequiredColumns, SupportsPushDo
         query.put("table", table.schema.json()).put("limit", limit).put("count", isCount);
         query.put("empty", columns.isEmpty() && !namesFiles);
         query.put("parallelism", SparkSession.active().sparkContext().defaultParallelism());
+        query.put("hadoop", (String) options.get("hadoopSecrets"));
         query.putArray("filters").addAll(allFilters);
         return source.plan(options, table.schema, sent(), query, snapshot);
     }

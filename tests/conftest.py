@@ -70,12 +70,13 @@ def spark(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SparkSession]:
     from pyspark.sql import SparkSession
 
     import pbio_spark
+    from tests.parity import deployments
 
     scratch = tmp_path_factory.mktemp("spark")
     # The workers must run this Python and find the packages as they are here, and `pyspark_pbio` by its name.
     os.environ["PYSPARK_PYTHON"] = sys.executable
     os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, (str(ROOT), os.environ.get("PYTHONPATH"))))
-    session = (
+    builder = (
         SparkSession.builder.master("local[2,2]")  # a failed task is tried once more
         .appName("pbio-spark tests")
         .config("spark.ui.enabled", "false")
@@ -87,9 +88,10 @@ def spark(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SparkSession]:
         .config("spark.sql.session.timeZone", "UTC")
         .config("spark.pbio.adapter.enabled", bool(os.environ.get("PBIO_ADAPTER")))
         .config("spark.sql.warehouse.dir", str(scratch / "warehouse"))
-        .getOrCreate()
+        .config("spark.log.level", "OFF")
     )
-    session.sparkContext.setLogLevel("OFF")
+    deployment = os.environ.get("PBIO_DEPLOYMENT")
+    session = getattr(deployments, deployment)(builder, scratch) if deployment else builder.getOrCreate()
     pbio_spark.register(session)
     yield session
     session.stop()

@@ -251,6 +251,12 @@ class Options:
         *READS,
         doc="The folder below which `k=v` folders become columns, also those that a path or a glob names.",
     )
+    partition_type_inference: bool = option(
+        values.boolean,
+        True,
+        *READS,
+        doc="Whether the values of `k=v` folders may be numbers and dates, or stay strings.",
+    )
     modified_before: float | None = option(
         values.instant, None, *READS, doc="Read only files modified before this time."
     )

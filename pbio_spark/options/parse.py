@@ -17,10 +17,10 @@ import json
 import logging
 import re
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import Field, fields
+from dataclasses import Field, fields, replace
 from datetime import tzinfo
 from json import JSONDecodeError
-from typing import Any
+from typing import Any, TypeVar
 
 from ecode.json_text import DuplicateKeyError
 from ecode.suggest import suggest_names
@@ -28,11 +28,17 @@ from ecode.text import TextError
 from pbio_spark.errors import PbioError
 from pbio_spark.kafka.address import is_kafka, parse_address
 from pbio_spark.options.options import DECODES, KAFKA_PREFIX, READS, WRITES, Options, Scope, option_name
+from pbio_spark.options.session import settings_to_defaults
 from pbio_spark.options.values import NotAValue, instant
 from pbio_spark.storage.settings import STORAGE, StorageSettings, is_storage
 
 HADOOP = "hadoopsecrets"
 """The option in which a source has Hadoop's settings, as JSON. Spark hides options of such a name."""
+
+T = TypeVar("T")
+
+IN_CATALOG = "adapter.table"
+"""The option by which the adapter marks a table of the catalog."""
 
 OVERWRITE_FILTERS = "adapter.overwrite"
 """The option in which the adapter says, as JSON, which partitions an overwrite of a table replaces."""
@@ -41,7 +47,7 @@ STREAM_BATCH = "adapter.stream"
 """The option by which the adapter marks the write of a stream's batch."""
 
 TOLERATED = frozenset(
-    {HADOOP, OVERWRITE_FILTERS, STREAM_BATCH, "adapter.settled"}
+    {HADOOP, IN_CATALOG, OVERWRITE_FILTERS, STREAM_BATCH, "adapter.settled"}
     | {"path", "paths", "checkpointlocation", "queryname", "outputmode"}
     | {"serialization.format", "location", "provider", "owner", "comment", "external", "collation"}
 )
@@ -54,7 +60,7 @@ OF_CHANNELS = frozenset(
 )
 OF_FILES = frozenset(
     {"format_store", "format_wait", "kafka", "path_glob_filter", "recursive_file_lookup"}
-    | {"base_path", "modified_before", "modified_after"}
+    | {"base_path", "partition_type_inference", "modified_before", "modified_after"}
     | {"ignore_missing_files", "ignore_corrupt_files", "resync", "truncated_tail", "scan_limit", "schema_inference"}
     | {"max_files_per_trigger", "max_file_age", "merge_schema"}
     | {"format_name", "max_records_per_file", "partition_columns", "partition_overwrite_mode", "index", "checksums"}
@@ -116,7 +122,14 @@ def parse_options(given: Mapping[str, str], *scopes: Scope) -> Options:
         parsed = with_raw_files(parsed, lambda own: parse_table(Options, _overridden(given, own), *scopes))
     elif set(scopes) <= set(DECODES):
         _check_without_header(parsed, given, scopes)
-    return Options(**parsed)  # type: ignore[arg-type]
+    options = Options(**parsed)  # type: ignore[arg-type]
+    return options if options.reads_channels or options.writes_channels else with_session(options, parsed, given)
+
+
+def with_session(options: T, stated: Collection[str], given: Mapping[str, str]) -> T:
+    """Options in which the session's settings stand for those that were not stated."""
+    defaults = settings_to_defaults(type(options), json.loads(given.get(HADOOP, "{}")))
+    return replace(options, **{name: value for name, value in defaults.items() if name not in stated})  # type: ignore[type-var]
 
 
 def _check_parents(parsed: Mapping[str, Any], scopes: tuple[Scope, ...]) -> None:

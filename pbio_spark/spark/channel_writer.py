@@ -41,11 +41,12 @@ from pbio_spark.channels import (
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
-from pbio_spark.formats.arrow.written import columns_to_record, with_schema
+from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.options.options import Options, machine_of, nulls_of, options_to_key
+from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.compat import DataSourceStreamArrowWriter
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.storage.locations import arguments_of
@@ -118,7 +119,7 @@ class _Writer:
     def write(self, iterator: Iterator[pa.RecordBatch]) -> TaskEvents:
         context = TaskContext.get()
         assert context is not None
-        batches = (with_schema(batch, self.schema) for batch in iterator)
+        batches = (receive_batch(batch, self.schema) for batch in iterator)
         packed = self._tasks.write(batches, self._state, context.partitionId(), is_numbered=self._has_number)
         return TaskEvents(self._space, context.getLocalProperty("sql.streaming.queryId"), tuple(packed))
 

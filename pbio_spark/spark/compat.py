@@ -17,6 +17,8 @@ import pyspark
 
 from pbio_spark.errors import PbioError
 
+TESTED = ((4, 0), (4, 1), (4, 2), (4, 3))
+"""The versions of Spark that `make test-sparks` runs."""
 VERSION = tuple(int(part) for part in pyspark.__version__.split(".")[:2])
 
 if VERSION < (4, 0):

@@ -10,11 +10,12 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from pbio_spark.options.options import Scope
-from pbio_spark.options.parse import OVERWRITE_FILTERS, STREAM_BATCH, check_known, parse_options, paths_of
+from pbio_spark.options.parse import IN_CATALOG, OVERWRITE_FILTERS, STREAM_BATCH, check_known, parse_options, paths_of
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.table import TableSource
 
 if TYPE_CHECKING:
+    import pyarrow as pa
     from pyspark.sql.types import StructType
 
     from pbio_spark.options.options import Options
@@ -51,7 +52,6 @@ class PbioDataSource(TableSource):
 
     def writer(self, schema: StructType, overwrite: bool) -> PbioWriter | ChannelWriter | RelayedStreamWriter:
         from pbio_spark.spark.adapter.filters import filters_to_predicate
-        from pbio_spark.spark.arrow import spark_to_arrow
         from pbio_spark.spark.writer import PbioWriter
 
         (path,) = paths_of(self.options)
@@ -59,25 +59,31 @@ class PbioDataSource(TableSource):
             from pbio_spark.spark.stream_writer import RelayedStreamWriter
 
             options = parse_options(self.options, Scope.WRITE_STREAM)
-            return RelayedStreamWriter(path, options, spark_to_arrow(schema), overwrite)
+            return RelayedStreamWriter(path, options, self._to_written(schema), overwrite)
         options = parse_options(self.options, Scope.WRITE)
         if options.writes_channels:
             from pbio_spark.spark.channel_writer import ChannelWriter
 
-            return ChannelWriter(path, options, spark_to_arrow(schema), overwrite)
-        columns, filters = spark_to_arrow(schema), self.options.get(OVERWRITE_FILTERS)
+            return ChannelWriter(path, options, self._to_written(schema), overwrite)
+        columns, filters = self._to_written(schema), self.options.get(OVERWRITE_FILTERS)
         replaced = None if filters is None else filters_to_predicate(json.loads(filters), columns)
         return PbioWriter(path, options, columns, overwrite, replaced)
 
     def streamWriter(self, schema: StructType, overwrite: bool) -> ChannelStreamWriter | FolderStreamWriter:  # noqa: N802
-        from pbio_spark.spark.arrow import spark_to_arrow
 
         (path,) = paths_of(self.options)
         options = parse_options(self.options, Scope.WRITE_STREAM)
         if options.writes_channels:
             from pbio_spark.spark.channel_writer import ChannelStreamWriter
 
-            return ChannelStreamWriter(path, options, spark_to_arrow(schema), overwrite)
+            return ChannelStreamWriter(path, options, self._to_written(schema), overwrite)
         from pbio_spark.spark.stream_writer import FolderStreamWriter
 
-        return FolderStreamWriter(path, options, spark_to_arrow(schema), overwrite)
+        return FolderStreamWriter(path, options, self._to_written(schema), overwrite)
+
+    def _to_written(self, schema: StructType) -> pa.Schema:
+        from pbio_spark.spark.arrow import refuse_collations, spark_to_arrow
+
+        if IN_CATALOG not in self.options:
+            refuse_collations(schema)
+        return spark_to_arrow(schema)

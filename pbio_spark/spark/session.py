@@ -138,6 +138,7 @@ def _add_jar(spark: SparkSession) -> bool:
         else:
             _add_for_all_threads(spark._jvm, jar)
             spark.sql(f'ADD JAR "{jar.as_uri()}"')
+        spark.readStream.format("rate").load().schema  # noqa: B018 - to find any source, Spark starts the adapter
     except (PbioError, PySparkException) as error:
         log.warning("the JVM adapter is off, so Spark pushes nothing down: %s", error)
         return False

@@ -9,9 +9,9 @@ import pyarrow as pa
 from pyspark import TaskContext
 from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
-from pbio_spark.formats.arrow.written import with_schema
 from pbio_spark.options.options import Options
 from pbio_spark.spark.adapter.guards import refusal
+from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.compat import DataSourceStreamArrowWriter
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.tables.write.sink import StagedBatch, commit_batch, discard_batch, plan_batch, stage_batch
@@ -37,7 +37,7 @@ class _Writer:
         query, number = map(context.getLocalProperty, ("sql.streaming.queryId", "streaming.sql.batchId"))
         assert query is not None
         assert number is not None
-        batches = (with_schema(batch, self._schema) for batch in iterator)
+        batches = (receive_batch(batch, self._schema) for batch in iterator)
         staged = stage_batch(self._job, batches, query, int(number), context.partitionId(), context.taskAttemptId())
         return BatchMessage(staged.query, staged.number, staged.receipt)
 

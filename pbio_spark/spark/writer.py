@@ -9,9 +9,9 @@ import pyarrow as pa
 from pyspark import TaskContext
 from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
-from pbio_spark.formats.arrow.written import with_schema
 from pbio_spark.options.options import Options
 from pbio_spark.pushdown.predicates import Predicate
+from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.overwrite_guard import files_read
 from pbio_spark.tables.write.job import TaskOutput, WriteJob
@@ -37,7 +37,7 @@ class PbioWriter(DataSourceArrowWriter):
     def write(self, iterator: Iterator[pa.RecordBatch]) -> TaskMessage:
         context = TaskContext.get()
         assert context is not None
-        batches = (with_schema(batch, self._schema) for batch in iterator)
+        batches = (receive_batch(batch, self._schema) for batch in iterator)
         files = self.job.write(batches, context.partitionId(), context.taskAttemptId())
         read = files_read(self.job.path) if self.job.overwrite else ()
         return TaskMessage(files, context.getLocalProperty(OVERWRITES), read)

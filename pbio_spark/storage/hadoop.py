@@ -19,8 +19,11 @@ from pbio_spark.storage.locations import AZURE, GCS, S3
 DEFAULT_FS = "fs.defaultFS"
 USER = "user.name"
 """Not a setting of Hadoop: the user in whose folder relative paths start."""
-_WANTED = re.compile(r"fs\.(defaultFS$|s3a\.|azure\.|gs\.)|google\.cloud\.")
-"""The settings that matter here; the JVM adapter has the same pattern."""
+_WANTED = re.compile(
+    r"fs\.(defaultFS$|s3a\.|azure\.|gs\.)|google\.cloud\."
+    r"|spark\.sql\.(files\.|sources\.partitionColumnTypeInference|streaming\.schemaInference)"
+)
+"""The settings that matter here, and those of `options.session`; the JVM adapter has the same pattern."""
 
 _ENCRYPTIONS = {"AES256": "AES256", "SSE-KMS": "aws:kms", "DSSE-KMS": "aws:kms:dsse"}
 

@@ -11,6 +11,7 @@ from pyspark.sql import functions as sf
 from pbio_spark.spark.compat import VERSION
 from tests.adapter import setting
 
+IS_HIVE = os.environ.get("PBIO_DEPLOYMENT") == "hive"
 OLD = "SELECT * FROM VALUES (1, 'a', 1), (2, NULL, 1), (3, 'c', 2), (4, 'd', NULL) AS old(id, name, day)"
 NEW = "SELECT * FROM VALUES (8, 'x', 2), (9, NULL, 3) AS new(id, name, day)"
 
@@ -134,14 +135,60 @@ def frame_after_insert(place):
 
 def cached_table(place):
     place.sql("CACHE TABLE t; INSERT INTO t {new}")
-    plan = place.table().select("id")._jdf.queryExecution().executedPlan().toString()
-    return [(place.spark.catalog.isCached("t"), "InMemoryTableScan" in plan, place.table().count())]
+    (plan,) = place.sql("EXPLAIN SELECT id FROM t")[0]
+    return [(place.spark.catalog.isCached("t"), "InMemoryRelation" in plan, place.table().count())]
 
 
 def refreshed_view(place):
     place.sql("CREATE TEMPORARY VIEW v USING {format} OPTIONS (path '{path}'); SELECT * FROM v")
     place.write("append").save(place.path)
     return place.sql("REFRESH TABLE v; SELECT * FROM v")
+
+
+def view_refreshed_by_a_call(place):
+    place.load().createTempView("v")
+    place.write("append").save(place.path)
+    place.spark.catalog.refreshTable("v")
+    return place.sql("SELECT * FROM v")
+
+
+def partition_by_first_column(place):
+    """The order of the columns depends on the catalog."""
+    place.write("overwrite").partitionBy("id").saveAsTable("t")
+    place.sql("CREATE TABLE u (day INT, id INT) USING {format} PARTITIONED BY (day)")
+    rows = place.sql("INSERT INTO u (id, day) SELECT id, day FROM t; SELECT id, name FROM t JOIN u USING (id, day)")
+    place.sql("DROP TABLE t")
+    return rows
+
+
+def count_files(place):
+    return [(len(list(Path(place.path).rglob("part-*"))),)]
+
+
+def write_many_partitions(place):
+    with setting(place.spark, "spark.sql.execution.arrow.maxRecordsPerBatch", 100):
+        place.write(None, "SELECT id, int(id % 70) day FROM range(0, 300, 1, 1)").partitionBy("day").save(place.path)
+    return count_files(place)
+
+
+def write_sorted(place):
+    rows = place.spark.range(0, 4, 1, 1).selectExpr("id", "int(id % 2) day").sortWithinPartitions("day", sf.desc("id"))
+    place.write(None, rows).partitionBy("day").save(place.path)
+    return [tuple(row.id for row in place.load().where("day = 1").collect())]
+
+
+def follow_settings(place):
+    with setting(place.spark, "spark.sql.files.maxRecordsPerFile", 1):
+        rows = "SELECT id, if(id = 0, '1.1', '1.10') firmware FROM range(0, 3, 1, 1)"
+        place.write(None, rows).partitionBy("firmware").save(place.path)
+    (junk := Path(place.path, "firmware=1.1", "z")).write_bytes(b"no records at all")
+    with (
+        setting(place.spark, "spark.sql.sources.partitionColumnTypeInference.enabled", False),
+        setting(place.spark, "spark.sql.files.ignoreCorruptFiles", True),
+    ):
+        rows = place.load().collect()
+    junk.unlink()
+    return [*rows, *count_files(place)]
 
 
 def table_on_folder(place):
@@ -196,7 +243,21 @@ OPERATIONS = {
         refused=ITSELF,
         without_adapter=ITSELF,
     ),
+    "many partitions": Operation("nothing", write_many_partitions),
+    "sorted rows": Operation("nothing", write_sorted),
+    "the session's settings": Operation("nothing", follow_settings),
+    "a collation outside a table": Operation(
+        "folder",
+        lambda place: place.write("overwrite", "SELECT array('a' COLLATE UTF8_LCASE) names").save(place.path),
+        refused="PBIO_UNSUPPORTED_TYPE",
+    ),
+    "a string that is not UTF-8": Operation(
+        "folder",
+        lambda place: place.write("overwrite", "SELECT array(string(X'E9')) names").save(place.path + "2"),
+        refused="PBIO_BAD_VALUE",
+    ),
     # Tables from DataFrames
+    "saveAsTable, overwrite by its first column": Operation("table", partition_by_first_column),
     "saveAsTable": Operation("nothing", save_as_table(None)),
     "saveAsTable on a table": Operation("table", save_as_table(None), guarded="TABLE_OR_VIEW_ALREADY_EXISTS"),
     "saveAsTable, ignore": Operation("table", save_as_table("ignore")),
@@ -287,6 +348,14 @@ OPERATIONS = {
         "nothing",
         "CREATE TABLE t (id INT, name STRING, day INT) USING {format} OPTIONS (path '{path}'); INSERT INTO t {new}",
     ),
+    "CREATE TABLE without a folder": Operation("nothing", "CREATE TABLE t (id INT) USING {format} LOCATION '{path}'"),
+    "CREATE TABLE with a collation": Operation(
+        "nothing",
+        "CREATE TABLE t USING {format} AS SELECT 'A' COLLATE UTF8_LCASE name; SELECT * FROM t WHERE name = 'a'",
+    ),
+    "CREATE OR REPLACE with odd names": Operation(
+        "table", f"{REPLACE} AS SELECT 1 `a,b`, 2 `c d`", like=f"{RECREATE} AS SELECT 1 `a,b`, 2 `c d`"
+    ),
     "CREATE TABLE LIKE": Operation("partitioned table", "CREATE TABLE u LIKE t; INSERT INTO u {new}; SELECT * FROM u"),
     "CREATE TABLE AS on a full folder": Operation(
         "folder", "CREATE TABLE t USING {format} LOCATION '{path}' AS {new}", guarded="PBIO_NOT_EMPTY"
@@ -350,6 +419,14 @@ OPERATIONS = {
         "INSERT OVERWRITE t PARTITION (site = 'a/b', day) VALUES (4, DATE '2026-01-02');"
         "SHOW PARTITIONS t PARTITION (site = 'a')",
     ),
+    "INSERT OVERWRITE PARTITION, dynamic, with no rows": Operation(
+        "partitioned table",
+        dynamic(
+            "INSERT OVERWRITE t PARTITION (DAY = '2') SELECT 1, 'none' LIMIT 0;"
+            "WITH r AS (SELECT 1, 'none') INSERT OVERWRITE t PARTITION (day = NULL) SELECT * FROM r WHERE rand() > 1;"
+            "INSERT OVERWRITE t PARTITION (day) SELECT 1, 'none', 1 LIMIT 0"
+        ),
+    ),
     "INSERT OVERWRITE, dynamic": Operation("partitioned table", dynamic("INSERT OVERWRITE t {new}")),
     "INSERT OVERWRITE, dynamic, with its own rows": Operation(
         "partitioned table", dynamic("INSERT OVERWRITE t SELECT -id, name, day FROM t WHERE day = 1")
@@ -371,7 +448,7 @@ OPERATIONS = {
         "partitioned table", "ALTER TABLE t ADD COLUMNS (a INT, b STRING); INSERT INTO t VALUES (9, 'x', 7, 'y', 1)"
     ),
     "ADD COLUMNS unless partition columns are last": Operation(
-        "table with its partitions first", "ALTER TABLE t ADD COLUMNS (a INT)", refused=UNSUPPORTED
+        "table with its partitions first", "ALTER TABLE t ADD COLUMNS (a INT)", refused=None if IS_HIVE else UNSUPPORTED
     ),
     "ADD COLUMNS that are NOT NULL": Operation(
         "table", "ALTER TABLE t ADD COLUMNS (more INT NOT NULL)", guarded=UNSUPPORTED
@@ -414,6 +491,7 @@ OPERATIONS = {
     "CACHE TABLE": Operation("table", cached_table),
     "a DataFrame of a table after INSERT": Operation("table", frame_after_insert),
     "REFRESH TABLE of a view": Operation("folder", refreshed_view),
+    "refreshTable of a view": Operation("folder", view_refreshed_by_a_call),
     # Files
     "a direct query of a path": Operation(
         "folder", "SELECT * FROM {format}.`{path}`", refused="UNSUPPORTED_DATASOURCE_FOR_DIRECT_QUERY"

@@ -25,6 +25,8 @@ MAIN = (
     "tests/platforms/test_cluster.py",
     "tests/platforms/test_readme.py",
 )
+STATEMENTS = "tests/parity/test_operations.py"
+DEPLOYMENTS = {"4.0.5": ("delta",), pyspark.__version__: ("hive", "extension", "connect")}
 
 
 def installed(version):
@@ -41,11 +43,12 @@ def installed(version):
     return folder
 
 
-def run_tests(version, *arguments, **how):
+def run_tests(version, *arguments, deployment="", **how):
     """Run pytest on the tests that need the JVM. The worker processes, too, import that version."""
     paths = [ROOT] if version == pyspark.__version__ else [installed(version), ROOT]
     known = {name: value for name, value in os.environ.items() if not name.startswith(("SPARK_HOME", "PYTEST_"))}
     environment = known | {"PYTHONPATH": os.pathsep.join(map(str, paths)), "PBIO_SPARK": version}
+    environment["PBIO_DEPLOYMENT"] = deployment
     # Older versions leave sockets open.
     command = [sys.executable, "-m", "pytest", "-q", "-m", "spark", "-W", "ignore::ResourceWarning", *arguments]
     return subprocess.run(command, env=environment, cwd=ROOT, check=False, **how)
@@ -56,4 +59,7 @@ if __name__ == "__main__":
     for one in sys.argv[1:] or dict.fromkeys((*OLDER, pyspark.__version__)):
         print(f"Spark {one}", flush=True)
         failed += [one] if run_tests(one, *MAIN).returncode else []
+        for deployment in DEPLOYMENTS.get(one, ()):
+            print(f"Spark {one}, {deployment}", flush=True)
+            failed += [f"{one} ({deployment})"] if run_tests(one, STATEMENTS, deployment=deployment).returncode else []
     sys.exit(f"failed on Spark {', '.join(failed)}" if failed else 0)

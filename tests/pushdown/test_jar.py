@@ -74,7 +74,7 @@ def test_what_cannot_be_installed_is_an_error(pbio, tmp_path, monkeypatch):
 
 def test_columns_are_read_on_the_versions_of_spark_that_are_tested():
     pinned = (ROOT / "conf" / "requirements.txt").read_text().partition("\npyspark==")[2]
-    assert tuple(tuple(map(int, version.split(".")[:2])) for version in (*OLDER, pinned)) == jar.READS_COLUMNS
+    assert tuple(tuple(map(int, version.split(".")[:2])) for version in (*OLDER, pinned)) == jar.TESTED
 
 
 def test_another_spark_reads_rows(spark, monkeypatch, tmp_path):

@@ -10,7 +10,7 @@ from typing import Any, Literal
 from pbio_spark.errors import PbioError
 from pbio_spark.options import values
 from pbio_spark.options.options import READS, Options, Scope, option, option_name
-from pbio_spark.options.parse import parse_table
+from pbio_spark.options.parse import parse_table, with_session
 from pbio_spark.pushdown.predicates import Predicate
 
 STEP, CORRUPT = "step", "_corrupt_record"
@@ -156,6 +156,7 @@ class Bp5Options:
         "with a warning, even under FAILFAST.",
     )
     base_path: str | None = shared("base_path")
+    partition_type_inference: bool = shared("partition_type_inference")
     max_partition_bytes: int | None = shared("max_partition_bytes")
     records_per_batch: int = shared("records_per_batch")
     max_batch_bytes: int = shared("max_batch_bytes")
@@ -188,7 +189,7 @@ def parse_bp5_options(given: Mapping[str, str], *scopes: Scope) -> Bp5Options:
     """The options as given. Raises PBIO_UNKNOWN_OPTION and PBIO_BAD_OPTION."""
     parsed = parse_table(Bp5Options, given, *scopes)
     options = Bp5Options(**parsed)  # type: ignore[arg-type]
-    options = _with_series(options)
+    options = _with_series(with_session(options, parsed, given))
     if options.to_step is not None and options.to_step < options.from_step:
         raise PbioError(
             "PBIO_BAD_OPTION",

@@ -101,7 +101,7 @@ def _element(dataset: Dataset, variable: Variable, _: int, options: Bp5Options) 
 def with_special_columns(fields: Sequence[pa.Field], scan: DatasetScan) -> pa.Schema:
     """The schema of the columns, the `k=v` folders, and the columns that options request."""
     options = scan.options
-    fields = [*fields, *partition_schema(scan.files)]
+    fields = [*fields, *partition_schema(scan.files, scan.options.partition_type_inference)]
     if options.mode == "PERMISSIVE":
         fields.append(pa.field(options.column_name_of_corrupt_record, CORRUPT_TYPE))
     if options.metadata_column is not None:
@@ -133,7 +133,7 @@ def scan_to_read_plan(
     raise.
     """
     scan = prepare_scan(scan, schema)
-    table = with_tested_folders(schema, scan.files, scan.options.predicate)
+    table = with_tested_folders(schema, scan.files, scan.options.predicate, scan.options.partition_type_inference)
     wanted = _all_wanted(scan, table, is_stream=is_stream)
     wanted = replace(wanted, bounds=() if wanted.where is None else wanted.where.bounds)
     pushdown = options_to_pushdown(scan.options, table, pushdown or Pushdown(schema))

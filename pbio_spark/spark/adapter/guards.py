@@ -6,6 +6,7 @@ A question has a `kind`, and the `source` and `options` of a table. Statements h
 from __future__ import annotations
 
 import json
+import logging
 import uuid
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, TypeAlias
@@ -14,12 +15,16 @@ from pyspark.sql.datasource import CaseInsensitiveDict
 from pyspark.sql.types import StructType
 
 from pbio_spark.errors import PbioError
-from pbio_spark.options.parse import paths_of
+from pbio_spark.options.parse import IN_CATALOG, paths_of
 from pbio_spark.spark.bp5 import Bp5DataSource
+from pbio_spark.spark.compat import TESTED, VERSION
 from pbio_spark.spark.datasource import PbioDataSource
 from pbio_spark.spark.table import TableSource
+from pbio_spark.storage.globs import is_glob
 from pbio_spark.storage.listing import find_entry, folder_entries
 from pbio_spark.storage.locations import locate, real_path
+
+log = logging.getLogger("pbio_spark.source")
 
 Question: TypeAlias = Mapping[str, Any]
 
@@ -64,6 +69,10 @@ REFUSALS = {
         "Spark 4.0 would drop the table before it is known whether the query reads it",
         "to change its format, save the rows as another table; or drop the table first",
     ),
+    "ReplaceTable": (
+        "the guards against losing a table that is replaced are not tested on this version of Spark",
+        f"{_OVERWRITE}; or drop the table first",
+    ),
     "OutputMode": (
         "a stream can only append rows to a folder: files do not change",
         'use outputMode("append"), with withWatermark for an aggregation, or overwrite the folder in foreachBatch',
@@ -84,6 +93,15 @@ def refusal(operation: str) -> PbioError:
 def answer(question: Question) -> object:
     """The answer to a question, as JSON. Raises the error with which its statement is refused."""
     return _ANSWERS[question["kind"]](question)
+
+
+def is_unwritten(source: TableSource) -> bool:
+    """Whether a table of the catalog has no folder yet, and so no rows."""
+    if IN_CATALOG not in source.options or not source.has_record_files or is_glob(path := _path(source)):
+        return False
+    if is_missing := find_entry(*locate(path)) is None:
+        log.warning("%s does not exist, so the table has no rows", path)
+    return is_missing
 
 
 def _check_statement(question: Question) -> None:
@@ -119,6 +137,8 @@ def _should_save(question: Question) -> bool:
 
 def _check_replacement(question: Question) -> None:
     """Refuse a query that reads the table or the folder that its rows replace."""
+    if VERSION not in TESTED:
+        raise refusal("ReplaceTable")
     path = _path(_source(question))
     folder = real_path(path).rstrip("/") + "/"
     for read in _paths_read(question):

@@ -20,13 +20,9 @@ from pyspark.find_spark_home import _find_spark_home
 from ecode.native.cache import folder, write_whole
 from pbio_spark.errors import PbioError
 from pbio_spark.spark.adapter.sources import read_sources, source_hash
-from pbio_spark.spark.compat import VERSION
+from pbio_spark.spark.compat import TESTED, VERSION
 
 SERVICE = "META-INF/services/org.apache.spark.sql.sources.DataSourceRegister"
-
-READS_COLUMNS = ((4, 0), (4, 1), (4, 2), (4, 3))
-"""The versions of Spark that `make test-sparks` runs. Another one may keep or free batches in other ways, so its jar
-lacks the classes `Columnar*`, and reads rows."""
 
 _LOADER = """
 public class Loader extends ClassLoader {
@@ -88,7 +84,7 @@ def _build_jar() -> bytes:
     classes: dict[str, bytes] = {}
     try:
         with _jvm() as jvm:
-            if VERSION in READS_COLUMNS:
+            if VERSION in TESTED:  # another Spark may keep or free batches in other ways
                 with suppress(Py4JError):  # the adapter warns when it misses the classes, and reads rows
                     classes = _compile(jvm, sources)
             for_rows = {name: text for name, text in sources.items() if not name.startswith("Columnar")}

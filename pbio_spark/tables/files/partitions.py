@@ -31,10 +31,12 @@ def folder_names(files: Sequence[ListedFile]) -> list[str]:
     return [name for name, _ in files[0].partition] if files else []
 
 
-def partition_schema(files: Sequence[ListedFile]) -> pa.Schema:
+def partition_schema(files: Sequence[ListedFile], infers_types: bool = True) -> pa.Schema:
     """The columns of the folders that contain the files, in the order of the folders."""
     if not files:
         return pa.schema([])
+    if not infers_types:
+        return pa.schema([(name, pa.string()) for name, _ in files[0].partition])
     return pa.schema(
         [
             (name, _type_of(value for file in files for key, value in file.partition if key == name))
@@ -63,13 +65,17 @@ def may_have_rows(files: Iterable[ListedFile], predicate: Predicate, schema: pa.
     return list(map(decide, files))
 
 
-def with_tested_folders(schema: pa.Schema, files: Sequence[ListedFile], predicate: Predicate | None) -> pa.Schema:
+def with_tested_folders(
+    schema: pa.Schema, files: Sequence[ListedFile], predicate: Predicate | None, infers_types: bool
+) -> pa.Schema:
     """A schema with the columns of folders that only a predicate names."""
     tested = {condition.path[0].lower() for condition in conditions(predicate or TRUE)} - {
         name.lower() for name in schema.names
     }
     return (
-        pa.schema([*schema, *(column for column in partition_schema(files) if column.name.lower() in tested)])
+        pa.schema(
+            [*schema, *(column for column in partition_schema(files, infers_types) if column.name.lower() in tested)]
+        )
         if tested
         else schema
     )

@@ -220,7 +220,9 @@ def scan_files(
         schema: the columns that the user named, if any.
         pushdown: what a query needs of them.
     """
-    table = with_tested_folders(pa.schema([]) if schema is None else schema, files, options.predicate)
+    table = with_tested_folders(
+        pa.schema([]) if schema is None else schema, files, options.predicate, options.partition_type_inference
+    )
     folders = {name.lower() for file in files[:1] for name, _ in file.partition}
     of_folders = rewritten(
         options.predicate or TRUE, lambda condition: condition if condition.path[0].lower() in folders else TRUE
@@ -249,5 +251,5 @@ def scan_to_schema(scan: FileScan) -> pa.Schema:
     """
     options, described = scan.options, scan.described
     fields = claim_version(infer_schema(scan.formats, options, described), scan.formats, options, described)
-    columns = [*fields, *partition_schema(scan.files)]
+    columns = [*fields, *partition_schema(scan.files, scan.options.partition_type_inference)]
     return with_special_columns(columns, options, METADATA_TYPE)

@@ -87,7 +87,7 @@ def _plan_read(scan: FileScan, schema: pa.Schema, *, is_projection: bool, pushdo
 
     Raises what `ReadPlanner.plan` raises.
     """
-    schema = with_tested_folders(schema, scan.files, scan.options.predicate)
+    schema = with_tested_folders(schema, scan.files, scan.options.predicate, scan.options.partition_type_inference)
     request = options_to_request(
         scan.options, schema, is_projection=is_projection, pushdown=pushdown, folders=folder_names(scan.files)
     )

@@ -10,9 +10,9 @@ import logging
 import os
 import uuid
 from collections import deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import Future, wait
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
@@ -24,8 +24,9 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.claims import list_claims
 from pbio_spark.options.options import Options, machine_of, nulls_of
-from pbio_spark.pushdown.predicates import TRUE, Predicate
+from pbio_spark.pushdown.predicates import TRUE, Predicate, required
 from pbio_spark.reading.ranges import RangeMaker, limited, ranges_kernel
+from pbio_spark.reading.request import BatchLimits
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.errors import into_what_is_there, translated
 from pbio_spark.storage.files import remove_folder
@@ -34,6 +35,7 @@ from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.storage.pool import REQUESTS, submit
 from pbio_spark.tables.files.indexing import indexes_to_formats
 from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.tables.files.splits import gather
 from pbio_spark.tables.files.unfinished import read_write
 from pbio_spark.tables.query.schema import formats_with_records
 from pbio_spark.tables.write.commit import commit_files
@@ -68,6 +70,8 @@ if TYPE_CHECKING:
 
 OPEN_FILES = 64
 """How many files of different folders a task keeps open; beyond that it finishes the least recently used one."""
+HELD = 128 << 20
+"""The bytes of rows for further folders that a task collects before it does so."""
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -288,7 +292,8 @@ class WriteJob:
         modes: set[str | None] = {self.options.partition_overwrite_mode}
         if modes == {None} and self.replaced is None:
             modes = {output.overwrites and output.overwrites.lower() for output in outputs}
-        if "dynamic" in modes and self.folders.names:
+        named = {test.path[0] for test in required(self.replaced or TRUE) if test.op in ("in", "is null")}
+        if "dynamic" in modes and not named.issuperset(column.name for column in self.folders.columns):
             return _list_folders(outputs)
         if self.replaced is None or self.replaced == TRUE:
             return None
@@ -343,29 +348,47 @@ class _Task:
         self._open: dict[str, OutputFile] = {}
         self._done: list[StagedFile] = []
         self._finishing: deque[Future[StagedFile]] = deque()
-        self._made = 0
+        self._made = self._held_bytes = 0
+        self._held: dict[str, list[pa.RecordBatch]] = {}
 
     def add(self, batch: pa.RecordBatch) -> None:
         end = self._rows + batch.num_rows
-        try:
-            self._add(batch)
-        except PbioError as error:
-            raise error.at(file=f"rows {self._rows} to {end - 1} of partition {self._partition}") from None
+        with self._placing(self._rows, end):
+            for folder, rows in self._job.folders.divide(batch):
+                if folder in self._open or (len(self._open) < OPEN_FILES and folder not in self._held):
+                    self._add(folder, rows)
+                else:
+                    self._held.setdefault(folder, []).append(rows)
+                    self._held_bytes += rows.nbytes + 512 * rows.num_columns
         self._rows = end
+        if self._held_bytes > HELD:
+            self._release()
 
-    def _add(self, batch: pa.RecordBatch) -> None:
-        most = self._job.options.max_records_per_file
-        for folder, rows in self._job.folders.divide(batch):
-            start = 0
-            while start < rows.num_rows:
-                records = self._open[folder].records if folder in self._open else 0
-                part = rows.slice(start, None if most is None else min(most - records, rows.num_rows))
-                self._encode(part)
-                file = self._file(folder)
-                file.add(self._room.encoded())
-                start += part.num_rows
-                if file.records == most:
-                    self._finish(self._open.pop(folder))
+    def _release(self) -> None:
+        with self._placing(0, self._rows):
+            for folder in list(self._held):
+                for rows in gather(self._held.pop(folder), BatchLimits()):
+                    self._add(folder, rows)
+        self._held_bytes = 0
+
+    @contextmanager
+    def _placing(self, first: int, end: int) -> Iterator[None]:
+        try:
+            yield
+        except PbioError as error:
+            raise error.at(file=f"rows {first} to {end - 1} of partition {self._partition}") from None
+
+    def _add(self, folder: str, rows: pa.RecordBatch) -> None:
+        most, start = self._job.options.max_records_per_file, 0
+        while start < rows.num_rows:
+            records = self._open[folder].records if folder in self._open else 0
+            part = rows.slice(start, None if most is None else min(most - records, rows.num_rows))
+            self._encode(part)
+            file = self._file(folder)
+            file.add(self._room.encoded())
+            start += part.num_rows
+            if file.records == most:
+                self._finish(self._open.pop(folder))
 
     def _encode(self, rows: pa.RecordBatch) -> None:
         """Fill the buffer. From the first batch with a null on, rows go to new files, in the format with masks."""
@@ -407,6 +430,7 @@ class _Task:
             self._done.append(self._finishing.popleft().result())
 
     def close(self) -> tuple[StagedFile, ...]:
+        self._release()
         for folder in list(self._open):
             self._finish(self._open.pop(folder))
         self._wait(0)

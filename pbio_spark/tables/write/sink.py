@@ -202,16 +202,15 @@ def _refuse_other_batch(
     reason = f"batch {number} of this query was written with {receipt.records} rows, and now has {own.records}"
     if last > number:
         reason = f"this query is at batch {number}, but the folder has its batches up to {last}"
-    if not fail_on_loss:
+    if last == number or not fail_on_loss:
         log.warning("%s: taking the batch as written: %s", path, reason)
         return
     raise PbioError(
         "PBIO_OTHER_BATCH",
         reason,
         file=path,
-        hint="nothing is written. Either the checkpoint is older than the folder (restored, or files were lost), or "
-        "the query makes different rows each time. Start it with a new checkpoint, from the first row that the folder "
-        "does not have; failOnDataLoss=false takes the batch as written",
+        hint="nothing is written. The checkpoint is older than the folder: start the query with a new one, from the "
+        "first row that the folder does not have; failOnDataLoss=false takes the batch as written",
     )
 
 

@@ -142,7 +142,7 @@ def test_checksums_of_planned_blocks_hold_though_the_file_grew(tmp_path: Path) -
 
 def large(path: Path, first: int, count: int = 100, *, append: bool = False, indexed: bool = False) -> Path:
     """A file that several tasks read, with records of one size."""
-    with FileWriter(path, append=append, indexed=indexed) as writer:
+    with FileWriter(path if append else path.open("wb"), owned=True, append=append, indexed=indexed) as writer:
         for n in range(first, first + count):
             writer.data(LARGE, {"n": n, "text": "a" * (STEP // 20)})
     return path

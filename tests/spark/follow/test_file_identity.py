@@ -23,7 +23,7 @@ from tests.spark.samples import MIDDLE, OLD, formatted, reading, write_readings
 def values(path: Path, *numbers: int, append: bool = False, indexed: bool = False) -> Path:
     """A file of records that may be alike."""
     path.parent.mkdir(exist_ok=True)
-    with FileWriter(path, append=append, indexed=indexed) as writer:
+    with FileWriter(path if append else path.open("wb"), owned=True, append=append, indexed=indexed) as writer:
         for n in numbers:
             writer.data(formatted(MIDDLE), reading(MIDDLE, n))
     return path

@@ -117,7 +117,7 @@ class World:
             self.due.add(number)
         numbers = range(self.number, self.number + count)
         self.number += count
-        with FileWriter(path, append=append) as writer:
+        with FileWriter(path if append else path.open("wb"), owned=True, append=append) as writer:
             for n in numbers:
                 writer.data(formatted(MIDDLE), reading(MIDDLE, n))
         self.rows[path] = (self.rows.get(path, []) if append else []) + list(numbers)

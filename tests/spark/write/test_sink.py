@@ -83,11 +83,10 @@ def test_a_driver_that_wakes_up_late_writes_nothing(tmp_path):
 
 
 @pytest.mark.parametrize("again", [(1, 2), ()])
-def test_a_batch_with_other_rows_is_refused_unless_that_is_tolerated(tmp_path, caplog, again):
+def test_a_batch_with_other_rows_is_skipped_with_a_warning(tmp_path, caplog, again):
     stage(tmp_path, 3, rows(1))()
-    with pytest.raises(pb.PbioError, match=rf"PBIO_OTHER_BATCH.*with 1 rows, and now has {len(again)}"):
-        stage(tmp_path, 3, rows(*again))()
-    stage(tmp_path, 3, rows(*again), failOnDataLoss=False)()
+    stage(tmp_path, 3, rows(*again))()
+    assert f"with 1 rows, and now has {len(again)}" in caplog.text
     assert numbers(tmp_path) == [1]
     assert "taking the batch as written" in caplog.text
 

@@ -8,7 +8,11 @@ final class Caller {
 
     static boolean isStreamWriter() { return isWithin("DataStreamWriter", "startInternal"); }
 
-    static boolean replacesTable() { return isWithin("ReplaceTableAsSelectExec", "run"); }
+    static boolean replacesTable() {
+        return isWithin("ReplaceTableAsSelectExec", "run") || isWithin("AtomicReplaceTableAsSelectExec", "run");
+    }
+
+    static boolean refreshesTable() { return isWithin("Catalog", "refreshTable"); }
 
     static boolean savesAsTable() { return isWithin("DataFrameWriter", "saveAsTable"); }
 

@@ -15,6 +15,10 @@ import scala.Option;
 final class Catalog {
     static SessionCatalog active() { return SparkSession.active().sessionState().catalog(); }
 
+    static boolean isHive() {
+        return "hive".equals(SparkSession.active().conf().get("spark.sql.catalogImplementation"));
+    }
+
     /** Whether a name is in this catalog, with or without a table. */
     static boolean has(ResolvedIdentifier name) {
         return name.catalog().name().equals("spark_catalog") && name.identifier().namespace().length == 1;

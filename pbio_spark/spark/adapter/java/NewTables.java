@@ -3,6 +3,7 @@ package pbio_spark;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import org.apache.spark.sql.SaveMode;
 import org.apache.spark.sql.catalyst.TableIdentifier;
@@ -16,42 +17,61 @@ import org.apache.spark.sql.execution.datasources.HadoopFsRelation;
 import org.apache.spark.sql.execution.datasources.LogicalRelation;
 import org.apache.spark.sql.execution.datasources.v2.DataSourceV2Relation;
 import org.apache.spark.sql.util.CaseInsensitiveStringMap;
+import scala.Option;
 
 /** Describes CREATE TABLE and REPLACE TABLE to `guards.py`, also those of `saveAsTable` and `writeTo`. */
 final class NewTables {
-    static void checkCreation(LogicalPlan statement) {
+    /** Returns the statement to run. */
+    static LogicalPlan checkCreation(LogicalPlan statement) {
         V2CreateTablePlan creation = (V2CreateTablePlan) statement;
+        if (!(creation.name() instanceof ResolvedIdentifier)) return statement;
         ResolvedIdentifier resolved = (ResolvedIdentifier) creation.name();
-        if (!Catalog.has(resolved)) return;
+        if (!Catalog.has(resolved)) return statement;
         TableIdentifier name = Catalog.toTableIdentifier(resolved.identifier());
         TableSpec spec = (TableSpec) Plans.argument(statement, "tableSpec");
         String provider = spec.provider().isEmpty() ? "" : ((String) spec.provider().get()).toLowerCase();
         boolean isReplace = statement instanceof ReplaceTableAsSelect, exists = Catalog.active().tableExists(name);
         if (isReplace && exists) checkReplacement(name, statement, provider);
-        if (!Relay.provides(provider)) return;
+        if (!Relay.provides(provider)) return statement;
 
         Transform[] partitioning = (Transform[]) Plans.toList(creation.partitioning()).toArray(new Transform[0]);
         String partitionColumns = Statements.partitionColumns(provider, partitioning);
-        if (!(statement instanceof V2CreateTableAsSelectPlan) || exists && !isReplace) return;
-
-        Map options = RelayTable.mark(Plans.toMap(spec.options()));
-        options.putAll(Plans.toMap(Plans.argument(statement, "writeOptions")));
-        ObjectNode question = PythonSource.question("create").put("replace", isReplace);
-        question.put("schema", creation.tableSchema().json());
-        question.put("knowsPath", Settings.isOn() || options.containsKey("path"));
-        if (exists && Catalog.isManaged(name)) question.put("dropped", Catalog.locationOf(name));
-        if (partitioning.length > 0) options.put("partitionColumns", partitionColumns);
-        options.put("path", Catalog.newLocation(name, spec.location()));
-        ask(provider, options, question, statement);
+        if (statement instanceof V2CreateTableAsSelectPlan && (isReplace || !exists)) {
+            Map options = RelayTable.mark(Plans.toMap(spec.options()));
+            options.putAll(Plans.toMap(Plans.argument(statement, "writeOptions")));
+            if (partitioning.length > 0) options.put("partitionColumns", partitionColumns);
+            checkWrite(name, statement, provider, options, spec.location(), isReplace);
+        }
+        return Catalog.isHive() ? NewColumns.withPartitionsLast(statement, partitioning) : statement;
     }
 
-    /** `saveAsTable` of Spark's own formats, since Spark 4.1. It does not see that its query reads a V2 table. */
+    private static void checkWrite(
+            TableIdentifier name, LogicalPlan statement, String source, Map options, Option location, boolean replaces) {
+        ObjectNode question = PythonSource.question("create").put("replace", replaces);
+        question.put("schema", queryOf(statement).schema().json());
+        question.put("knowsPath", Settings.isOn() || options.containsKey("path"));
+        if (Catalog.active().tableExists(name) && Catalog.isManaged(name)) {
+            question.put("dropped", Catalog.locationOf(name));
+        }
+        if (statement instanceof V2CreateTablePlan) options.put(StoredTable.IN_CATALOG, "true");
+        options.put("path", Catalog.newLocation(name, location));
+        ask(source, options, question, statement);
+    }
+
+    /** `saveAsTable` from or to Spark's own formats, since Spark 4.1. It does not see that its query reads a V2 table. */
     static void checkSaveAsOtherFormat(LogicalPlan statement) {
         CatalogTable table = (CatalogTable) Plans.argument(statement, "tableDesc");
         boolean isOverwrite = Plans.argument(statement, "mode") == SaveMode.Overwrite;
-        if (isOverwrite && Catalog.active().tableExists(table.identifier())) {
-            checkReplacement(table.identifier(), statement, ((String) table.provider().get()).toLowerCase());
-        }
+        if (!isOverwrite || !Catalog.active().tableExists(table.identifier())) return;
+        String provider = ((String) table.provider().get()).toLowerCase();
+        checkReplacement(table.identifier(), statement, provider);
+        if (!Relay.provides(provider)) return;
+
+        Map options = new HashMap(Plans.toMap(table.storage().properties()));
+        List partitioning = Plans.toList(table.partitionColumnNames());
+        if (!partitioning.isEmpty()) options.put("partitionColumns", PythonSource.JSON.valueToTree(partitioning).toString());
+        String location = table.storage().locationUri().isEmpty() ? null : CatalogUtils.URIToString(table.location());
+        checkWrite(table.identifier(), statement, provider, options, Option.apply(location), true);
     }
 
     /** Spark drops a table before it runs the query that replaces it. */

@@ -1,13 +1,9 @@
 package pbio_spark;
 
 import java.lang.ref.WeakReference;
-import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.WeakHashMap;
-import org.apache.spark.sql.SparkSession;
-import org.apache.spark.sql.SparkSessionExtensions;
 import org.apache.spark.sql.catalyst.plans.QueryPlan;
 import org.apache.spark.sql.catalyst.plans.logical.Command;
 import org.apache.spark.sql.catalyst.plans.logical.Join;
@@ -15,15 +11,12 @@ import org.apache.spark.sql.catalyst.plans.logical.LogicalPlan;
 import org.apache.spark.sql.catalyst.plans.logical.Subquery;
 import org.apache.spark.sql.catalyst.rules.Rule;
 import org.apache.spark.sql.catalyst.trees.TreeNode;
-import scala.Option;
-import scala.runtime.AbstractFunction1;
 
 /**
  * A rule of the optimiser that sees each plan whole, just before pushdown. It has statements checked before they run,
  * and tells scans what Spark does not tell a source.
  */
 public final class QueryRule extends Rule {
-    private static final Set INSTALLED = Collections.newSetFromMap(new WeakHashMap());
     private static final ThreadLocal CURRENT = new ThreadLocal();
 
     /** What scans need to know of the plan that this thread optimises. */
@@ -40,19 +33,6 @@ public final class QueryRule extends Rule {
     }
 
     static Query current() { return CURRENT.get() == null ? new Query(null) : (Query) CURRENT.get(); }
-
-    /** The optimiser asks the extensions for their rules at each run, so a running session can get one more. */
-    static synchronized void install() {
-        Option active = SparkSession.getActiveSession();
-        if (active.isEmpty()) active = SparkSession.getDefaultSession();
-        if (active.isEmpty() || !(active.get() instanceof org.apache.spark.sql.classic.SparkSession)) return;
-        SparkSessionExtensions extensions = ((org.apache.spark.sql.classic.SparkSession) active.get()).extensions();
-        if (INSTALLED.add(extensions)) extensions.injectPreCBORule(new Builder());
-    }
-
-    static class Builder extends AbstractFunction1 {
-        public Object apply(Object session) { return new QueryRule(); }
-    }
 
     public TreeNode apply(TreeNode root) {
         LogicalPlan plan = (LogicalPlan) root;

@@ -41,7 +41,7 @@ public abstract class Relay implements TableProvider, DataSourceRegister, Creata
 
     /** Spark makes a provider when it analyses a statement that names one, and so before it optimises that. */
     Relay() {
-        if (Settings.fitsSpark()) QueryRule.install();
+        if (Settings.fitsSpark()) Session.install();
     }
 
     public boolean supportsExternalMetadata() { return true; }

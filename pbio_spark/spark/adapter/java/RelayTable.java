@@ -91,7 +91,10 @@ class RelayTable implements SupportsRead, SupportsWrite, SupportsMetadataColumns
 
     public MetadataColumn[] metadataColumns() { return new MetadataColumn[] {new FileMetadata()}; }
 
+    /** The analysis of each query asks for them, in its own session. So does `refreshTable`, which tells no more. */
     public Set capabilities() {
+        Session.install();
+        if (Caller.refreshesTable()) refresh();
         Set capabilities = new HashSet(new PythonSource(name).table(schema).capabilities());
         capabilities.add(TableCapability.OVERWRITE_BY_FILTER);
         capabilities.add(TableCapability.OVERWRITE_DYNAMIC);

@@ -51,6 +51,8 @@ final class RelayWrite implements SupportsOverwriteV2, SupportsDynamicOverwrite,
     }
 
     public WriteBuilder overwriteDynamicPartitions() {
+        Predicate[] named = NamedPartition.find(table);
+        if (named != null) return overwrite(named);
         // Spark has not said which partitions the statement names, so a static overwrite would remove all of them.
         if ("static".equalsIgnoreCase((String) options().get("partitionOverwriteMode"))) {
             Statements.refuse(table.name, "OverwritePartitionsDynamic");
@@ -62,7 +64,8 @@ final class RelayWrite implements SupportsOverwriteV2, SupportsDynamicOverwrite,
 
     public Write build() {
         WriteBuilder plain = new PythonSource(table.name).table(table.schema).newWriteBuilder(this);
-        return (isOverwrite ? ((SupportsTruncate) plain).truncate() : plain).build();
+        Write write = (isOverwrite ? ((SupportsTruncate) plain).truncate() : plain).build();
+        return SortedWrite.of(write, table.partitioning());
     }
 
     public CaseInsensitiveStringMap options() {

@@ -17,7 +17,8 @@ final class Settings {
     /** Both are filled in when the jar is compiled: the minor version of Spark, and a hash of these sources. */
     static final String SPARK = "@SPARK@", BUILD = "@BUILD@";
 
-    private static final String OF_FILE_SYSTEMS = "^fs\\.(defaultFS$|s3a\\.|azure\\.|gs\\.)|^google\\.cloud\\.";
+    private static final String OF_FILE_SYSTEMS = "^fs\\.(defaultFS$|s3a\\.|azure\\.|gs\\.)|^google\\.cloud\\."
+        + "|^spark\\.sql\\.(files\\.|sources\\.partitionColumnTypeInference|streaming\\.schemaInference)";
     private static final Set WARNED = Collections.synchronizedSet(new HashSet());
 
     static void warnOnce(String message) {
@@ -53,7 +54,7 @@ final class Settings {
         return forPython(options, ofQuery);
     }
 
-    /** What the session has set for Hadoop's file systems, and Hadoop's user, as JSON. */
+    /** What the session has set for file sources and Hadoop's file systems, and Hadoop's user, as JSON. */
     private static String hadoopSettings() {
         Configuration hadoop = SparkSession.active().sessionState().newHadoopConf();
         ObjectNode json = PythonSource.JSON.createObjectNode();

@@ -3,14 +3,11 @@ package pbio_spark;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.util.List;
-import org.apache.spark.sql.catalyst.TableIdentifier;
 import org.apache.spark.sql.catalyst.analysis.ResolvedTable;
 import org.apache.spark.sql.catalyst.plans.logical.*;
 import org.apache.spark.sql.connector.catalog.TableChange;
 import org.apache.spark.sql.connector.expressions.Transform;
-import org.apache.spark.sql.execution.command.RefreshTableCommand;
 import org.apache.spark.sql.util.CaseInsensitiveStringMap;
-import scala.Option;
 
 /**
  * Describes statements to `guards.py` before they run. Spark guards the tables of its own file formats, but of a V2
@@ -25,9 +22,8 @@ final class Statements {
     /** Throws Python's refusal, or returns the statement to run. */
     static LogicalPlan check(LogicalPlan statement) {
         String kind = statement.nodeName();
-        if (statement instanceof V2CreateTablePlan) NewTables.checkCreation(statement);
+        if (statement instanceof V2CreateTablePlan) return NewTables.checkCreation(statement);
         if (kind.equals("SaveAsV1TableCommand")) NewTables.checkSaveAsOtherFormat(statement);
-        if (statement instanceof RefreshTableCommand) refreshView(((RefreshTableCommand) statement).tableIdent());
         if (kind.startsWith("CreateTableLike")) return TableCopies.withOptions(statement);
 
         LogicalPlan target = statement;
@@ -73,15 +69,6 @@ final class Statements {
             boolean isAdded = change instanceof TableChange.AddColumn;
             boolean isRequired = isAdded && !((TableChange.AddColumn) change).isNullable();
             changes.add(isRequired ? "AddRequiredColumn" : change.getClass().getSimpleName());
-        }
-    }
-
-    private static void refreshView(TableIdentifier name) {
-        Option view = Catalog.active().getLocalOrGlobalTempView(name);
-        if (view.isEmpty()) return;
-        for (Object node : Plans.nodes((LogicalPlan) view.get())) {
-            RelayTable table = Plans.tableOf(node);
-            if (table != null) table.refresh();
         }
     }
 }

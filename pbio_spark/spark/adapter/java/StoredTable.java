@@ -17,6 +17,9 @@ import org.apache.spark.sql.types.StructType;
 
 /** A table in the session's catalog. Each query lists its data anew, and its partitions are those that have rows. */
 final class StoredTable extends RelayTable implements SupportsPartitionManagement, TruncatableTable {
+    /** The option that tells Python of such a table. */
+    static final String IN_CATALOG = "adapter.table";
+
     private final Map properties;
 
     StoredTable(String name, StructType schema, Transform[] partitioning, Map stored) {
@@ -25,6 +28,7 @@ final class StoredTable extends RelayTable implements SupportsPartitionManagemen
         Object path = properties.remove("path");
         if (path != null) properties.put("location", path);
         properties.put("provider", name);
+        options.put(IN_CATALOG, "true");
     }
 
     boolean keepsSnapshot() { return false; }

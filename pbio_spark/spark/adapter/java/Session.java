@@ -1,0 +1,69 @@
+package pbio_spark;
+
+import java.lang.reflect.Field;
+import java.util.Collections;
+import java.util.Set;
+import java.util.WeakHashMap;
+import org.apache.spark.sql.SparkSessionExtensions;
+import org.apache.spark.sql.classic.SparkSession;
+import scala.Option;
+import scala.collection.mutable.Buffer;
+import scala.runtime.AbstractFunction1;
+import scala.runtime.BoxedUnit;
+
+/** Installs the adapter in the active session, and in those that are later made of it. No other session changes. */
+final class Session {
+    private static final Set OWN = Collections.newSetFromMap(new WeakHashMap());
+
+    /** The classes that see foreign queries. They are loaded now, since a copy of a session may outlive its jars. */
+    private static final Class[] LOADED = {
+        QueryRule.class, QueryRule.Query.class, Statements.class, NewTables.class, TableCopies.class, Catalog.class,
+        Plans.class, RelayTable.class, Filter.class, TableLoader.class, Idle.class};
+
+    /** The optimiser asks the extensions for their rules at each run, so a running session can get one more. */
+    static void install() {
+        Option active = org.apache.spark.sql.SparkSession.getActiveSession();
+        if (active.isEmpty() || !(active.get() instanceof SparkSession)) return;
+        SparkSession session = (SparkSession) active.get();
+        synchronized (OWN) {
+            if (!OWN.contains(session.extensions())) OWN.add(extend(session));
+        }
+        TableLoader.install(session);
+    }
+
+    /** All clients of a Connect server share one object of extensions, so the session gets a copy. */
+    private static SparkSessionExtensions extend(SparkSession session) {
+        SparkSessionExtensions own = new SparkSessionExtensions();
+        try {
+            for (Field field : SparkSessionExtensions.class.getDeclaredFields()) {
+                field.setAccessible(true);
+                Object builders = field.get(session.extensions());
+                if (builders instanceof Buffer) ((Buffer) field.get(own)).appendAll((Buffer) builders);
+            }
+            own.injectPreCBORule(new RuleBuilder());
+            own.injectCheckRule(new LoaderBuilder());
+            Field extensions = SparkSession.class.getDeclaredField("extensions");
+            extensions.setAccessible(true);
+            extensions.set(session, own);
+        } catch (ReflectiveOperationException error) {
+            Settings.warnOnce("The pbio adapter cannot guard the statements of this Spark: " + error);
+        }
+        return session.extensions();
+    }
+
+    static class RuleBuilder extends AbstractFunction1 {
+        public Object apply(Object session) { return new QueryRule(); }
+    }
+
+    /** A new session, such as that of a stream, builds its checks before it looks up its first table. */
+    static class LoaderBuilder extends AbstractFunction1 {
+        public Object apply(Object session) {
+            TableLoader.install((SparkSession) session);
+            return new Idle();
+        }
+    }
+
+    static class Idle extends AbstractFunction1 {
+        public Object apply(Object plan) { return BoxedUnit.UNIT; }
+    }
+}

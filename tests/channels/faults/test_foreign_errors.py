@@ -179,7 +179,7 @@ def test_what_a_library_raises_is_ours(monkeypatch: pytest.MonkeyPatch) -> None:
         "cat_file": [lambda: again(space), lambda: counts.submit({"n": 9}), lambda: space.folder.read("_space.json")],
         "ls": [lambda: space.folder.names("data"), lambda: list(space.formats), space.vacuum],
         "_open": [lambda: space.folder.open("_space.json"), lambda: everything(again(space).channel("counts"))],
-        "modified": [lambda: space.folder.modified("_space.json")],
+        "info": [lambda: space.folder.modified("_space.json")],
     }
     for name, those in attempts.items():
         for attempt in those:

@@ -195,7 +195,8 @@ def status_of(error: BaseException | None) -> int | None:
     for _ in range(8):  # causes may form a loop
         response = getattr(error, "response", None)
         of_s3 = response.get("ResponseMetadata", {}).get("HTTPStatusCode") if isinstance(response, dict) else None
-        if isinstance(status := of_s3 or getattr(error, "status_code", None) or getattr(error, "code", None), int):
+        fields = getattr(error, "__dict__", {})
+        if isinstance(status := of_s3 or fields.get("status_code") or fields.get("code"), int):
             return status
         error = error and (error.__cause__ or error.__context__)
     return None

@@ -52,7 +52,7 @@ def test_a_conflict_is_tried_again_but_not_for_ever(bucket, intercept, monkeypat
         if "IfNoneMatch" in request and "/_log/" in request["Key"] and next(conflicts, False):
             raise translate_boto_error(ClientError({"Error": {"Code": "ConditionalRequestConflict"}}, "PutObject"))
 
-    monkeypatch.setattr("pbio_spark.storage.atomic.CONFLICT_RETRIES", 2)
+    monkeypatch.setattr("pbio_spark.storage.errors.CONFLICT_RETRIES", 2)
     channel = pbio.ChannelSpace.create(bucket).create_channel("c", ROWS.schema)
     intercept(conflict)
     conflicts = iter([True] * 2)

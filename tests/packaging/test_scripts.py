@@ -118,7 +118,7 @@ PACKAGES = (
     *("python3.13-venv", "openjdk-17-jre-headless", "maven", "g++", "clang", "zstd", "logrotate", "chromium"),
     "gcc-multilib",
 )
-"""What a machine with nothing but npm lacks."""
+"""What a machine with nothing but npm and Go lacks."""
 
 
 def make(commands: Path, *arguments: str) -> str:
@@ -129,6 +129,7 @@ def make(commands: Path, *arguments: str) -> str:
     for name in ("Makefile", "pyproject.toml"):
         shutil.copy(SCRIPTS.parent / name, checkout)
     put(commands, "npm", "exit 0")
+    put(commands, "go", "exit 0")
     put(commands, "awk", "exit 1")  # by which no Java of this machine is recognised
     command = [str(shutil.which("make")), *arguments]
     env = {"PATH": str(commands)}

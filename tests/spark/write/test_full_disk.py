@@ -57,4 +57,4 @@ def test_a_writer_that_finds_no_room_names_its_file(tmp_path: Path, append: bool
     with pytest.raises(PbioError, match="PBIO_NO_ROOM") as caught, files_of_at_most(2_000):
         write(path, form, append=append)
     assert (caught.value.file, caught.value.hint is not None) == (str(path), True)
-    assert [row["n"] for row in load(path, truncatedTail="ignore")][:2] == ([0, 0] if append else [0, 1])
+    assert [row["n"] for row in load(path)] == ([0] if append else [])

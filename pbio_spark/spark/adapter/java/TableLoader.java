@@ -1,12 +1,15 @@
 package pbio_spark;
 
 import java.util.Collections;
+import java.util.Map;
 import java.util.Set;
 import java.util.WeakHashMap;
 import org.apache.spark.sql.classic.SparkSession;
 import org.apache.spark.sql.connector.catalog.*;
+import org.apache.spark.sql.connector.expressions.Transform;
 import org.apache.spark.sql.execution.datasources.v2.V2SessionCatalog;
 import org.apache.spark.sql.internal.SQLConf;
+import org.apache.spark.sql.types.StructType;
 import scala.Option;
 import scala.runtime.AbstractFunction0;
 
@@ -39,6 +42,19 @@ final class TableLoader extends V2SessionCatalog {
         SQLConf alone = (SQLConf) SQLConf.get().clone();
         alone.setConfString(SETTING, BUILT_IN);
         return (Table) SQLConf.withExistingConf(alone, new Load(this, name));
+    }
+
+    /** Delta needs the new table at once, where Spark would look it up. */
+    public Table createTable(Identifier name, Column[] columns, Transform[] partitioning, Map properties) {
+        return orLoaded(super.createTable(name, columns, partitioning, properties), name, properties);
+    }
+
+    public Table createTable(Identifier name, StructType schema, Transform[] partitioning, Map properties) {
+        return orLoaded(super.createTable(name, schema, partitioning, properties), name, properties);
+    }
+
+    private Table orLoaded(Table created, Identifier name, Map properties) {
+        return created == null && Relay.provides((String) properties.get("provider")) ? loadTable(name) : created;
     }
 
     Table loadAsBuiltIn(Identifier name) { return super.loadTable(name); }

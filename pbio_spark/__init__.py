@@ -132,6 +132,9 @@ if TYPE_CHECKING:
     from pbio_spark.tables.api import read_arrow as read_arrow
     from pbio_spark.tables.api import read_batches as read_batches
     from pbio_spark.tables.api import read_formats as read_formats
+    from pbio_spark.tables.frames.lazy import LazyTable as LazyTable
+    from pbio_spark.tables.frames.lazy import scan as scan
+    from pbio_spark.tables.frames.write import write as write
     from pbio_spark.tables.write.record_writer import RecordWriter as RecordWriter
     from pbio_spark.tables.write.record_writer import open_writer as open_writer
     from pbio_spark.wire.decode import decode as decode

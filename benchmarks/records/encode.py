@@ -7,10 +7,13 @@ different and are all kept.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from tempfile import TemporaryDirectory, TemporaryFile
 
+import fastavro
 import numpy as np
 import pyarrow as pa
 
+import pbio_spark as pbio
 from benchmarks import Row, side_by_side
 from benchmarks.records.ffs_rates import SIZES, encode_seconds, event, sample
 from pbio_spark.columns.encode.encoder import Encoder, format_to_encoder
@@ -33,6 +36,25 @@ def rows() -> Iterator[Row]:
             if machine == "le64":
                 yield Row(f"{size:,} B, {order}", "C FFS, one record", ours, encode_seconds(size, count), count)
             yield Row(f"{size:,} B, {order}", "copying the bytes", ours, copied, count)
+    yield write_dicts()
+
+
+def write_dicts(count: int = 200_000) -> Row:
+    """One call for each row, as a logger makes them; fastavro gets them all at once."""
+    fields = {"id": "long", "host": "string", "load": "double", "cpus": "int", "free": "long"}
+    loads = [{"id": n, "host": f"host{n % 100}", "load": n / 7, "cpus": 8, "free": n << 12} for n in range(count)]
+    schema = {"type": "record", "name": "Load", "fields": [{"name": n, "type": t} for n, t in fields.items()]}
+
+    def ours() -> None:
+        with TemporaryDirectory() as folder, pbio.open_writer(f"{folder}/a.ffs", {"Load": fields}) as writer:
+            for load in loads:
+                writer.write(load)
+
+    def theirs() -> None:
+        with TemporaryFile() as file:
+            fastavro.writer(file, schema, loads)
+
+    return Row("writer.write(dict)", "fastavro", *side_by_side(ours, theirs), count, goal=1)
 
 
 def encoding(encoder: Encoder, batch: pa.RecordBatch, times: int) -> Callable[[], object]:

@@ -31,6 +31,13 @@ EXAMPLES = {
             >>> sum(batch.num_rows for batch in batches)
             2
         """,
+        "write": """
+            >>> pbio.write(pa.table({"day": [1, 2], "fare": [12.5, None]}), "trips", partitionColumns="day")
+        """,
+        "scan": """
+            >>> pbio.scan("trips").head(1).to_pydict()
+            {'fare': [12.5], 'day': [1]}
+        """,
     },
     "Formats and their versions": {
         "evolve": """

@@ -21,6 +21,7 @@ GROUPS = {
     "Formats": ("Format", "evolve", "Machine", "MACHINES", "FolderStore", "MemoryStore", "formats_to_graph"),
     "Records and files without Spark": (
         *("encode", "decode", "read", "read_arrow", "read_batches", "read_formats", "open_writer", "RecordWriter"),
+        *("scan", "LazyTable", "write"),
         *("FileWriter", "read_bp5", "read_bp5_batches"),
     ),
     "Spark": ("spark_session", "register", "from_pbio", "to_pbio", "schema_of_pbio", "format_id_of", "dispatch"),
@@ -65,6 +66,7 @@ INTERNAL = {
 
 ARGUMENTS_OF = {
     "read_arrow": (pbio.read_batches,),
+    "scan": (pbio.read_batches,),
     "Channel.submit": (pbio.Submission, pbio.ChannelSpace.publish),
 }
 """Calls whose arguments are described with others."""

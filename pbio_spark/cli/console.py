@@ -26,7 +26,7 @@ from pbio_spark.storage.files import opened as open_path
 from pbio_spark.storage.files import saved_text
 from pbio_spark.storage.globs import is_hidden
 from pbio_spark.storage.listing import SPACE, PathEntry, find_entry, folder_entries, space_above
-from pbio_spark.storage.locations import locate
+from pbio_spark.storage.locations import for_reading, locate
 from pbio_spark.text import printable as printable
 from pbio_spark.text import table as table
 from pbio_spark.wire import Item, ItemKind, Scanner, refuse_bp_folder
@@ -87,7 +87,7 @@ def expand(paths: list[str]) -> Iterator[str]:
         if path == "-":
             yield path
             continue
-        fs, plain = locate(path)
+        fs, plain = locate(for_reading(path))
         if (space := space_above(fs, plain)) is not None:
             raise _space_to_error(space)
         entry = find_entry(fs, plain)

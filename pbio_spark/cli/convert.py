@@ -1,4 +1,4 @@
-"""`pbio convert`: records into a file of another kind, and JSON lines into records."""
+"""`pbio convert`: records into a file of another kind, and JSON lines, Parquet and records into records."""
 
 from __future__ import annotations
 
@@ -13,8 +13,9 @@ import typer
 from pbio_spark.cli.console import Files, TypeText, expand, printable, progress_bar, said_type
 from pbio_spark.cli.formats import Depth, Name
 from pbio_spark.cli.matching import formats_beside, one_format
-from pbio_spark.cli.query import SkipBad, TableFlags, flags_of, scan_files, with_query
+from pbio_spark.cli.query import SkipBad, TableFlags, flags_of, query_files, scan_files, with_query
 from pbio_spark.cli.tables import FileKind, table_writer, target_of
+from pbio_spark.cli.to_records import parquet_to_records, rewrite_records
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.codecs import codec_of_name, without_codec_suffix
 from pbio_spark.storage.compressed import Compressing
@@ -53,37 +54,46 @@ NullsOption = Annotated[
 LikeFile = Annotated[
     str | None, typer.Option("--like", metavar="FILE", help="A file of that type: FILE, FILE#NAME or FILE#ID.")
 ]
+ToKind = Annotated[
+    FileKind | None, typer.Option("--to", help="The kind of file; by default that of the suffix, or else Parquet.")
+]
+NullValueText = Annotated[
+    str | None,
+    typer.Option("--null-value", metavar="VALUE", help='The value of nulls: a number, or {"column": value}.'),
+]
+GuardFormulas = Annotated[
+    bool, typer.Option("--guard-formulas", help="In CSV, put ' before text that a spreadsheet would take as a formula.")
+]
 
 
 @with_query()
 def convert(
     files: Files,
-    output: Annotated[str, typer.Option("--output", "-o", metavar="PATH", help="The file to write.")],
-    to: Annotated[
-        FileKind | None, typer.Option("--to", help="The kind of file; by default that of the suffix, or else Parquet.")
-    ] = None,
+    output: Annotated[
+        str,
+        typer.Option(
+            "--output", "-o", metavar="PATH", help="The file to write; with --to pbio, FOLDER/ is a new folder."
+        ),
+    ],
+    to: ToKind = None,
     name: Name = None,
     depth: Depth = -1,
     type_: TypeText = None,
     like: LikeFile = None,
     nulls: NullsOption = None,
-    null_value: Annotated[
-        str | None,
-        typer.Option("--null-value", metavar="VALUE", help='The value of nulls: a number, or {"column": value}.'),
-    ] = None,
-    guard_formulas: Annotated[
-        bool,
-        typer.Option("--guard-formulas", help="In CSV, put ' before text that a spreadsheet would take as a formula."),
-    ] = False,
+    null_value: NullValueText = None,
+    guard_formulas: GuardFormulas = False,
     skip_bad: SkipBad = False,
     *,
     query: TableFlags,
 ) -> None:
-    """Write the records of all files, of any version and machine, into one file of columns; whole or not at all.
+    """Write the records of all files, of any version and machine, into one file; whole or not at all.
 
-    The suffix of PATH selects the kind: .parquet, .csv, .jsonl (or .json, .ndjson), .arrow. Files of JSON lines, by
-    their names, become records: PATH then ends in .ffs or .pbio, with .zst, .lz4, .gz or .bz2 after that to
-    compress it, and the type comes from --type, from --like, or from the lines.
+    The suffix of PATH selects the kind: .parquet, .csv, .jsonl (or .json, .ndjson), .arrow; or for records .ffs or
+    .pbio, with .zst, .lz4, .gz or .bz2 after that to compress them. Records can also be made of Parquet files, and of
+    JSON lines, whose type comes from --type, from --like, or from the lines.
+
+    Records that are read as one version keep its history. A folder keeps the partitions of its input.
 
     With --type, the type itself says what may be null: pointers, such as "*date", "*double" and "*(string[])", and
     strings. --nulls is for a type that comes from the lines.
@@ -92,29 +102,34 @@ def convert(
     Examples:
       pbio convert readings.ffs -o readings.parquet
       pbio convert readings.ffs -o readings.jsonl
+      pbio convert readings.ffs --reader-format latest --to pbio -o latest/
       pbio convert readings.jsonl -o again.ffs
       pbio convert small.jsonl -o small.ffs --type '{"small": {"n": "int", "at": "timestamp"}}'
     """
-    target = _local_file(output)
     kind = target_of(output, to)
     if guard_formulas and kind is not FileKind.CSV:
         raise typer.BadParameter("--guard-formulas is for CSV")
     paths = files if query else list(expand(files))
-    _check_direction(paths, kind, output)
-    if kind is FileKind.PBIO and query:
+    source = _find_source(paths, kind, output)
+    if source is not FileKind.PBIO and query:
         raise typer.BadParameter(f"{flags_of(query)}: only for reading records")
-    if kind is not FileKind.PBIO and any(said is not None for said in (type_, like, nulls, null_value)):
+    if source is not FileKind.JSONL and any(said is not None for said in (type_, like, nulls, null_value)):
         raise typer.BadParameter("--type, --like, --nulls and --null-value need JSON lines")
-    with _whole(target) as partial:
-        if kind is FileKind.PBIO:
+    options = {"formatName": name and [name], "recursiveFieldMaxDepth": depth, "maxBatchBytes": 2 << 20}
+    if source is FileKind.JSONL:
+        with _whole(target := _local_file(output)) as partial:
             form = _record_type(paths, target, type_, like, nulls)
             rows = _to_records(paths, partial, form, null_value, is_inferred=type_ is None and like is None)
-            what = form.name
-        else:
-            options = {"formatName": name and [name], "recursiveFieldMaxDepth": depth, "maxBatchBytes": 2 << 20}
-            with scan_files(files, query, skip_bad, **options) as scan:
-                rows = _write(scan, partial, kind, guard_formulas)
-            what = "the query" if query else scan.name
+        what = form.name
+    elif source is FileKind.PARQUET:
+        rows, what = parquet_to_records(files, output, name), name or "record"
+    elif kind is FileKind.PBIO:
+        with query_files(files, query, skip_bad, **options) as table:
+            rows, what = rewrite_records(table, output), "the query" if query else table.scan().name
+    else:
+        with _whole(_local_file(output)) as partial, scan_files(files, query, skip_bad, **options) as scan:
+            rows = _write(scan, partial, kind, guard_formulas)
+        what = "the query" if query else scan.name
     print(f"{printable(output)}: {rows} rows of {printable(what)}")
 
 
@@ -149,20 +164,25 @@ def _local_file(output: str) -> str:
     return target
 
 
-def _check_direction(paths: Sequence[str], kind: FileKind, output: str) -> None:
-    """Raise PBIO_BAD_OPTION unless JSON lines become records, or records become columns."""
+def _find_source(paths: Sequence[str], kind: FileKind, output: str) -> FileKind:
+    """The kind of the input, by its names. Raises PBIO_BAD_OPTION unless it is one, and one side is records."""
     from pbio_spark.cli.from_json import is_lines
 
-    are_lines = [is_lines(path) or (path == "-" and kind is FileKind.PBIO) for path in paths]
-    if any(are_lines) != (kind is FileKind.PBIO) or not (all(are_lines) or not any(are_lines)):
+    def kind_of(path: str) -> FileKind:
+        if is_lines(path) or (path == "-" and kind is FileKind.PBIO):
+            return FileKind.JSONL
+        return FileKind.PARQUET if path.lower().endswith(".parquet") else FileKind.PBIO
+
+    source, *others = set(map(kind_of, paths)) or [FileKind.PBIO]
+    if others or FileKind.PBIO not in (source, kind):
         raise PbioError(
             "PBIO_BAD_OPTION",
-            "JSON lines convert to records, and records convert to columns",
+            "Parquet and JSON lines convert to records, and records convert to any kind of file",
             file=output,
-            hint="for records, name files in .jsonl and an output in .ffs; for columns, files of records and an output "
-            "in .parquet, .csv, .jsonl or .arrow; of any other file, Spark or pyarrow make a table, which "
-            "df.write.format('pbio') or pbio.open_writer takes",
+            hint="name files of one kind, and for .jsonl or .parquet an output in .ffs; of any other file, pyarrow "
+            "makes a table, which pbio.write takes",
         )
+    return source
 
 
 def _write(scan: Scan, partial: str, kind: FileKind, guards: bool) -> int:

@@ -18,6 +18,7 @@ from pbio_spark.cli.console import expand, opened, said_text
 from pbio_spark.errors import PbioError
 
 if TYPE_CHECKING:
+    from pbio_spark.tables.api import TableQuery
     from pbio_spark.tables.base import Scan
 
 TableFlags: TypeAlias = dict[str, str]
@@ -106,12 +107,19 @@ def _flag(name: str) -> str:
 
 @contextmanager
 def scan_files(files: list[str], query: TableFlags, skip_bad: bool = False, **options: Any) -> Iterator[Scan]:
-    """Plan a read of files as one table, with the columns of `k=v` folders. Raises what `scan_table` raises.
+    """Plan a read of `query_files`."""
+    with query_files(files, query, skip_bad, **options) as table:
+        yield table.scan()
+
+
+@contextmanager
+def query_files(files: list[str], query: TableFlags, skip_bad: bool = False, **options: Any) -> Iterator[TableQuery]:
+    """Files as one table, with the columns of `k=v` folders. Raises what `query_table` raises.
 
     Without flags, a command reads all that it is given: standard input, and every file below a folder to its end.
     """
     from pbio_spark.options.values import names
-    from pbio_spark.tables.api import python_to_table, scan_table
+    from pbio_spark.tables.api import python_to_table, query_table
 
     if query and "-" in files:
         raise typer.BadParameter(f"with {flags_of(query)}, name files, not standard input")
@@ -125,7 +133,7 @@ def scan_files(files: list[str], query: TableFlags, skip_bad: bool = False, **op
         if not query:
             options |= {"scanLimit": 1 << 60, "recursiveFileLookup": not _lists_every_file(paths)}
         try:
-            yield scan_table(python_to_table(paths, options), columns=chosen)
+            yield query_table(python_to_table(paths, options), columns=chosen)
         except PbioError as error:
             if error.code == "PBIO_SEVERAL_FORMATS" and not options.get("formatName") and "format_name" not in query:
                 error.hint = "choose one with --name"

@@ -14,7 +14,7 @@ from pbio_spark.formats.history import oldest_first, with_history
 from pbio_spark.formats.store import FORMATS, FolderStore, FormatStore
 from pbio_spark.storage.files import opened
 from pbio_spark.storage.listing import SPACE, find_entry
-from pbio_spark.storage.locations import full_path, like, locate
+from pbio_spark.storage.locations import for_reading, full_path, like, locate
 
 if TYPE_CHECKING:
     from pbio_spark.channels import ChannelSpace
@@ -148,7 +148,7 @@ def _add_path(inventory: Inventory, path: str, options: Options, advance: Advanc
     from pbio_spark.channels import ChannelSpace
     from pbio_spark.tables.query.request import store_of
 
-    fs, plain = locate(path)
+    fs, plain = locate(for_reading(path))
     entry = find_entry(fs, plain)
     is_folder = entry is not None and entry.kind == "folder"
     if options.reads_channels or (is_folder and find_entry(fs, f"{plain}/{SPACE}") is not None):
@@ -218,7 +218,7 @@ def _add_files(
     if advance is None:
         inventory.add(indexes_to_formats(index_files(files, options, all_formats=True)))
         return
-    root, done, total = full_path(*locate(path)), 0, sum(file.size for file in files)
+    root, done, total = full_path(*locate(for_reading(path))), 0, sum(file.size for file in files)
     for file in files:
         name = file.path.removeprefix(f"{root}/") if file.path.startswith(f"{root}/") else file.path.rpartition("/")[2]
         try:

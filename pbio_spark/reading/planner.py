@@ -30,6 +30,7 @@ import logging
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from threading import Lock
 
 import pyarrow as pa
 
@@ -59,6 +60,9 @@ from pbio_spark.reading.request import BoundRequest, ReadRequest, Selection
 from pbio_spark.reading.resolve import find_references, merge_formats
 from pbio_spark.reading.unfilled import Unfilled
 from pbio_spark.reading.walk import walk_kernel
+
+_in_task = Lock()
+"""Threads that read one plan share what it has learnt of its formats."""
 
 FUSED, FUSED_COLUMN = 1 << 30, 32 << 20
 """The least bytes of records, and per column, for which fused converters are compiled if not cached. Measured: one
@@ -318,9 +322,10 @@ def plan_in_task(
         warn_of_new_columns(
             selection.query, file, form, selection.reader_schema, selection.presentation, selection.aliases
         )
-    shared = shared or plan_to_shared(plan)
-    plan = with_units(plan, [form])
-    return plan, compile_converter(plan, form, shared, fused=False), shared
+    with _in_task:
+        shared = shared or plan_to_shared(plan)
+        plan = with_units(plan, [form])
+        return plan, compile_converter(plan, form, shared, fused=False), shared
 
 
 def _has_same_routes(earlier: ReadPlan, plan: ReadPlan) -> bool:

@@ -116,6 +116,11 @@ def absolute(path: str) -> str:
     return path if path.startswith("/") else _local(_text(path)) or path
 
 
+def for_reading(path: str) -> str:
+    """A path in which `.` and `..` alone are folders. `locate` takes them for an unset variable, to guard writes."""
+    return f"{_working_folder(path)}/{path}" if re.fullmatch(r"\.[./]*", path) else path
+
+
 def locate(path: str | os.PathLike[str], **storage_options: Any) -> tuple[AbstractFileSystem, str]:
     """The file system of a path or URL, and the path in its form: absolute, without a slash at the end.
 

@@ -7,6 +7,8 @@ files        files of records as a table
 file_stream  a growing folder, from one offset of a stream to the next
 channels     channels as a table
 write        batches -> files
+frames       `scan` and `write`, for pandas, Polars and DuckDB
+threads      the tasks of a scan on all cores
 task_sizes   how many tasks read an input, and what each reads
 python_rows  records as rows of Python values
 """

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any, TypeAlias
 
 import pyarrow as pa
@@ -27,7 +28,7 @@ from pbio_spark.options.options import Options, Scope
 from pbio_spark.options.parse import locations_of
 from pbio_spark.pushdown.pruning import Pushdown, chosen
 from pbio_spark.storage.settings import with_options
-from pbio_spark.tables.base import Scan, Table
+from pbio_spark.tables.base import IN_THREADS, Scan, Table
 from pbio_spark.tables.files.indexing import paths_to_formats
 from pbio_spark.tables.files.table import FileTable
 from pbio_spark.tables.python_rows import batches_to_rows
@@ -68,7 +69,7 @@ def read_batches(
     columns: Iterable[str] | None = None,
     **options: Any,
 ) -> pa.RecordBatchReader:
-    """The records of files as Arrow batches of one schema. Only one batch at a time is in memory.
+    """The records of files as Arrow batches of one schema. Each core reads up to 32 MB ahead.
 
     Args:
         paths: files, folders or globs, or several of them; with the option `channel`, a channel space.
@@ -80,7 +81,7 @@ def read_batches(
         PbioError: PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNKNOWN_COLUMN, PBIO_PATH_NOT_FOUND, PBIO_SEVERAL_FORMATS,
             PBIO_UNFILLED and the other planning errors at once; errors of records when their batch is read.
     """
-    return scan_table(python_to_table(paths, options), schema, columns).to_reader()
+    return query_table(python_to_table(paths, options), schema, columns).scan().to_reader()
 
 
 def open_table(paths: Sequence[str], options: Options) -> Table:
@@ -99,8 +100,23 @@ def python_to_table(paths: Path | Sequence[Path], options: Mapping[str, Any]) ->
     return open_table(locations_of(listed, options_to_strings(options)), parsed)
 
 
-def scan_table(table: Table, schema: pa.Schema | None = None, columns: Iterable[str] | None = None) -> Scan:
-    """Plan a read of a table, as `schema`, or as the inferred columns that `columns` or its options choose.
+@dataclass(frozen=True, slots=True)
+class TableQuery:
+    """A table with all its columns, and those that are wanted."""
+
+    table: Table
+    schema: pa.Schema
+    columns: pa.Schema
+    is_projection: bool
+
+    def scan(self, pushdown: Pushdown | None = None) -> Scan:
+        """Plan a read in this process."""
+        wanted = pushdown or Pushdown(self.columns)
+        return self.table.scan(self.schema, wanted, is_projection=self.is_projection, parallelism=IN_THREADS)
+
+
+def query_table(table: Table, schema: pa.Schema | None = None, columns: Iterable[str] | None = None) -> TableQuery:
+    """A table as `schema`, or as the inferred columns that `columns` or its options choose.
 
     Raises PBIO_BAD_OPTION, PBIO_UNKNOWN_COLUMN, and what the table raises.
     """
@@ -114,9 +130,7 @@ def scan_table(table: Table, schema: pa.Schema | None = None, columns: Iterable[
         raise PbioError("PBIO_BAD_OPTION", reason, hint="name the columns alone with columns=[...]")
     table.chosen_columns = names or ()
     whole = table.schema() if schema is None else schema
-    return table.scan(
-        whole, Pushdown(whole if names is None else chosen(whole, names)), is_projection=schema is not None
-    )
+    return TableQuery(table, whole, whole if names is None else chosen(whole, names), schema is not None)
 
 
 def read_formats(paths: Path | Sequence[Path], **storage_options: Any) -> list[Format]:

@@ -5,6 +5,7 @@ A table gives its schema, a `Scan` for a batch, and a `Follower` for a stream. T
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, TypeAlias
@@ -16,6 +17,8 @@ if TYPE_CHECKING:
 
 PARTITION_BYTES = 128 << 20
 """How many bytes of input one task reads by default, as in Spark."""
+IN_THREADS = sys.maxsize
+"""The parallelism of a scan in this process: its tasks are small, since threads hold their batches."""
 
 Offset: TypeAlias = dict[str, Any]
 """How far a stream has read, as the JSON of its checkpoint."""
@@ -73,6 +76,7 @@ class Scan:
         snapshot: with which a later scan reads the same data.
         partitioning: the columns of `k=v` folders, by which the keys of a join can exclude files.
         name: of the records in files, for messages.
+        uses_threads: whether its tasks may run at once in one process, and gain by it.
     """
 
     schema: pa.Schema
@@ -82,12 +86,18 @@ class Scan:
     snapshot: Any = None
     partitioning: Sequence[str] = ()
     name: str = ""
+    uses_threads: bool = False
 
     def to_reader(self, track: Callable[[Sequence[ScanTask]], Iterable[ScanTask]] = iter) -> pa.RecordBatchReader:
-        """Run the tasks in this process, one after the other; `track` passes them on, for a progress bar."""
+        """Run the tasks in this process, and keep the order of rows; `track` passes them on, for a progress bar."""
         import pyarrow as pa
 
-        batches = (batch for work, _ in track(self.tasks) for batch in self.read(work))
+        from pbio_spark.tables.threads import start_ahead
+
+        tasks = (self.read(work) for work, _ in self.tasks)
+        if self.uses_threads and pa.cpu_count() > 1:
+            tasks = start_ahead(tasks, pa.cpu_count())
+        batches = (batch for _, task in zip(track(self.tasks), tasks, strict=True) for batch in task)
         return pa.RecordBatchReader.from_batches(self.schema, batches)
 
 

@@ -23,6 +23,11 @@ def count_tasks(size: int, most: int, parallelism: int, plan: ReadPlan) -> int:
     return max(1, min(rounds * parallelism, size // LEAST_BYTES))
 
 
+def gains_by_threads(size: int, parts: int) -> bool:
+    """Small files, or parts of them, spend their time in Python, where threads only wait for each other."""
+    return size >= parts * (512 << 10)
+
+
 def distribute(items: Sequence[T], sizes: Sequence[int], tasks: int) -> list[list[T]]:
     """Items in their order, in at most so many groups of about equal size.
 

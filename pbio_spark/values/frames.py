@@ -76,9 +76,12 @@ def _table(columns: Iterator[_Column]) -> pa.Table:
 
 
 def _frame_columns(frame: Any, form: Format | None) -> Iterator[_Column]:
-    """A named index is a column."""
-    named = [name for name in frame.index.names if name is not None and name not in frame.columns]
+    """A named index is a column; so is an unnamed one, if the format has the field that Arrow makes of it."""
     wanted = {} if form is None else {field.name: field for field in record_to_arrow(form.record)}
+    for level in range(frame.index.nlevels):
+        if (name := f"__index_level_{level}__") in wanted and name not in frame.columns:
+            frame = frame.assign(**{name: frame.index.get_level_values(level)})
+    named = [name for name in frame.index.names if name is not None and name not in frame.columns]
     for name, column in (frame.reset_index(named) if named else frame).items():
         field = None if form is None else form.record.structs[0].find(str(name))
         if field is None or field.name not in wanted:

@@ -66,7 +66,6 @@ def test_all_suffixes_are_tried() -> None:
     [
         ("folder/", "name a file in it"),
         ("folder", "name a file in it"),
-        ("out.ffs", "JSON lines convert to records"),
     ],
 )
 def test_an_output_that_says_nothing_is_refused(

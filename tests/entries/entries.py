@@ -138,6 +138,23 @@ def read_batches(read):
     return table_to_answer(pa.Table.from_batches(list(batches), batches.schema))
 
 
+def scan(read):
+    table = pbio.scan(read.path, **keywords(read.input))
+    assert table.head(1).equals(table.to_arrow().slice(0, 1))
+    return table_to_answer(pa.table(table))
+
+
+def scan_by_polars(read):
+    table = pbio.scan(read.path, **keywords(read.input))
+    return table_to_answer(table.to_polars().collect().to_arrow().cast(table.schema))
+
+
+def write(read):
+    """What a scan gives is what its copy gives."""
+    pbio.write(pbio.scan(read.path, **keywords(read.input)), copy := read.fixture("tmp_path") / "copy")
+    return table_to_answer(pbio.read_arrow(copy))
+
+
 def subscription(read):
     options = read.input.options
     handlers = {pbio.parse_record(options["readerFormat"]): None} if "readerFormat" in options else None
@@ -180,7 +197,7 @@ def pbio_convert(read):
 
 IN_SPARK = (spark_batch, spark_adapter, spark_stream, from_pbio)
 COMMANDS = (pbio_cat, pbio_count, pbio_schema, pbio_convert)
-ENTRIES = (*IN_SPARK, read_arrow, read_batches, subscription, *COMMANDS)
+ENTRIES = (*IN_SPARK, read_arrow, read_batches, scan, scan_by_polars, write, subscription, *COMMANDS)
 
 
 def error_code(error):

@@ -24,6 +24,7 @@ CHANNELS, BP5 = where(lambda given: given.kind == "channel"), where(lambda given
 DIFFERENCES = [
     ([entries.subscription], where(lambda given: given.kind != "channel"), "only channels have subscribers"),
     ([entries.subscription, *COMMANDS], where(lambda given: given.is_projection), "they take no schema"),
+    ([entries.scan, entries.scan_by_polars, entries.write], BP5, "`read_bp5` reads BP5 folders"),
     (COMMANDS, CHANNELS, "the commands of `pbio space` read channels"),
     (COMMANDS, ["unknown option"], "an unknown flag is an error of usage, which has no code"),
     ([entries.pbio_count, entries.pbio_convert], BP5, "`pbio bp5` has no such commands"),

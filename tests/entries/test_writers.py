@@ -75,6 +75,14 @@ def convert_like(path, model, request):
     assert request.getfixturevalue("pbio")("convert", path.with_suffix(".jsonl"), "-o", path, "--like", model).code == 0
 
 
+def write_a_scan(path, model, request):
+    pbio.write(pbio.scan(model, readerFormat="latest"), path)
+
+
+def convert_records(path, model, request):
+    assert request.getfixturevalue("pbio")("convert", model, "-o", path).code == 0
+
+
 def generated_c(path, model, request):
     assert request.getfixturevalue("pbio")("generate", "c", model, "-o", path.parent / "trip.h").code == 0
     program = """#include "trip.h"
@@ -90,7 +98,7 @@ def generated_c(path, model, request):
     "write",
     [
         *(file_writer, appending, read_formats, write_format_of_a_file, write_format_of_a_store),
-        *(format_of_a_channel, convert_like, generated_c),
+        *(format_of_a_channel, convert_like, generated_c, write_a_scan, convert_records),
     ],
 )
 def test_a_file_describes_the_history_of_its_format(write, model, tmp_path, request):

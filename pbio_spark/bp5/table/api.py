@@ -13,7 +13,7 @@ from pbio_spark.bp5.table.table import Bp5Table
 from pbio_spark.options.from_python import options_to_strings
 from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import locations_of
-from pbio_spark.tables.api import listed_paths, scan_table
+from pbio_spark.tables.api import listed_paths, query_table
 
 Folder: TypeAlias = "str | os.PathLike[str]"
 
@@ -39,4 +39,4 @@ def read_bp5_batches(
     """
     given = options_to_strings(options)
     table = Bp5Table(locations_of(listed_paths(paths), given), parse_bp5_options(given, Scope.READ))
-    return scan_table(table, schema).to_reader()
+    return query_table(table, schema).scan().to_reader()

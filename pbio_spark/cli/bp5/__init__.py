@@ -45,9 +45,9 @@ def _options(settings: list[str] | None, **given: str | None) -> Bp5Options:
 
 def _batches(folders: list[str], options: Bp5Options) -> Iterator[pa.RecordBatch]:
     from pbio_spark.bp5.table.table import Bp5Table
-    from pbio_spark.tables.api import scan_table
+    from pbio_spark.tables.api import query_table
 
-    scan = scan_table(Bp5Table(folders, options, folds_case=False))
+    scan = query_table(Bp5Table(folders, options, folds_case=False)).scan()
     with progress_bar() as bar:
         yield from scan.to_reader(lambda tasks: bar.track(tasks, description="reading"))
 

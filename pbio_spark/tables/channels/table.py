@@ -22,6 +22,7 @@ from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.request import options_to_request
 from pbio_spark.tables.query.schema import infer_schema, with_special_columns
+from pbio_spark.tables.task_sizes import gains_by_threads
 
 _log = logging.getLogger("pbio_spark.source")
 
@@ -91,7 +92,9 @@ class ChannelTable:
         if is_new_code:
             _log.warning("%s: sources run this code for %r from now on, so it has no events yet", root, options.channel)
         read = partial(read_events, root, planner.plans, fail_on_loss=options.fail_on_data_loss)
-        return Scan(pushdown.schema, read, [(task, ()) for task in tasks], sum(task.bytes for task in tasks), end)
+        size = sum(task.bytes for task in tasks)
+        uses_threads = gains_by_threads(size, sum(len(task.ranges) for task in tasks))
+        return Scan(pushdown.schema, read, [(task, ()) for task in tasks], size, end, uses_threads=uses_threads)
 
     def stream(self, schema: pa.Schema, *, is_projection: bool) -> Follower:
         request = replace(self._request(schema, is_projection, None), is_stream=True, is_open=True)

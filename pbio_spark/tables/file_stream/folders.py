@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
 from pbio_spark.storage.globs import is_glob
-from pbio_spark.storage.locations import full_path, locate
+from pbio_spark.storage.locations import for_reading, full_path, locate
 from pbio_spark.tables.file_stream.progress import Progress
 from pbio_spark.tables.file_stream.stat import FileStat, key_of, stat_files
 from pbio_spark.tables.files.raw import list_with_layouts
@@ -49,7 +49,7 @@ class Folders:
         absent: set[str] = set()
 
         def may_be_gone(path: str) -> bool:
-            if not keys or is_glob(path) or key_of(full_path(*locate(path))) in keys:
+            if not keys or is_glob(path) or key_of(full_path(*locate(for_reading(path)))) in keys:
                 return bool(keys)
             if self._options.ignore_missing_files:
                 absent.add(path)

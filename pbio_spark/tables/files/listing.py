@@ -31,7 +31,7 @@ from pbio_spark.storage.listing import (
     map_requests,
     space_above,
 )
-from pbio_spark.storage.locations import check_key, from_where, full_path, like, locate, protocols
+from pbio_spark.storage.locations import check_key, for_reading, from_where, full_path, like, locate, protocols
 from pbio_spark.storage.pickling import pickled_as_call
 from pbio_spark.storage.pool import at_once
 from pbio_spark.storage.version import FileVersion
@@ -433,7 +433,7 @@ def _space_to_error(root: str) -> PbioError:
 
 
 def _file_system(path: str) -> tuple[AbstractFileSystem, str]:
-    fs, stripped = locate(path)
+    fs, stripped = locate(for_reading(path))
     # Listings must be fresh: a file system object lives as long as the process.
     fs.invalidate_cache()
     return fs, stripped

@@ -19,7 +19,7 @@ from pbio_spark.pushdown.predicates import TRUE, rewritten
 from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.reading.plan import METADATA_TYPE, ReadPlan
 from pbio_spark.storage.pickling import pickled_as_call
-from pbio_spark.tables.base import PARTITION_BYTES
+from pbio_spark.tables.base import IN_THREADS, PARTITION_BYTES
 from pbio_spark.tables.files.indexing import cuts, index_files, indexes_to_formats
 from pbio_spark.tables.files.listing import ListedFile, refuse_folder_of_spaces
 from pbio_spark.tables.files.partitions import may_have_rows, partition_schema, with_tested_folders
@@ -103,6 +103,8 @@ def plan_partitions(
     if plan is None or not parallelism or options.max_partition_bytes:
         return pack(_kept_splits(files, file_indexes, options, plan), options)
     size = sum(file.size for file in files)
+    if parallelism == IN_THREADS:
+        parallelism = size // LEAST_BYTES + 1  # small files stay together, and are fetched together
     of_task = size // count_tasks(size, PARTITION_BYTES, parallelism, plan) + 1
     each = max(of_task // math.ceil(of_task / PARTITION_BYTES), LEAST_BYTES)  # so that tasks get equally many splits
     splits = list(_kept_splits(files, file_indexes, replace(options, max_partition_bytes=each), plan))

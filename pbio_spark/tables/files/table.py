@@ -21,6 +21,7 @@ from pbio_spark.tables.files.planning import FileScan, files_to_read, plan_parti
 from pbio_spark.tables.files.splits import read_splits
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_request
+from pbio_spark.tables.task_sizes import gains_by_threads
 
 
 class FileTable:
@@ -62,7 +63,8 @@ class FileTable:
         size = sum(split.bytes for splits in partitions for split in splits)
         read = partial(read_splits, plan, options=options)
         name = ", ".join(dict.fromkeys(form.name for form in indexed.formats))
-        return Scan(plan.schema, read, tasks, size, indexed.files, folder_names(indexed.files), name)
+        uses_threads = gains_by_threads(size, sum(bool(split.bytes) for splits in partitions for split in splits))
+        return Scan(plan.schema, read, tasks, size, indexed.files, folder_names(indexed.files), name, uses_threads)
 
     def stream(self, schema: pa.Schema, *, is_projection: bool) -> Follower:
         """Raises PBIO_NO_SCHEMA for columns that only today's files gave, unless `schemaInference` asks for them."""

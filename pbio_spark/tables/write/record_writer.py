@@ -7,6 +7,7 @@ import os
 from collections.abc import Iterable, Mapping, Sized
 from contextlib import suppress
 from dataclasses import replace
+from itertools import accumulate
 from types import TracebackType
 from typing import Any, Self, TypeAlias
 
@@ -29,6 +30,7 @@ from pbio_spark.storage.locations import locate
 from pbio_spark.tables.files.indexing import indexes_to_formats
 from pbio_spark.tables.query.request import store_of
 from pbio_spark.tables.query.schema import formats_with_records
+from pbio_spark.tables.write.job import warn_of_masks
 from pbio_spark.tables.write.placement import names_version
 from pbio_spark.tables.write.write_format import files_there, format_to_write, index_target, name_replaced
 from pbio_spark.values.frames import as_batches
@@ -87,13 +89,7 @@ def open_writer(
     given = options_to_strings(options)
     parsed = options_of(options, Scope.WRITE, ("type", "append", "indexed", "beside"), os.fsdecode(path))
     (path,) = locations_of([os.fsdecode(path)], given)
-    allowed = [option_name(name) for name in _OF_ONE_FILE]
-    for name in given:
-        if name.lower().partition(".")[0] not in (one.lower() for one in allowed):
-            reason = f"option {name!r} does not apply to a single file"
-            raise PbioError(
-                "PBIO_BAD_OPTION", reason, file=os.fspath(path), hint=f"options that apply: {', '.join(allowed)}"
-            )
+    _check_options(given, path)
     form = _columns_to_format(type, parsed, path) if isinstance(type, pa.Schema) else _format_of(type, parsed, given)
     if (store := store_of(parsed)) is not None:
         store.put(form)
@@ -112,6 +108,43 @@ def open_writer(
         raise
 
 
+def write_file(
+    path: str, options: Options, given: Mapping[str, str], schema: pa.Schema, batches: Iterable[pa.RecordBatch]
+) -> int:
+    """Write one file, whole or not at all, with masks from the first null on. Returns the number of rows."""
+    _check_options(given, path)
+    encoder, rows = RowWriter(_columns_to_format(schema, options, path), options.null_value), 0
+    may_mask = (options.nulls, options.null_value, options.write_format) == (None, None, None)
+    file = _open(path, options.compression, is_hidden=True)
+    try:
+        for batch in batches:
+            try:
+                encoded = encoder.items(batch)
+            except PbioError as error:
+                if error.code != "PBIO_CANNOT_BE_NULL" or not may_mask:
+                    raise
+                warn_of_masks(path)
+                encoder = RowWriter(_columns_to_format(schema, replace(options, nulls="mask"), path))
+                encoded = encoder.items(batch)
+            file._check_room()
+            file._add_items(encoder.format, memoryview(encoded.buffer), encoded.offsets.data)
+            rows += batch.num_rows
+        file.describe(encoder.format)
+    except BaseException:
+        file._abandon()
+        raise
+    RecordWriter(path, encoder.format, file, options).close()
+    return rows
+
+
+def _check_options(given: Iterable[str], path: str) -> None:
+    allowed = [option_name(name) for name in _OF_ONE_FILE]
+    for name in given:
+        if name.lower().partition(".")[0] not in (one.lower() for one in allowed):
+            reason = f"option {name!r} does not apply to a single file"
+            raise PbioError("PBIO_BAD_OPTION", reason, file=path, hint=f"options that apply: {', '.join(allowed)}")
+
+
 class RecordWriter:
     """A file of records of one format that is being written. `open_writer` creates it.
 
@@ -125,8 +158,9 @@ class RecordWriter:
         self._file = file
         self._writer = RowWriter(format, options.null_value)
         self._pending: list[Any] = []
+        self._items: list[bytearray] = []
+        """Rows that were encoded one by one; the pending ones, which wait for the kernel, come after them."""
         self._before = 0
-        """The number of rows before those that wait to be encoded."""
         self._fields = frozenset(field.name for field in format.record.fields)
 
     def write(self, rows: Any) -> None:
@@ -142,6 +176,9 @@ class RecordWriter:
         After PBIO_NO_ROOM, the rows of earlier calls wait for the next one.
         """
         self._file._check_room()
+        if type(rows) is dict:
+            self._take(rows)
+            return
         if isinstance(rows, pa.Table | pa.RecordBatch):
             self._encode_pending()
             try:
@@ -158,13 +195,22 @@ class RecordWriter:
                 return
             check_rows(rows)
         given: Iterable[Any] = (rows,) if isinstance(rows, Mapping) else rows
+        may_not_end = not isinstance(given, Sized)
         for row in map(as_mapping, given):
-            if not self._pending and not isinstance(given, Sized):  # there may be no end to them
+            if may_not_end:
                 self._file._check_room()
+            self._take(row)
+
+    def _take(self, row: Any) -> None:
+        if not self._pending and (item := self._writer.quick_item(row)) is not None:
+            self._items.append(item)
+            is_due = len(self._items) >= _PENDING
+        else:
             self._pending.append(_copied(row))
             is_odd = not isinstance(row, Mapping) or not self._fields.issuperset(row)  # reported at once
-            if is_odd or len(self._pending) >= _PENDING:
-                self._encode_pending()
+            is_due = is_odd or len(self._items) + len(self._pending) >= _PENDING
+        if is_due:
+            self._encode_pending()
 
     def comment(self, text: str) -> None:
         """Write a comment, after the rows so far. Raises PBIO_BAD_VALUE."""
@@ -193,7 +239,9 @@ class RecordWriter:
             drop_sidecar(*locate(self._path))
 
     def __del__(self) -> None:
-        if count := len(getattr(self, "_pending", ())):  # none are left after closing
+        if count := len(getattr(self, "_pending", ())) + len(
+            getattr(self, "_items", ())
+        ):  # none are left after closing
             log.warning("%s: the writer was never closed: %d rows are lost; use `with`, or close()", self._path, count)
             with suppress(Exception):
                 self._file._close_after_error()
@@ -207,6 +255,9 @@ class RecordWriter:
         self._close(has_failed=error is not None)
 
     def _encode_pending(self) -> None:
+        items, self._items = self._items, []
+        self._before += len(items)
+        self._file._add_items(self.format, memoryview(b"".join(items)), [0, *accumulate(map(len, items))])
         rows, self._pending, before = self._pending, [], self._before
         if not rows:
             return
@@ -270,10 +321,12 @@ def _format_of(type_: RecordType, options: Options, given: Mapping[str, str]) ->
     return type_to_format(type_, "native" if is_native else machine_of(options), name=name_of(options))
 
 
-def _open(path: Path, compression: str | None, *, append: bool, indexed: bool) -> FileWriter:
+def _open(
+    path: Path, compression: str | None, *, append: bool = False, indexed: bool = False, is_hidden: bool = False
+) -> FileWriter:
     fs, target = locate(path)
     codec = None if append else codec_to_write(compression, target, indexed=indexed)
-    file = open_output(fs, target, append=append)
+    file = open_output(fs, target, append=append, is_hidden=is_hidden)
     return FileWriter(
         file, indexed=indexed, append=append, owned=True, compression=codec.name if codec else compression
     )

@@ -1,0 +1,6 @@
+"""Data frames without Spark.
+
+lazy    `scan`: a table that is read when it is used
+polars  the filters of Polars -> predicates
+write   `write`: a frame -> a folder or a file
+"""

@@ -1,0 +1,143 @@
+"""`scan`: files or channels as a table that pandas, Polars and DuckDB read when they need it."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Iterable, Iterator, Sequence
+from html import escape
+from threading import Lock
+from typing import TYPE_CHECKING, Any
+
+import pyarrow as pa
+
+from pbio_spark.errors import PbioError
+from pbio_spark.extras import require
+from pbio_spark.pushdown.predicates import TRUE
+from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.tables.api import Path, TableQuery, python_to_table, query_table
+from pbio_spark.tables.base import ScanTask
+from pbio_spark.text import printable, table
+
+if TYPE_CHECKING:
+    import pandas as pd
+    import polars as pl
+
+_QUIET = 2.0
+"""The seconds of a read before it shows its progress."""
+_ROWS, _LETTERS = 5, 40
+"""What a notebook shows of a table, and of a value."""
+_planning = Lock()
+"""Polars plans the two sides of a join at once."""
+
+
+def scan(
+    paths: Path | Sequence[Path],
+    *,
+    schema: pa.Schema | None = None,
+    columns: Iterable[str] | None = None,
+    **options: Any,
+) -> LazyTable:
+    """Files or channels as a table that can be read many times. Takes and raises what `read_batches` does.
+
+    It finds the files and their columns now, and decodes no record. Call it again to see later files.
+    """
+    return LazyTable(query_table(python_to_table(paths, options), schema, columns))
+
+
+class LazyTable:
+    """What `scan` returns. DuckDB and other libraries read it through `__arrow_c_stream__`.
+
+    Attributes:
+        schema: its columns, as an Arrow schema.
+    """
+
+    def __init__(self, query: TableQuery) -> None:
+        self._query = query
+        self.schema: pa.Schema = query.columns
+
+    def head(self, n: int = 5) -> pa.Table:
+        """The first rows, as an Arrow table. Raises PBIO_BAD_VALUE for a negative number."""
+        if n < 0:
+            raise PbioError("PBIO_BAD_VALUE", f"the number of rows cannot be {n}", hint="give 0 or more")
+        return pa.Table.from_batches(_limit(self._read(), n), self.schema)
+
+    def to_arrow(self) -> pa.Table:
+        """All rows, as an Arrow table."""
+        return self._read().read_all()
+
+    def to_pandas(self, **options: Any) -> pd.DataFrame:
+        """All rows, as a pandas frame. `options` are those of `pyarrow.Table.to_pandas`."""
+        require("pandas", "viz")
+        return self.to_arrow().to_pandas(**options)
+
+    def to_polars(self) -> pl.LazyFrame:
+        """A lazy frame, which pushes columns, simple predicates and limits down. Raises PBIO_MISSING_EXTRA."""
+        require("polars", "polars")
+        import polars as pl
+        from polars.io.plugins import register_io_source
+
+        from pbio_spark.tables.frames.polars import filter_to_predicate
+
+        def read(names: list[str] | None, test: pl.Expr | None, limit: int | None, _: object) -> Iterator[pl.DataFrame]:
+            columns = self.schema if names is None else pa.schema(map(self.schema.field, names))
+            # The limit counts the rows before the filter.
+            predicate = TRUE if test is None or limit is not None else filter_to_predicate(test, self.schema)
+            batches = self._read(Pushdown(columns, predicate))
+            yield pl.DataFrame(columns.empty_table())
+            for batch in batches if limit is None else _limit(batches, limit):
+                frame = pl.DataFrame(pa.Table.from_batches([batch]))
+                yield frame if test is None else frame.filter(test)
+
+        return register_io_source(read, schema=pl.DataFrame(self.schema.empty_table()).schema)
+
+    def __arrow_c_schema__(self) -> object:
+        return self.schema.__arrow_c_schema__()
+
+    def __arrow_c_stream__(self, requested_schema: object = None) -> object:
+        return self._read().__arrow_c_stream__(requested_schema)
+
+    def __repr__(self) -> str:
+        return table(("column", "type"), [(printable(field.name), printable(str(field.type))) for field in self.schema])
+
+    def _repr_html_(self) -> str:
+        rows = self.head(_ROWS + 1)
+        names = "".join(f"<th>{_show(field.name)}<br><small>{_show(field.type)}</small></th>" for field in self.schema)
+        lines = zip(*rows.slice(0, _ROWS).columns, strict=True)
+        body = "".join(f"<tr>{''.join(f'<td>{_show(value)}</td>' for value in line)}</tr>" for line in lines)
+        more = f"<small>only showing the first {_ROWS} rows</small>" * (len(rows) > _ROWS)
+        content = f"<table><thead><tr>{names}</tr></thead><tbody>{body}</tbody></table>{more}"
+        return f'<div class="tex2jax_ignore mathjax_ignore" style="overflow-x: auto">{content}</div>'
+
+    def _read(self, pushdown: Pushdown | None = None) -> pa.RecordBatchReader:
+        with _planning:
+            return self._query.scan(pushdown).to_reader(_show_progress)
+
+
+def _limit(batches: Iterator[pa.RecordBatch], rows: int) -> Iterator[pa.RecordBatch]:
+    while rows > 0 and (batch := next(batches, None)) is not None:
+        yield batch.slice(0, rows)
+        rows -= batch.num_rows
+
+
+def _show(value: object) -> str:
+    try:
+        text = "null" if isinstance(value, pa.Scalar) and not value.is_valid else printable(str(value))
+    except (OverflowError, ValueError):  # a time beyond Python's years
+        text = "…"
+    return escape(text if len(text) <= _LETTERS else f"{text[: _LETTERS - 1]}…")
+
+
+def _show_progress(tasks: Sequence[ScanTask]) -> Iterator[ScanTask]:
+    """One line in a terminal or a notebook, which disappears at the end."""
+    is_watched = "ipykernel" in sys.modules or (sys.stderr is not None and sys.stderr.isatty())
+    due, line = time.monotonic() + _QUIET, ""
+    try:
+        for number, task in enumerate(tasks):
+            if is_watched and time.monotonic() >= due:
+                due, line = time.monotonic() + _QUIET / 10, f"reading {number / len(tasks):4.0%}"
+                print(f"\r{line}", end="", file=sys.stderr, flush=True)
+            yield task
+    finally:
+        if line:
+            print(f"\r{' ' * len(line)}\r", end="", file=sys.stderr, flush=True)

@@ -1,0 +1,126 @@
+"""`write`: a frame of pandas, Polars or Arrow -> a folder or a file, as Spark would write it."""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from typing import Any
+
+import pyarrow as pa
+
+from pbio_spark.errors import PbioError
+from pbio_spark.formats.arrow.claims import find_claim, list_claims
+from pbio_spark.formats.arrow.written import plain_schema
+from pbio_spark.options.from_python import options_of, options_to_strings
+from pbio_spark.options.options import Options, Scope
+from pbio_spark.options.parse import locations_of
+from pbio_spark.storage.codecs import without_codec_suffix
+from pbio_spark.storage.listing import PathEntry, find_entry
+from pbio_spark.storage.locations import locate
+from pbio_spark.tables.api import Path
+from pbio_spark.tables.files.planning import FileScan
+from pbio_spark.tables.frames.lazy import LazyTable
+from pbio_spark.tables.write.job import TaskOutput, WriteJob
+from pbio_spark.tables.write.overwrite import SUFFIXES
+from pbio_spark.tables.write.record_writer import write_file
+from pbio_spark.values.frames import as_batches
+from pbio_spark.values.rows import rows_to_batch
+
+MODES = ("errorifexists", "error", "append", "overwrite", "ignore")
+_BATCH = 4 << 20
+"""The bytes of columns that are encoded at once."""
+
+log = logging.getLogger("pbio_spark.source")
+
+
+def write(frame: Any, path: Path, *, mode: str = "errorifexists", **options: Any) -> None:
+    """Write a table to a folder or a file, whole or not at all. Nulls stay nulls.
+
+    Args:
+        frame: a pandas or Polars frame, a structured array, what `scan` returns, or anything else with
+            `__arrow_c_stream__`, which is read batch by batch.
+        path: a folder; or a file if it ends in .ffs or .pbio, with .zst, .lz4, .gz or .bz2 after that to compress it.
+        mode: if the path exists: `errorifexists` (or `error`), `ignore`, `overwrite`, or for a folder `append`.
+        options: writing options of the data source, such as `partitionColumns`, `formatName` and `compression`.
+
+    Raises:
+        PbioError: PBIO_PATH_EXISTS, PBIO_CANNOT_APPEND, PBIO_BAD_VALUE, PBIO_BAD_OPTION, PBIO_UNSUPPORTED_TYPE,
+            PBIO_CONCURRENT_WRITE, and what the file system refuses.
+    """
+    write_frame(frame, path, mode, options)
+
+
+def write_frame(frame: Any, path: Path, mode: str, given: dict[str, Any]) -> int:
+    """`write`. Returns the number of rows."""
+    if not isinstance(path, str | os.PathLike):
+        hint = "the frame comes first, and then the path"
+        raise PbioError("PBIO_BAD_PATH", f"a path cannot be of type {type(path).__name__}", hint=hint)
+    if (mode := str(mode).lower()) not in MODES:
+        raise PbioError("PBIO_BAD_OPTION", f"unknown save mode {mode!r}", hint=f"the modes are {', '.join(MODES)}")
+    options = options_of(given, Scope.WRITE, ("mode",), os.fsdecode(path))
+    if options.writes_channels:
+        raise PbioError("PBIO_BAD_OPTION", "pbio.write writes files", hint="publish a frame with channel.submit(frame)")
+    (path,) = locations_of([os.fsdecode(path)], options_to_strings(given))
+    entry = find_entry(*locate(path))
+    if entry is not None and mode == "ignore":
+        return 0
+    if entry is not None and mode.startswith("error"):
+        hint = 'add rows with mode="append", or replace them with mode="overwrite"'
+        raise PbioError("PBIO_PATH_EXISTS", "the path already exists", file=path, hint=hint)
+    reader = _frame_to_batches(frame)
+    schema, batches = plain_schema(reader.schema), _cut(reader)
+    if isinstance(frame, LazyTable) and isinstance(source := frame._query.table.snapshot, FileScan):
+        options = _with_source(options, source, schema, is_new=entry is None or mode == "overwrite")
+    if names_file(path, entry):
+        if entry is not None and mode == "append":
+            hint = "append to a folder, or with open_writer(append=True), which keeps the rows before a failure"
+            raise PbioError("PBIO_CANNOT_APPEND", "a file cannot grow whole or not at all", file=path, hint=hint)
+        return write_file(path, options, options_to_strings(given), schema, batches)
+    job = WriteJob(path, options, schema, mode == "overwrite")
+    try:
+        files = job.write(batches, 0, 0)
+        job.commit([TaskOutput(files)])
+    except BaseException:
+        job.abort()
+        raise
+    return sum(file.records for file in files)
+
+
+def names_file(path: str, entry: PathEntry | None) -> bool:
+    return without_codec_suffix(path).lower().endswith(SUFFIXES) and (entry is None or entry.kind != "folder")
+
+
+def _frame_to_batches(frame: Any) -> pa.RecordBatchReader:
+    """Errors of a scan keep their class, which Arrow's C interface would drop."""
+    batches = frame._read() if isinstance(frame, LazyTable) else as_batches(frame, lambda: None)
+    if batches is None:
+        hint = "give a frame of pandas, Polars or Arrow; collect a lazy frame first, and write rows with open_writer"
+        raise PbioError("PBIO_BAD_VALUE", f"a {type(frame).__name__} is not a table", hint=hint)
+    return batches
+
+
+def _cut(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+    for batch in batches:
+        rows = max(batch.num_rows * _BATCH // max(batch.nbytes, 1), 1)
+        for start in range(0, batch.num_rows, rows):
+            yield rows_to_batch(batch.slice(start, rows), None)
+
+
+def _with_source(options: Options, source: FileScan, schema: pa.Schema, *, is_new: bool) -> Options:
+    """Records keep their name, and the version that their columns claim, in a place that has neither."""
+    claims = {key for _, key in list_claims(schema)}
+    names = {form.name for form in source.described if form.id.hex() in claims} or {
+        form.name for form in source.formats
+    }
+    if len(names) == 1 and is_new and not (options.format_name or options.write_format):
+        options = replace(options, format_name=tuple(names))
+    folders = {name.lower() for name in options.partition_columns}
+    stored = (column for column in schema if column.name.lower() not in folders)
+    if claims and is_new and not (find_claim(stored) or options.transforms or options.write_format):
+        log.warning(
+            "the columns are not those of one version, so they are written without its history; to keep that, read "
+            "with readerFormat, and write partition columns as folders"
+        )
+    return replace(options, format_bodies=(*options.format_bodies, *source.options.format_bodies, *source.described))

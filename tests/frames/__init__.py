@@ -1,0 +1,1 @@
+"""`pbio.scan`, `pbio.write`, and reads on several threads."""

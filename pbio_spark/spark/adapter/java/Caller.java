@@ -14,8 +14,6 @@ final class Caller {
 
     static boolean refreshesTable() { return isWithin("Catalog", "refreshTable"); }
 
-    static boolean savesAsTable() { return isWithin("DataFrameWriter", "saveAsTable"); }
-
     /** Spark 4.0 runs `saveAsTable` of its own formats without a plan: it looks the table up, and then drops it. */
     static boolean dropsTableUnseen() {
         StackTraceElement[] frames = new Throwable().getStackTrace();

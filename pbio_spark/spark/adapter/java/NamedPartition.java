@@ -22,9 +22,9 @@ final class NamedPartition {
     /** The conditions for the one partition that the current statement names in full; else null. */
     static Predicate[] find(RelayTable table) {
         LogicalPlan statement = (LogicalPlan) QueryRule.current().plan.get(), parsed;
-        if (statement == null || statement.origin().sqlText().isEmpty()) return null;
+        String text = QueryRule.current().sqlText();
+        if (text == null) return null;
         try {
-            String text = (String) statement.origin().sqlText().get();
             parsed = SparkSession.active().sessionState().sqlParser().parsePlan(text);
         } catch (Exception needsItsParameters) {
             return null;

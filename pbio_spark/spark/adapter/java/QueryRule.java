@@ -30,6 +30,12 @@ public final class QueryRule extends Rule {
         final Set namingFiles = new HashSet();
 
         Query(LogicalPlan plan) { this.plan = new WeakReference(plan); }
+
+        /** Null for a call of the DataFrame API. */
+        String sqlText() {
+            LogicalPlan root = (LogicalPlan) plan.get();
+            return root == null || root.origin().sqlText().isEmpty() ? null : (String) root.origin().sqlText().get();
+        }
     }
 
     static Query current() { return CURRENT.get() == null ? new Query(null) : (Query) CURRENT.get(); }

@@ -26,7 +26,7 @@ final class RelayWrite implements SupportsOverwriteV2, SupportsDynamicOverwrite,
             ofTable.put("partitionColumns", Statements.partitionColumns(table.name, partitioning));
         }
         String path = (String) ofQuery.get("path");
-        if (path != null && table instanceof StoredTable && Caller.savesAsTable()) {
+        if (path != null && table instanceof StoredTable && QueryRule.current().sqlText() == null) {
             if (!Catalog.isSameLocation((String) ofTable.get("path"), path)) Statements.refuse(table.name, "OtherPath");
             ofQuery.remove("path");  // if it is relative, the catalog has taken it to start in the warehouse
         }

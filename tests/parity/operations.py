@@ -191,6 +191,15 @@ def follow_settings(place):
     return [*rows, *count_files(place)]
 
 
+def insert_from_a_stream(place):
+    """A stream has a session of its own."""
+    place.write().save(place.path)
+    stream = place.spark.readStream.format(place.format).schema("id INT, name STRING, day INT").load(place.path)
+    writer = stream.writeStream.foreachBatch(lambda rows, _: rows.write.insertInto("t"))
+    writer.trigger(availableNow=True).start().awaitTermination()
+    return place.sql("REFRESH TABLE t")
+
+
 def table_on_folder(place):
     """Parquet finds the partitions of a new table only when it is told to."""
     return place.sql(
@@ -308,6 +317,7 @@ OPERATIONS = {
         refused="PARSE_SYNTAX_ERROR",
     ),
     "insertInto": Operation("partitioned table", lambda place: place.write().insertInto("t")),
+    "insertInto from a stream": Operation("table", insert_from_a_stream),
     "insertInto, dynamic overwrite": Operation(
         "partitioned table", dynamic(lambda place: place.write().insertInto("t", True))
     ),

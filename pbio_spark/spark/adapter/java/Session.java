@@ -5,11 +5,12 @@ import java.util.Collections;
 import java.util.Set;
 import java.util.WeakHashMap;
 import org.apache.spark.sql.SparkSessionExtensions;
+import org.apache.spark.sql.catalyst.rules.Rule;
+import org.apache.spark.sql.catalyst.trees.TreeNode;
 import org.apache.spark.sql.classic.SparkSession;
 import scala.Option;
 import scala.collection.mutable.Buffer;
 import scala.runtime.AbstractFunction1;
-import scala.runtime.BoxedUnit;
 
 /** Installs the adapter in the active session, and in those that are later made of it. No other session changes. */
 final class Session {
@@ -18,7 +19,7 @@ final class Session {
     /** The classes that see foreign queries. They are loaded now, since a copy of a session may outlive its jars. */
     private static final Class[] LOADED = {
         QueryRule.class, QueryRule.Query.class, Statements.class, NewTables.class, TableCopies.class, Catalog.class,
-        Plans.class, RelayTable.class, Filter.class, TableLoader.class, Idle.class};
+        Plans.class, RelayTable.class, Filter.class, TableLoader.class, LoaderRule.class};
 
     /** The optimiser asks the extensions for their rules at each run, so a running session can get one more. */
     static void install() {
@@ -41,7 +42,7 @@ final class Session {
                 if (builders instanceof Buffer) ((Buffer) field.get(own)).appendAll((Buffer) builders);
             }
             own.injectPreCBORule(new RuleBuilder());
-            own.injectCheckRule(new LoaderBuilder());
+            own.injectHintResolutionRule(new LoaderBuilder());
             Field extensions = SparkSession.class.getDeclaredField("extensions");
             extensions.setAccessible(true);
             extensions.set(session, own);
@@ -55,15 +56,19 @@ final class Session {
         public Object apply(Object session) { return new QueryRule(); }
     }
 
-    /** A new session, such as that of a stream, builds its checks before it looks up its first table. */
     static class LoaderBuilder extends AbstractFunction1 {
-        public Object apply(Object session) {
-            TableLoader.install((SparkSession) session);
-            return new Idle();
-        }
+        public Object apply(Object session) { return new LoaderRule((SparkSession) session); }
     }
 
-    static class Idle extends AbstractFunction1 {
-        public Object apply(Object plan) { return BoxedUnit.UNIT; }
+    /** A new session, such as that of a stream, resolves hints before it looks up its first table. */
+    public static class LoaderRule extends Rule {
+        private final SparkSession session;
+
+        LoaderRule(SparkSession session) { this.session = session; }
+
+        public TreeNode apply(TreeNode plan) {
+            TableLoader.install(session);
+            return plan;
+        }
     }
 }

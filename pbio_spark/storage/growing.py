@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import errno
 import fcntl
 import io
@@ -11,6 +12,7 @@ import uuid
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
+from weakref import WeakSet
 
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.errors import translated
@@ -51,6 +53,7 @@ class GrowingFile:
                 hint = "close that writer first, or write another file beside it: readers take a folder"
                 raise PbioError("PBIO_CANNOT_APPEND", "another writer has the file", file=path, hint=hint) from None
         self._stored = self._position = self._file.seek(0, os.SEEK_END)
+        _alive.add(self)
 
     @property
     def is_hidden(self) -> bool:
@@ -112,8 +115,12 @@ class GrowingFile:
             fcntl.flock(self._file, fcntl.LOCK_UN)  # which a forked child would otherwise keep
 
     def __del__(self) -> None:
-        if hasattr(self, "_stored") and self._pid == os.getpid():
-            self.close()
+        if hasattr(self, "_stored"):
+            self._flush_forgotten()
+
+    def _flush_forgotten(self) -> None:
+        if not self._file.closed and (self._waiting or self.is_hidden) and self._pid == os.getpid():
+            self.flush()
 
     def _store(self) -> None:
         descriptor, written = self._file.fileno(), 0
@@ -127,3 +134,13 @@ class GrowingFile:
                 self._file.truncate(self._stored)
                 raise
         self._stored, self._waiting, self._has_failed = self._stored + written, bytearray(), False
+
+
+_alive = WeakSet[GrowingFile]()
+
+
+@atexit.register
+def _flush_all() -> None:
+    """Before the modules are gone that `__del__` would need."""
+    for file in list(_alive):
+        file._flush_forgotten()

@@ -2,6 +2,8 @@
 
 import os
 import random
+import subprocess
+import sys
 from contextlib import suppress
 
 import numpy as np
@@ -99,3 +101,11 @@ def test_the_largest_compressed_record_follows_the_memory(tmp_path, monkeypatch)
     for action in (write_dark, lambda: pbio.read_arrow(tmp_path)):
         with pytest.raises(pbio.PbioError, match="PBIO_RECORD_TOO_LARGE"):
             action()
+
+
+@pytest.mark.slow
+def test_a_writer_that_is_never_closed_stores_its_records_at_the_exit(tmp_path):
+    write(path := tmp_path / "a.ffs", [1])
+    program = f"import pbio_spark as p; w = p.FileWriter({str(path)!r}); w.data(p.Format.of({ROW}), dict(n=5))"
+    assert subprocess.run([sys.executable, "-c", program], capture_output=True).stderr == b""
+    assert read(path) == [5]

@@ -13,6 +13,7 @@ inside the record: look for the check there.
     zero(to, n)               n zero bytes
     prefetch(address)         a hint to load that memory into the cache; any address is harmless
     find_zero(address, n)     distance to the first NUL byte, or n
+    read_at(file, to, n, at)  C's pread: the number of bytes, or -1
     as_T(value)               the value as exactly that type (C's conversion: low bits, sign by the source)
     call_kernel(entry, n, t)  the kernel whose machine code is at that address, with a count and a table
     min(a, b), max(a, b)      of two int64: numba's own are compiled for its own target, where sums do not wrap
@@ -211,4 +212,16 @@ def call_kernel(typing: Any, entry: Any, count: Any, table: Any) -> Any:
     return types.int64(types.int64, types.int64, types.int64), generate
 
 
+@intrinsic
+def read_at(typing: Any, descriptor: Any, to: Any, n: Any, offset: Any) -> Any:
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+        (descriptor, to, n, offset), word, half = arguments, ir.IntType(64), ir.IntType(32)
+        type_ = ir.FunctionType(word, [half, _BYTES, word, word])
+        function = builder.module.globals.get("pread") or ir.Function(builder.module, type_, "pread")
+        return builder.call(function, [builder.trunc(descriptor, half), builder.inttoptr(to, _BYTES), n, offset])
+
+    return types.int64(types.int64, types.int64, types.int64, types.int64), generate
+
+
+EXPORTS["read_at"] = read_at
 EXPORTS |= {"copy": copy, "zero": zero, "prefetch": prefetch, "find_zero": find_zero, "call_kernel": call_kernel}

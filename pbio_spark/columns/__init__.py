@@ -32,12 +32,14 @@ if TYPE_CHECKING:
     from pbio_spark.columns.decode.converter import SharedPlans as SharedPlans
     from pbio_spark.columns.decode.explain import beyond_to_text as beyond_to_text
     from pbio_spark.columns.decode.explain import explain as explain
+    from pbio_spark.columns.decode.generate import FIRST_PLACE as FIRST_PLACE
     from pbio_spark.columns.decode.plan import Absent as Absent
     from pbio_spark.columns.decode.plan import Deref as Deref
     from pbio_spark.columns.decode.plan import Items as Items
     from pbio_spark.columns.decode.plan import Masked as Masked
     from pbio_spark.columns.decode.plan import Node as Node
     from pbio_spark.columns.decode.plan import Plan as Plan
+    from pbio_spark.columns.decode.plan import Scalar as Scalar
     from pbio_spark.columns.decode.plan import Structure as Structure
     from pbio_spark.columns.decode.plan import number_at as number_at
     from pbio_spark.columns.decode.plan import slot_at as slot_at

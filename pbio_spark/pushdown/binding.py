@@ -46,7 +46,7 @@ def bound(predicate: Predicate, schema: pa.Schema, zone: tzinfo = UTC) -> Predic
         if None in values and op != "in":
             return FALSE
         known = tuple(value for value in values if value is not None)
-        limits = _limits(type_)
+        limits = integer_limits(type_)
         return _whole(path, op, known, *limits) if limits and values else Condition(path, op, known)
 
     return rewritten(predicate, bind)
@@ -78,7 +78,7 @@ def find_column(fields: Iterable[pa.Field], path: Path, *, in_lists: bool = Fals
     return found, type_
 
 
-def _limits(type_: pa.DataType) -> tuple[int, int] | None:
+def integer_limits(type_: pa.DataType) -> tuple[int, int] | None:
     """The least and the greatest integer that a type stores; None if it stores something else."""
     if pa.types.is_decimal(type_):
         return 1 - 10**type_.precision, 10**type_.precision - 1
@@ -102,7 +102,7 @@ def _constant(value: Any, type_: pa.DataType, zone: tzinfo, *, is_prefix: bool) 
     if pa.types.is_floating(type_) and not isinstance(value, bytes):
         # Spark casts a string to the type of the column, and compares with other constants as a double.
         return pa.scalar(float(value), type_ if isinstance(value, str) else pa.float64()).as_py()
-    if _limits(type_) is None:
+    if integer_limits(type_) is None:
         raise TypeError
     number = Decimal(str(value) if isinstance(value, float) else value)
     if not number.is_finite() or abs(number.adjusted()) > 400:

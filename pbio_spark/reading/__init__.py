@@ -16,6 +16,7 @@ Planning:
 In a task:
 
     parts       a part of a file -> batches, by the next modules
+    sweep       long runs of records, read and decoded in the cache; `bounds` are its tests
     walk        the compiled walk over the items of a file: where its records are
     chunks      a part of a file -> chunks of records in memory, whatever their formats
     raw         the same for raw records: C structs without headers; `raw_unpacking` makes records of their formats

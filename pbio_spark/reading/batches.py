@@ -23,6 +23,7 @@ from pbio_spark.reading.decoders import Decoders
 from pbio_spark.reading.null_check import forbids_nulls, unexpected_nulls
 from pbio_spark.reading.plan import FilePart, Misfit, ReadPlan, rejection_to_error
 from pbio_spark.reading.raw_unpacking import unpack_structs
+from pbio_spark.reading.sweep import Sweeper
 from pbio_spark.wire import TruncatedError
 from pbio_spark.wire.foreign import unknown_format
 from pbio_spark.wire.resync import damage_to_text, numbered
@@ -50,6 +51,10 @@ class BatchMaker:
 
     def chunk_to_batches(self, chunk: Chunk) -> Iterator[pa.RecordBatch]:
         """The rows of a chunk: one batch, or several if the records exceed the size of one."""
+        if chunk.decoded is not None:
+            batch, kept = chunk.decoded
+            yield self.plan.result(self._finish(batch, chunk, kept, None))
+            return
         first, step = 0, len(chunk.positions)
         while first < len(chunk.positions):
             stop = min(first + step, len(chunk.positions))
@@ -61,6 +66,10 @@ class BatchMaker:
             yield self.plan.result(batch)
             # Records are repeated only a few times when others of the chunk were too much.
             first, step = done, max(2 * (done - first), 1)
+
+    def find_sweeper(self, number: int) -> Sweeper | None:
+        """For `Chunker.find_sweeper`."""
+        return self._decoders.find_sweeper(number)
 
     def _some_to_batch(self, chunk: Chunk, first: int, stop: int) -> tuple[pa.RecordBatch, int]:
         """The rows of some entries of a chunk, and the first entry left for another batch."""
@@ -83,7 +92,7 @@ class BatchMaker:
             if is_all and done == len(sound) and not decoded.status.any():
                 self._count_unwanted(chunk, first, count)
                 kept = sound if decoded.rows is None else sound[decoded.rows >= 0]
-                return self._finish(decoded.batch, chunk, kept, _Bad(np.zeros_like(row_of), status, {})), count
+                return self._finish(decoded.batch, chunk, kept, None), count
             if done < len(sound):
                 stop = min(stop, int(sound[done]))
             sound = sound[:done]
@@ -313,7 +322,7 @@ class BatchMaker:
         data: pa.RecordBatch,
         chunk: Chunk,
         kept: npt.NDArray[np.int64],
-        bad: _Bad,
+        bad: _Bad | None,
     ) -> pa.RecordBatch:
         """Add the special columns to those of the records."""
         selection = self.plan.selection
@@ -332,11 +341,11 @@ class BatchMaker:
             pa.Array.from_buffers(pa.struct(list(selection.schema)), len(kept), [None], children=arrays)
         )
 
-    def _corrupt(self, chunk: Chunk, kept: npt.NDArray[np.int64], bad: _Bad) -> pa.Array:
+    def _corrupt(self, chunk: Chunk, kept: npt.NDArray[np.int64], bad: _Bad | None) -> pa.Array:
         column = self.plan.selection.corrupt_column
         assert column is not None
         type_ = self.plan.selection.schema.field(column).type
-        if (bad.row_of[kept] >= 0).all():
+        if bad is None or (bad.row_of[kept] >= 0).all():
             return pa.nulls(len(kept), type_)
         values = [self._corrupt_value(chunk, int(e), type_, bad) if bad.row_of[e] < 0 else None for e in kept]
         return pa.array(values, type_)

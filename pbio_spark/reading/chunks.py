@@ -7,12 +7,14 @@ large to read, damage, and the end of the file. It also looks up formats that on
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass, replace
+from io import FileIO
 from typing import BinaryIO
 
 import numpy as np
 import numpy.typing as npt
+import pyarrow as pa
 
 from ecode.native import Kernel
 from ecode.native.table import address_of
@@ -20,6 +22,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatFinder
 from pbio_spark.reading.request import BatchLimits
+from pbio_spark.reading.sweep import WINDOW, Sweeper
 from pbio_spark.reading.walk import Stop, Walked, Walker
 from pbio_spark.storage.compressed import LARGEST_EXPANDED
 from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, TruncatedError
@@ -63,6 +66,7 @@ class Chunk:
         left_out: how many bytes that skips, and how many records, if known.
         is_counted: whether the number of records before it is known.
         refused: why the record, the only one, is bad although its item is whole. Its bytes are not all in `data`.
+        decoded: if a sweep has read the records, their rows, and the entry of each. `data` is then empty.
     """
 
     data: npt.NDArray[np.uint8]
@@ -78,6 +82,7 @@ class Chunk:
     resumed: int | None = None
     left_out: tuple[int, int | None] = (0, None)
     is_counted: bool = True
+    decoded: tuple[pa.RecordBatch, npt.NDArray[np.int64]] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,6 +133,8 @@ class Chunker:
         self._asked: set[bytes] = set()
         self._is_counted = True
         self._resumption = resumption
+        self.find_sweeper: Callable[[int], Sweeper | None] = lambda number: None
+        """Set by a reader that takes chunks which are `decoded`; it gets the number of a format."""
         # Looks at what the compiled walk stops at, in the file itself.
         self._scanner = Scanner(source, name, formats={form.id: form for form in reversed(formats)})
 
@@ -168,6 +175,9 @@ class Chunker:
                 yield self._chunk(walked, ordinal)
                 ordinal += count
             position = walked.next
+            if false is None and (swept := (yield from self._sweep(walked, end, ordinal))):
+                position, ordinal = 0, ordinal + swept
+                continue
             if walked.stop is Stop.FULL and false is None:
                 continue
             if false is None and walked.stop is Stop.END and self._ends_before(position, end):
@@ -190,6 +200,30 @@ class Chunker:
                 yield self._too_large(item, position, ordinal)
                 ordinal += 1
             position = self._go_to(item.end, end)
+
+    def _sweep(self, walked: Walked, end: int, ordinal: int) -> Generator[Chunk, None, int]:
+        """After records of one format, the run that goes on like them. Returns its length, with the data after it."""
+        offset, count, limits = self._offset + walked.next, 0, self._limits
+        is_on_disk = isinstance(getattr(self.source, "raw", self.source), FileIO)
+        if not is_on_disk or end - offset < WINDOW or len(walked.formats) < 4 or np.ptp(walked.formats):
+            return 0
+        sweeper = self.find_sweeper(number := int(walked.formats[0]))
+        size = (walked.next - int(walked.positions[0])) // len(walked.positions)
+        while sweeper is not None and 4 * size <= WINDOW <= min(limits.most_bytes, size * limits.most_records):
+            span, most = range(offset, min(offset + limits.most_bytes, end)), limits.most_bytes // size
+            swept = sweeper.sweep(self.source.fileno(), span, self.walker, min(most, limits.most_records))
+            if swept is None or not (records := len(swept.offsets)):
+                break
+            ends = np.add(swept.ends, address_of(nothing := self._buffer[:0]), out=swept.ends)
+            alike = np.broadcast_to(np.int32(number), records), np.broadcast_to(True, records)
+            chunk = Chunk(nothing, 0, swept.offsets, ends, ends, *alike, ordinal + count, is_counted=self._is_counted)
+            yield replace(chunk, decoded=(swept.batch, swept.kept))
+            size, offset, count = (swept.next - offset) // records, swept.next, count + records
+        if count:
+            self._buffer = np.empty(FIRST_WINDOW, np.uint8)
+            self._data, self._offset = self._buffer[:0], offset
+            self._more(0, end)
+        return count
 
     def _truncated_frame(self, position: int, ordinal: int, end: int) -> Iterator[Chunk]:
         """The tail of a compressed file that is truncated after a whole item."""

@@ -44,6 +44,8 @@ def read_batches(
         if plan.errors.tail == "error" and plan.errors.mode == "FAILFAST":
             chunker.check_length(part.end)
     maker = BatchMaker(plan, part, chunker.formats)
+    if isinstance(chunker, Chunker):
+        chunker.find_sweeper = maker.find_sweeper
     records = 0
     try:
         for chunk in chunker.chunks(part.start, part.end, part.ordinal, joins=True):

@@ -74,6 +74,7 @@ class ReadPlan:
         prefilters: by format ID, the stages that find the records which are worth decoding.
         stored: by format ID, what the predicate requires of stored fields.
         told: the warnings that its query has given.
+        sweep: the kernel for long runs of records, if the input is large enough.
     """
 
     selection: Selection
@@ -87,6 +88,7 @@ class ReadPlan:
     prefilters: Mapping[bytes, tuple[Prefilter, ...]] = field(default_factory=dict)
     stored: Mapping[bytes, Predicate] = field(default_factory=dict)
     told: set[str] = field(default_factory=set, compare=False)
+    sweep: Kernel | None = None
 
     @property
     def schema(self) -> pa.Schema:

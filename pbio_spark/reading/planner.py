@@ -58,6 +58,7 @@ from pbio_spark.reading.names import warn_of_new_columns
 from pbio_spark.reading.plan import Misfit, ReadPlan, rejection_to_error
 from pbio_spark.reading.request import BoundRequest, ReadRequest, Selection
 from pbio_spark.reading.resolve import find_references, merge_formats
+from pbio_spark.reading.sweep import LEAST_SWEPT, sweep_kernel
 from pbio_spark.reading.unfilled import Unfilled
 from pbio_spark.reading.walk import walk_kernel
 
@@ -229,6 +230,8 @@ class ReadPlanner:
             table = plan.selection.schema
             decoded = summary.size * len(pushdown.needed(table)) // max(len(table), 1)
             plan = compiled.pruned = compiled.pruned or with_pushdown(plan, pushdown, fused=_is_fused(decoded, table))
+        if summary.size >= LEAST_SWEPT:
+            plan = replace(plan, sweep=sweep_kernel())
         selection, formats = plan.selection, summary.formats
         is_plain = self.request.is_plain and summary.channel is None
         is_named = bool(selection.names or selection.ids) or (selection.request is not None and not is_plain)

@@ -57,19 +57,19 @@ class PrefilterDecoder:
     the predicate excludes is never a bad one for what its other fields hold."""
 
     def __init__(self, stages: Sequence[Prefilter], inner: AnyDecoder) -> None:
-        self._stages, self._inner = [_Stage(stage) for stage in stages], inner
+        self._stages, self.inner = [_Stage(stage) for stage in stages], inner
 
     def decode(self, starts: Int64s, ends: Int64s) -> Decoded:
         count, kept = len(starts), None
         for stage in self._stages:
             if len(starts) and (passing := stage.find_passing(starts, ends)) is not None:
                 starts, ends, kept = starts[passing], ends[passing], passing if kept is None else kept[passing]
-        decoded = self._inner.decode(starts, ends)
+        decoded = self.inner.decode(starts, ends)
         if decoded.status.any():
             are_excluded = np.logical_or.reduce([stage.find_excluded(starts, ends) for stage in self._stages])
             if are_excluded.any():
                 passing = np.flatnonzero(~are_excluded)
-                decoded = self._inner.decode(starts[passing], ends[passing])
+                decoded = self.inner.decode(starts[passing], ends[passing])
                 kept = passing if kept is None else kept[passing]
         if kept is None:
             return decoded

@@ -86,14 +86,14 @@ count += 1
 
 _LOOKUP = ("formats", "places", "mask", "factor_of_first", "factor_of_rest")
 _FOUND = ("starts", "ends", "of_format", "rights")
-_OF_WALK = ("data", "length", "position", "count", *_LOOKUP, "positions", *_FOUND)
+OF_WALK = ("data", "length", "position", "count", *_LOOKUP, "positions", *_FOUND)
 _OF_VALUES = ("data", "offsets", "width", *_LOOKUP, *_FOUND)
 """The tables of the two kernels, in this order."""
 
 SOURCE = f"""{_HEADERS}
 
 def kernel(most, table):
-{loads(_OF_WALK)}
+{loads(OF_WALK)}
     which = -1
     why = 0
     while why == 0:
@@ -119,7 +119,7 @@ def kernel(most, table):
                 why = {{full}}
                 break
             # Where the next item begins is known only once this one is loaded, so each would wait for memory.
-            for line in range(0, min(size, 512), 64):
+            for line in range(0, 256, 64):
                 prefetch(item + 4096 + line)
             record = item + 8
             extent = size - 8
@@ -248,12 +248,17 @@ class Walker:
     def walk(self, data: npt.NDArray[np.uint8], position: int, most: int) -> Walked:
         """Walk from an item boundary to the end of the data, to `most` records, or to an item of another kind."""
         most = min(most, len(data))  # an item takes bytes
+        self.prepare(data, position, most)
+        return self._walked(most)
+
+    def prepare(self, data: npt.NDArray[np.uint8], position: int, most: int) -> Table:
+        """The table of a walk."""
         positions, starts, ends = (np.empty(most, np.int64) for _ in range(3))
         formats, is_valid = np.empty(most, np.int32), np.empty(most, np.bool_)
         self._outputs = positions, starts, ends, formats, is_valid
         known: list[Any] = [self._packed, self._places, len(self._places) - 1, *self._factors]
         self._table = Table([data, len(data), position, 0, *known, *self._outputs])
-        return self._walked(most)
+        return self._table
 
     def walk_on(self, position: int) -> Walked:
         """Continue the last walk at an item boundary after its end: the result has its records, too."""

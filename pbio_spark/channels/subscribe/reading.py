@@ -187,6 +187,7 @@ def read_stretch(
         raise PbioError("PBIO_BAD_LOG", reason, file=name, hint=PUT_BACK)
     chunker = Chunker(source, name, plan.formats, plan.store, plan.limits, plan.walk)
     maker = EventMaker(plan, part, chunker.formats, stretch, shift)
+    chunker.find_sweeper = maker.find_sweeper
     rest: Iterable[FileRange] = ()
     try:
         for chunk in _chunks(chunker, part, len(runs)):
@@ -234,6 +235,10 @@ def _failing(name: str) -> Iterator[None]:
 def _part(chunk: Chunk, kept: Int64s | slice) -> Chunk:
     """Some entries of a chunk."""
     columns = ("positions", "starts", "ends", "formats", "is_valid")
+    if chunk.decoded is not None:
+        (batch, entries), wanted = chunk.decoded, np.arange(len(chunk.positions))[kept]
+        stays = np.isin(entries, wanted, kind="table")
+        chunk = replace(chunk, decoded=(batch.filter(stays), np.searchsorted(wanted, entries[stays])))
     return replace(chunk, **{name: getattr(chunk, name)[kept] for name in columns})
 
 

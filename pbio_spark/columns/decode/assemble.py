@@ -104,7 +104,7 @@ class _Assembler:
             assert isinstance(node.item, Scalar)
             owners = None
             if node.item.symbols or node.item.conversion.is_checked:
-                lengths = np.diff(np.frombuffer(offsets, np.int32)).astype(np.int64)
+                lengths = np.diff(np.frombuffer(offsets, np.int32, count + 1)).astype(np.int64)
                 owners = np.repeat(np.arange(count, dtype=np.int32) if rows is None else rows, lengths)
             items = self._numbers(node.item, used, outputs.blocks[number, "data"], marked, owners)
         else:

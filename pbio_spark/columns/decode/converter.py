@@ -185,6 +185,38 @@ class Decoder:
             except RoomError:
                 continue
 
+    @property
+    def takes_steps(self) -> bool:
+        """Whether its kernels are done with the bytes of a record when they have passed it once."""
+        return len(self._runners) == 1 and self._cost <= EXPANSION_ROOM
+
+    def decode_in_steps(self, most: int, fill: Callable[[Int64s, Int64s, Int64s], int]) -> pa.RecordBatch | None:
+        """Decode records that are in memory one after another. None if one is bad, or they exceed a batch.
+
+        Args:
+            fill: gets the address and the table of each kernel, and room for `starts` and `ends`. It calls the kernels
+                for some more records each time, and returns the number of all. It may have to begin again.
+        """
+        ((_, runners),) = self._runners
+        while True:
+            (starts, ends), status = np.zeros((2, most), np.int64), np.zeros(most, np.int32)
+            outputs = Outputs(starts, ends)
+            header = (starts, 0, 0, starts, ends, status, np.full(most, self._cost), self._minimum, 0)
+            tables = [(runner, runner.prepare(header, most, outputs)) for runner in runners]
+            calls = np.array([(runner.kernel.address, table.address) for runner, table in tables], np.int64)
+            outputs.cut(count := fill(calls, starts, ends))
+            if not count:
+                return self.decode(starts[:0], ends[:0]).batch
+            try:
+                for runner, table in tables:
+                    runner.collect(table, count, outputs)
+            except RoomError:
+                continue
+            except OverflowError:
+                return None
+            batch = assemble(self._plan, self._type, count, outputs, status)
+            return None if status[:count].any() else batch
+
     def _decode(self, starts: Int64s, ends: Int64s) -> Decoded:
         count = len(starts)
         status = np.zeros(count, np.int32)
@@ -193,7 +225,7 @@ class Decoder:
         if self._cost > EXPANSION_ROOM:
             status[self._cost > EXPANSION_LIMIT * (ends - starts)] = EXPANDS
         outputs = Outputs(starts, ends)
-        common = (starts, ends, status, visited, self._minimum)
+        common = (starts, ends, status, visited, self._minimum, 0)
         for level, runners in self._runners:
             at, homes, rows = self._places(level, starts, outputs)
             header = (at, 0 if homes is None else homes, 0 if rows is None else rows, *common)

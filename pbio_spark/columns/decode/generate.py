@@ -26,8 +26,9 @@ GROUP = 8
 
 # The first entries of every table. `starts` and `ends` hold the addresses of each record's first byte and of the byte
 # after its last; `homes` the places of the structures that control arrays here; `minimum` is the least offset that a
-# slot may hold.
-HEADER = ("at", "homes", "rows", "starts", "ends", "status", "visited", "minimum")
+# slot may hold. With `first`, a kernel goes on at that place, and appends to its outputs.
+HEADER = ("at", "homes", "rows", "starts", "ends", "status", "visited", "minimum", "first")
+FIRST_PLACE = HEADER.index("first")
 
 _PLACE = ("i", "at", "row", "start", "home", "length", "status_", "visited_", "minimum_")
 """What every function that fills a node is given first."""
@@ -76,7 +77,7 @@ class _Kernel(Filling):
         with text.block("def kernel(count, table):"):
             text.line(*(f"{name}_ = load_int64(table + {8 * i})" for i, name in enumerate(HEADER)))
             text.line(*self.head, *self.first)
-            with text.block("for i in range(count):"):
+            with text.block("for i in range(first_, count):"):
                 text.line("at = load_int64(at_ + 8 * i)")
                 if self.is_root:
                     text.line("row = i", "start = at")
@@ -124,7 +125,7 @@ class _Kernel(Filling):
 
     def count(self, node: Filled, k: str, name: str) -> str:
         """A running count that the table holds at the end."""
-        self.head.append(f"{name}_{k} = 0")
+        self.head.append(f"{name}_{k} = load_int64(table + {self._next_entry()}) if first_ != 0 else 0")
         self.tail.append(f"store_int64(table + {self._next_entry()}, {name}_{k})")
         self.entries.append((node.number, name))
         return f"{name}_{k}"

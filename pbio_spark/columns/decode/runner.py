@@ -50,6 +50,10 @@ class Outputs:
         self.records = len(starts)
         self._starts, self._ends = starts, ends
 
+    def cut(self, records: int) -> None:
+        """Fewer records have come than there was room for."""
+        self.records, self._starts, self._ends = records, self._starts[:records], self._ends[:records]
+
     def total(self) -> int:
         """The bytes of all records."""
         return int((self._ends - self._starts).sum())
@@ -101,7 +105,7 @@ class Runner:
 
     def __init__(self, text: KernelText, kernel: Kernel) -> None:
         nodes = {node.number: node for node in text.nodes}
-        self._kernel = kernel
+        self.kernel = kernel
         self._growing = [_Growing(node) for node in text.nodes if isinstance(node, Text | Chars | Items)]
         self._cost = sum(map(_cost_of_place, text.nodes))
         self._constants = [entry if isinstance(entry, int) else 0 for entry in text.entries]
@@ -138,22 +142,30 @@ class Runner:
             RoomError: run the batch again: the counts in `header` are those of a kernel that came too far.
             OverflowError: the batch exceeds its size.
         """
+        table = self.prepare(header, count, outputs)
+        self.kernel(count, table)
+        self.collect(table, count, outputs)
+
+    def prepare(self, header: Sequence[TableEntry], count: int, outputs: Outputs) -> Table:
+        """The table of a call, with outputs for so many places."""
         entries: list[TableEntry] = [*header, *self._constants]
         blocks, allocate = outputs.blocks, pa.allocate_buffer
         for at, key, size, more in self._by_place:
             entries[at] = blocks[key] = allocate(size * count + more)
-        if not self._growing:
-            self._kernel(count, Table(entries))
-            outputs.take(self._cost * count)
-            return
         rooms = {node.number: node.room(count, outputs) for node in self._growing}
         for at, number in self._capacities:
             entries[at] = rooms[number]
         for at, key, size in self._by_element:
             entries[at] = blocks[key] = allocate(size * rooms[key[0]])
-        table = Table(entries)
-        self._kernel(count, table)
+        return Table(entries)
+
+    def collect(self, table: Table, count: int, outputs: Outputs) -> None:
+        """Note what the kernel has made of so many places. Raises what `run` raises."""
+        if not self._growing:
+            outputs.take(self._cost * count)
+            return
         numbers = table.array.tolist()
+        rooms = {number: numbers[at] for at, number in self._capacities}
         for at, number in self._used:
             outputs.used[number] = numbers[at]
         made, is_short = self._cost * count, False

@@ -71,6 +71,7 @@ class StoredColumns:
                 status,
                 visited,
                 align(plan.size),
+                0,
             ]
             for text, kernel in compiled.kernels:
                 steps.append((count, room, kernel.address, self._add_table(header, text, room).address))

@@ -55,14 +55,21 @@ def side_by_side(ours: Callable[[], object], theirs: Callable[[], object], repea
     return best[0], best[1]
 
 
-def in_turns(runs: dict[str, Callable[[], object]], repeats: int, *, is_written: bool = False) -> dict[str, float]:
+def in_turns(
+    runs: dict[str, Callable[[], object]],
+    repeats: int,
+    *,
+    is_written: bool = False,
+    choose: Callable[[list[float]], float] = min,
+) -> dict[str, float]:
     """The best time in seconds of each of some slow things, run in turns; the first turn warms up. Says on standard
     error what has been run.
 
     Args:
         is_written: they write files. One that syncs its own would else wait for those of the one before.
+        choose: another figure than the best, such as the median.
     """
-    best = dict.fromkeys(runs, float("inf"))
+    times: dict[str, list[float]] = {name: [] for name in runs}
     for turn in range(repeats + 1):
         for name, run in list(runs.items())[:: 1 if turn % 2 else -1]:
             if is_written:
@@ -72,5 +79,5 @@ def in_turns(runs: dict[str, Callable[[], object]], repeats: int, *, is_written:
             taken = clock() - start
             print(f"  turn {turn} of {repeats}, {name}: {taken:.2f} s", file=sys.stderr, flush=True)
             if turn:
-                best[name] = min(best[name], taken)
-    return best
+                times[name].append(taken)
+    return {name: choose(seconds) for name, seconds in times.items()}

@@ -5,10 +5,14 @@ from __future__ import annotations
 import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from statistics import median
 
 import numpy as np
+import pyarrow as pa
+import pyarrow.parquet as pq
 
-from benchmarks import Row, clock, side_by_side
+import pbio_spark as pbio
+from benchmarks import Row, clock, in_turns, side_by_side
 from benchmarks.records.ffs_rates import SIZES, Sample, decode_seconds, read_seconds, sample
 from pbio_spark.columns.decode.converter import Converter
 from pbio_spark.formats import Format
@@ -17,6 +21,7 @@ from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import FilePart, ReadPlan
 from pbio_spark.reading.planner import FUSED, InputSummary, ReadPlanner
 from pbio_spark.reading.request import BatchLimits, ReadRequest, Selection
+from pbio_spark.reading.sweep import WINDOW
 from pbio_spark.wire import FileWriter
 
 LIMITS = BatchLimits()
@@ -53,6 +58,32 @@ def rows() -> Iterator[Row]:
             for number in range(count):
                 writer.data(of.format, of.record(number))
         yield Row("file of 100 B records", "C FFS", best(reading(path, of)), read_seconds(path, count), count, goal=20)
+        yield from scan_two_columns(Path(folder))
+
+
+def scan_two_columns(folder: Path, count: int = 5_000_000) -> Iterator[Row]:
+    """Medians on one core. A bare read of the file is the bound for any reader of rows."""
+    chance = np.random.default_rng(1)
+    notes = pa.array(["x" * length for length in range(60)]).take(chance.integers(0, 60, count))
+    table = pa.table({**{f"n{i}": chance.integers(0, 200_000, count) for i in range(14)}, "note": notes})
+    pbio.write(table, ours := folder / "wide.ffs")
+    pq.write_table(table, theirs := folder / "wide.parquet")
+    pa.set_cpu_count(1)
+
+    def read_bytes() -> None:
+        window = bytearray(WINDOW)
+        with open(ours, "rb", buffering=0) as file:
+            while file.readinto(window):
+                pass
+
+    runs: dict[str, Callable[[], object]] = {
+        "ours": lambda: sum(map(len, pbio.read_batches(ours, columns=["n0", "n9"]))),
+        "Parquet by pyarrow": lambda: sum(map(len, pq.ParquetFile(theirs).iter_batches(columns=["n0", "n9"]))),
+        "reading the bytes": read_bytes,
+    }
+    seconds = in_turns(runs, 9, choose=median)
+    for peer, goal in (("Parquet by pyarrow", 0.9), ("reading the bytes", None)):
+        yield Row("two columns of 15", peer, seconds["ours"], seconds[peer], count, goal=goal)
 
 
 def best(run: Callable[[], object], repeats: int = 5) -> float:

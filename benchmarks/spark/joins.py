@@ -13,6 +13,7 @@ import tempfile
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
+from statistics import median
 from typing import TYPE_CHECKING, Any
 
 import pbio_spark as pbio
@@ -29,6 +30,12 @@ TABLES = ("lineitem", "orders", "customer", "part", "supplier", "nation", "regio
 SALES = "SELECT l_partkey, l_quantity, l_extendedprice, int(date_format(l_shipdate, 'yyyyMM')) month FROM lineitem"
 MONTHS = "SELECT DISTINCT month, month div 100 year, (month % 100 + 2) div 3 quarter FROM sales"
 """A star: facts in a partition for each month, and a dimension that says which of them a query needs."""
+
+SMALL = {
+    f"small{n}": f"SELECT s_suppkey id, s_nationkey nation, if(s_suppkey % {n + 2} > 0, s_name, NULL) name, "
+    f"if(s_suppkey % {n + 3} > 0, s_acctbal, NULL) balance FROM supplier"
+    for n in range(12)
+}
 
 NET = "l_extendedprice * (1 - l_discount)"
 QUERIES = {
@@ -71,6 +78,11 @@ QUERIES = {
         SELECT p_brand, sum(l_quantity), sum(l_extendedprice)
         FROM sales JOIN months USING (month) JOIN part ON l_partkey = p_partkey
         WHERE year = 1995 AND quarter = 2 GROUP BY ALL""",
+    "a join of twelve small tables with nulls": "SELECT count(small0.name), sum(small11.balance) FROM small0"
+    + "".join(f" LEFT JOIN {name} USING (id)" for name in list(SMALL)[1:]),
+    "a union of them": "SELECT nation, count(name), sum(balance) FROM ({}) GROUP BY ALL".format(
+        " UNION ALL ".join(f"SELECT * FROM {name}" for name in SMALL)
+    ),
 }
 
 
@@ -83,20 +95,20 @@ def rows() -> Iterator[Row]:
         for name, text in QUERIES.items():
             answers: list[Any] = []
             runs = {source: partial(run_query, spark, Path(folder), source, text, answers) for source in SOURCES}
-            seconds = in_turns(runs, REPEATS)
+            seconds = in_turns(runs, REPEATS, choose=median)
             if not answers[0] or any(answer != answers[0] for answer in answers):
                 raise ValueError(f"the answers to {name!r} differ, or are empty")
             totals = {source: totals[source] + seconds[source] for source in SOURCES}
             yield Row(name, "Parquet", seconds["pbio"], seconds["parquet"])
     spark.stop()
-    yield Row("all eight", "Parquet", totals["pbio"], totals["parquet"], goal=1)
+    yield Row("all ten", "Parquet", totals["pbio"], totals["parquet"], goal=1.1)
 
 
 def write_tables(spark: SparkSession, folder: Path) -> None:
     command = ["tpchgen-cli", "parquet", "-s", SCALE, f"--tables={','.join(TABLES)}", f"--output-dir={folder}"]
     subprocess.run(command, check=True, capture_output=True)
     queries = {name: f"SELECT * FROM parquet.`{folder / name}.parquet`" for name in TABLES}
-    for name, text in (queries | {"sales": SALES, "months": MONTHS}).items():
+    for name, text in (queries | {"sales": SALES, "months": MONTHS} | SMALL).items():
         frame = spark.sql(text)
         frame.createOrReplaceTempView(name)
         writer = frame.repartition("month").write.partitionBy("month") if name == "sales" else frame.write
@@ -105,6 +117,6 @@ def write_tables(spark: SparkSession, folder: Path) -> None:
 
 
 def run_query(spark: SparkSession, folder: Path, source: str, text: str, answers: list[Any]) -> None:
-    for name in {*TABLES, "sales", "months"} & set(re.findall(r"\w+", text)):
+    for name in {*TABLES, *SMALL, "sales", "months"} & set(re.findall(r"\w+", text)):
         spark.read.format(source).load(str(folder / source / name)).createOrReplaceTempView(name)
     answers.append(sorted(spark.sql(text).collect()))

@@ -433,8 +433,8 @@ OPERATIONS = {
         "partitioned table",
         dynamic(
             "INSERT OVERWRITE t PARTITION (DAY = '2') SELECT 1, 'none' LIMIT 0;"
-            "WITH r AS (SELECT 1, 'none') INSERT OVERWRITE t PARTITION (day = NULL) SELECT * FROM r WHERE rand() > 1;"
-            "INSERT OVERWRITE t PARTITION (day) SELECT 1, 'none', 1 LIMIT 0"
+            "WITH r AS (SELECT 1, 'none') INSERT OVERWRITE t PARTITION (day = 1) SELECT * FROM r WHERE rand() > 1;"
+            "INSERT OVERWRITE t PARTITION (day) SELECT 1, 'none', NULL LIMIT 0"
         ),
     ),
     "INSERT OVERWRITE, dynamic": Operation("partitioned table", dynamic("INSERT OVERWRITE t {new}")),

@@ -10,7 +10,7 @@ import os
 import shutil
 import uuid
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from typing import Any
 from weakref import WeakSet
 
@@ -45,15 +45,24 @@ class GrowingFile:
                 shutil.copymode(path, self._path)
                 earlier = os.stat(path)
                 os.chown(self._path, earlier.st_uid if os.geteuid() == 0 else -1, earlier.st_gid)
-        try:
-            fcntl.flock(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError as error:  # of which all others say that the file system has no locks
-            if append and error.errno == errno.EWOULDBLOCK:
-                self._file.close()
-                hint = "close that writer first, or write another file beside it: readers take a folder"
-                raise PbioError("PBIO_CANNOT_APPEND", "another writer has the file", file=path, hint=hint) from None
+        self._locks, self._is_append, self._patches = ExitStack(), append, dict[int, bytes]()
+        if exists and self.is_hidden and may_replace:
+            self._lock(self._locks.enter_context(io.FileIO(path, "a")))
+        if not self._lock(self._file) and append:
+            self._file.close()
+            hint = "close that writer first, or write another file beside it: readers take a folder"
+            raise PbioError("PBIO_CANNOT_APPEND", "another writer has the file", file=path, hint=hint)
         self._stored = self._position = self._file.seek(0, os.SEEK_END)
         _alive.add(self)
+
+    def _lock(self, file: io.FileIO) -> bool:
+        """False if another writer has it. A file system may have no locks."""
+        try:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except OSError as error:
+            return error.errno != errno.EWOULDBLOCK
+        self._locks.callback(fcntl.flock, file, fcntl.LOCK_UN)  # which a forked child would otherwise keep
+        return True
 
     @property
     def is_hidden(self) -> bool:
@@ -68,10 +77,8 @@ class GrowingFile:
 
     def write(self, data: Any) -> int:
         """Add a piece, or replace an earlier one."""
-        descriptor, start = self._file.fileno(), self._position - self._stored
-        if start < 0:
-            with translated(self.name):
-                os.pwrite(descriptor, data, self._position)
+        if (start := self._position - self._stored) < 0:
+            self._patches[self._position] = bytes(data)  # an index must not name records that are not stored
         else:
             self._waiting[start : start + len(data)] = data
         self._position += len(data)
@@ -87,6 +94,9 @@ class GrowingFile:
 
     def flush(self) -> None:
         self._store()
+        if self._is_append and not os.fstat(self._file.fileno()).st_nlink:
+            reason, hint = "the file was replaced or removed, with the appended rows", "open it again, and repeat them"
+            raise PbioError("PBIO_CANNOT_APPEND", reason, file=self.name, hint=hint)
         if not (self.is_hidden or self._hints):
             return
         with translated(self.name):
@@ -109,10 +119,9 @@ class GrowingFile:
         """Close it without what waits. A hidden file never appears."""
         if self._file.closed:
             return
-        with self._file, suppress(OSError):
+        with self._file, suppress(OSError), self._locks:
             if self.is_hidden:
                 os.unlink(self._path)
-            fcntl.flock(self._file, fcntl.LOCK_UN)  # which a forked child would otherwise keep
 
     def __del__(self) -> None:
         if hasattr(self, "_stored"):
@@ -129,6 +138,9 @@ class GrowingFile:
             while written < len(self._waiting):
                 rest = self._waiting[written:] if written else self._waiting
                 written += os.pwrite(descriptor, rest, self._stored + written)
+            for offset, data in self._patches.items():
+                os.pwrite(descriptor, data, offset)
+            self._patches.clear()
         except OSError:
             with translated(self.name):
                 self._file.truncate(self._stored)

@@ -14,6 +14,7 @@ import pbio_spark as pbio
 from pbio_spark.reading import chunks
 from pbio_spark.storage import compressed
 from pbio_spark.wire import container
+from tests.spark.write.test_full_disk import files_of_at_most
 
 ROW = {"Row": {"n": "int64"}}
 
@@ -62,6 +63,23 @@ def test_a_second_appender_is_refused(path):
         first.write({"n": 3})
     write(path, [4], append=True)
     assert read(path) == [1, 2, 3, 4]
+
+
+def test_an_appender_and_a_rewrite_lose_no_row_in_silence(path):
+    appender = pbio.open_writer(path, ROW, append=True)
+    write(path, [5])
+    with pytest.raises(pbio.PbioError, match="was replaced"):
+        appender.close()
+    with pbio.open_writer(path, ROW), pytest.raises(pbio.PbioError, match="another writer"):
+        write(path, [9], append=True)
+
+
+def test_a_full_disk_leaves_an_index_as_it_was(tmp_path):
+    write(path := tmp_path / "a.ffs", [1, 2], indexed=True)
+    before = path.read_bytes()
+    with pytest.raises(pbio.PbioError, match="PBIO_NO_ROOM"), files_of_at_most(len(before) + 9):
+        write(path, range(99), indexed=True, append=True)
+    assert path.read_bytes() == before
 
 
 def test_a_disk_that_is_full_at_times_gets_each_accepted_row_once(path, monkeypatch):

@@ -59,6 +59,7 @@ nav:
       - Safe filters: programs/safe-filters.md
       - programs/python-types.md
       - c-structs.md
+      - ulog.md
       - bp5.md
   - Events:
       - events/channels.md

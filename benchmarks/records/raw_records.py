@@ -6,7 +6,9 @@ A framed log stands beside the records that are read from it, as fixed records, 
 
 from __future__ import annotations
 
+import struct
 import tempfile
+from binascii import crc_hqx
 from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import islice
@@ -14,6 +16,8 @@ from pathlib import Path
 
 import numpy as np
 import pyarrow as pa
+from pyubx2 import calc_checksum
+from pyulog import ULog
 
 import pbio_spark
 from benchmarks import Row, side_by_side
@@ -50,6 +54,7 @@ def with_numpy(path: Path, dtype: np.dtype, schema: pa.Schema) -> pa.Table:
 
 
 def rows() -> Iterator[Row]:
+    pa.set_cpu_count(1)
     random = np.random.default_rng(0)
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "frames.bin")
@@ -67,6 +72,8 @@ def rows() -> Iterator[Row]:
             del table
             yield Row(f"{dtype.itemsize} B, {what}", "numpy", *side_by_side(ours, theirs), len(records), goal=0.8)
         yield from framed(path)
+        yield from checked(path)
+        yield flights(Path(folder, "flights"))
 
 
 UBX = """#pragma pack(1)
@@ -76,6 +83,36 @@ struct dilution { struct head head; unsigned time; unsigned short dop[7]; short 
 FRAMES = {"cFrame": "head", "cSync": "a == 0xB5 && b == 0x62", "cLength": "size + 8", "cTag": "group * 256 + id"}
 PARSED = 20_000
 """How many messages pyubx2 reads; its time is scaled to the whole log."""
+
+
+def checked(path: Path) -> Iterator[Row]:
+    plain = partial(pbio_spark.read_arrow, path, cHeader=UBX, cStruct={0x102: "position"}, **FRAMES)
+    for name in ("ubx", "ccsds"):
+        messages = [b"\xb5\x62" + struct.pack("<BBH7I", 1, 2, 28, *range(n, n + 7)) for n in range(1000)]
+        sums = (calc_checksum(m[2:]) if name == "ubx" else crc_hqx(m, 0xFFFF).to_bytes(2) for m in messages)
+        path.write_bytes(b"".join(map(bytes.__add__, messages, sums)) * (repeats := SIZE // 36_000))
+        ours = partial(plain, cChecksum=name)
+        assert ours().equals(plain())
+        yield Row(f"cChecksum={name}", "no checksum", *side_by_side(ours, plain), 1000 * repeats, goal=0.5)
+
+
+def flights(folder: Path) -> Row:
+    """Logs of 2 MB with 60 topics, in five layouts. Each side is told the topic."""
+
+    def message(letter: bytes, body: bytes) -> bytes:
+        return struct.pack("<Hc", len(body), letter) + body
+
+    folder.mkdir()
+    for firmware in range(5):
+        fields = "uint64_t timestamp;" + "".join(f"float x{n};" for n in range(14 + firmware))
+        head = b"".join(message(b"F", f"topic{n}:{fields}".encode()) for n in range(60))
+        head += b"".join(message(b"A", struct.pack("<BH", 0, n) + f"topic{n}".encode()) for n in range(60))
+        data = b"".join(message(b"D", struct.pack(f"<HQ{56 + 4 * firmware}x", n % 60, n)) for n in range(27_000))
+        for flight in range(40):
+            (folder / f"{firmware}-{flight}.ulg").write_bytes(b"ULog\x01\x12\x35\x01" + bytes(8) + head + data)
+    ours = partial(pbio_spark.read_arrow, folder, formatName="topic7", onUnfilled="ignore")
+    seconds = side_by_side(ours, lambda: [ULog(str(path), ["topic7"]) for path in folder.iterdir()], 3)
+    return Row("one topic of 200 ULog files", "pyulog", *seconds, goal=10)
 
 
 def framed(path: Path) -> Iterator[Row]:

@@ -12,7 +12,7 @@ from clang.cindex import Cursor, TranslationUnit
 from pbio_spark.c_parser.compiler import RECORDS, ClangType, Compilation, declarations_in, defined_record, kind_of
 from pbio_spark.c_parser.declarations import CField, CRecord, CType, Declared
 from pbio_spark.c_parser.targets import AVR
-from pbio_spark.c_parser.units import unit_at
+from pbio_spark.c_parser.units import any_unit_at, unit_at
 from pbio_spark.errors import PbioError
 
 _PACK = re.compile(rb"^\s*#\s*pragma\s+pack\b", re.MULTILINE)
@@ -84,7 +84,17 @@ class Structs:
         name = "" if "(" in member.spelling else member.spelling  # libclang describes an anonymous member
         width = member.get_bitfield_width() if member.is_bitfield() else 0
         place = self._compilation.place_of(member)
-        return CField(name, self._type(member.type), member.get_field_offsetof(), width, unit, place)
+        typedefs = list(_list_typedefs(member.type))
+        any_unit = next(filter(None, (self._any_unit(member), unit, *map(self._any_unit, typedefs))), None)
+        orders = (re.fullmatch(r"__(be|le)(16|32|64)", typedef.spelling) for typedef in typedefs)
+        order = next(("big" if match[1] == "be" else "little" for match in orders if match), None)
+        return CField(name, self._type(member.type), member.get_field_offsetof(), width, unit, place, any_unit, order)
+
+    def _any_unit(self, declaration: Cursor) -> str | None:
+        start, end = declaration.extent.start, declaration.extent.end
+        if end.file is None or not self._compilation.is_own(end.file.name):
+            return None
+        return any_unit_at(self._compilation.text_of(end.file.name), start.offset, end.offset)
 
     def _type(self, type_: ClangType) -> CType:
         type_ = type_.get_canonical()
@@ -124,6 +134,15 @@ class Structs:
             if _parts(member, "ALIGNED_ATTR") or member.type.get_align() > member.type.get_size():
                 reason = f"compilers disagree on the place of the aligned bit field {member.spelling}".strip()
                 yield refuse(reason, member, "state the padding instead of the alignment")
+
+
+def _list_typedefs(type_: ClangType) -> Iterator[Cursor]:
+    """Those through which a type, or the element of an array, is declared; the nearest first."""
+    if kind_of(type_) in ("CONSTANTARRAY", "INCOMPLETEARRAY"):
+        yield from _list_typedefs(type_.element_type)
+    elif kind_of(typedef := type_.get_declaration()) in ("TYPEDEF_DECL", "TYPE_ALIAS_DECL"):
+        yield typedef
+        yield from _list_typedefs(typedef.underlying_typedef_type)
 
 
 def _flaw_of_class(struct: Cursor, bases: list[Cursor]) -> str | None:

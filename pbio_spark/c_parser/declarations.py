@@ -58,6 +58,8 @@ class CField:
         bit: its offset in bits.
         width: of a bit field; 0 for other members.
         place: its file and line.
+        any_unit: of any comment of it or its typedefs. IDs of formats depend on `unit`, so that keeps its narrow rule.
+        order: the byte order that a typedef of Linux states, as `__be16` does.
     """
 
     name: str
@@ -66,6 +68,8 @@ class CField:
     width: int
     unit: str | None
     place: str
+    any_unit: str | None = None
+    order: str | None = None
 
 
 @dataclass(frozen=True, slots=True, eq=False)

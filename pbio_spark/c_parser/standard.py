@@ -254,7 +254,9 @@ _HEADERS = {
     **dict.fromkeys(("stdlib.h", "ctype.h", "pthread.h"), _SIZE_T + _WITH_ENDIAN),
     **dict.fromkeys(("semaphore.h", "setjmp.h", "stdatomic.h", "termios.h", "threads.h"), _SIZE_T),
     **dict.fromkeys(("string.h", "strings.h", "wchar.h"), _SIZE_T),
-    **dict.fromkeys(("errno.h", "fcntl.h", "fenv.h", "iso646.h", "locale.h", "math.h", "signal.h"), ""),
+    **dict.fromkeys(("errno.h", "fcntl.h", "fenv.h", "iso646.h", "locale.h", "signal.h"), ""),
+    "math.h": "#if __FLT_EVAL_METHOD__ == 2\ntypedef long double float_t, double_t;\n"
+    "#else\ntypedef float float_t;\ntypedef double double_t;\n#endif\n",
     **{f"c{name}": f"#include <{name}.h>\n#include <cstddef>\n" for name in _OF_C.split()},
     **dict.fromkeys(_OF_CPP.split(), "#include <cstddef>\n#include <cstdint>\n"),
     "cinttypes": "#include <cstdint>\n",

@@ -12,6 +12,13 @@ _UNIT = re.compile(
 """`unit:` at the start of a comment or of a clause, or `@unit`; and the rest of the clause."""
 _AFTER = re.compile(rb"[^;{}/\n]*;[ \t]*(/[/*][^\n]*)")
 """The rest of a declaration, and the comment that follows it on its line."""
+_ALL_AFTER = re.compile(
+    rb"[^;{}/\n]*((?:/\*(?:(?!\*/).)*\*/\s*)*;(?:(?:[ \t]*|\s*(?=/[/*][/*!]?<))(?:/\*.*?\*/|//[^\n]*))*)", re.DOTALL
+)
+"""The same with all lines of all its comments, also before the semicolon, and Doxygen's in the next lines."""
+_ALL_BEFORE = re.compile(
+    rb"(?:^|\n)((?:[ \t]*(?:/\*(?![*!]<)(?:(?!\*/).)*\*/(?:[ \t]*\n)?|//(?![/!]?<)[^\n]*\n))+)[ \t]*\Z", re.DOTALL
+)
 _COMMENT_LINE = re.compile(rb"\s*(//(?![/!]?<)|/\*(?![*!]<)|\*)((?!\*/).)*(\*/\s*)?")
 """A line that is only a comment, or a part of one, and not one of Doxygen's for the member before."""
 _REACH = 4096
@@ -29,7 +36,18 @@ def unit_at(text: bytes, start: int, end: int) -> str | None:
     while lines and not before.strip() and _COMMENT_LINE.fullmatch(lines[-1]):
         above = lines.pop() + b"\n" + above
     after = _AFTER.match(text, end)
-    for comment in (after[1] if after else b"", above):
+    return _find_unit(after[1] if after else b"", above)
+
+
+def any_unit_at(text: bytes, start: int, end: int) -> str | None:
+    """The same in any of its comments, with a decimal comma as a point."""
+    before = text[max(start - _REACH, 0) : start]
+    matches = _ALL_AFTER.match(text, end), _ALL_BEFORE.search(before) if b"nit" in before.lower() else None
+    return _find_unit(*(re.sub(rb"(?<=\d),(?=\d)", b".", match[1]) for match in matches if match))
+
+
+def _find_unit(*comments: bytes) -> str | None:
+    for comment in comments:
         try:
             words = comment.decode()
         except UnicodeDecodeError:

@@ -85,7 +85,7 @@ def cat(
         for line in islice(lines_of(scanner, found, everything, bad), number):
             print(line)
 
-    each_file(paths, show)
+    each_file(paths, show, skip_bad=skip_bad)
     if skipped:
         print(f"pbio: bad records skipped: {skipped}", file=sys.stderr)
     if damages:

@@ -12,13 +12,15 @@ from dataclasses import fields
 from functools import cache, wraps
 from pathlib import PurePath
 from shutil import copyfileobj
-from typing import TYPE_CHECKING, Annotated, Any, BinaryIO, TypeAlias, get_type_hints
+from tempfile import TemporaryFile
+from typing import TYPE_CHECKING, Annotated, Any, BinaryIO, TypeAlias, cast, get_type_hints
 
 import typer
 
 from ecode.errors import printable_lines as printable_lines
 from ecode.tracebacks import print_frames
 from pbio_spark.errors import PbioError, after_record
+from pbio_spark.formats.ulog import ULOG_MAGIC
 from pbio_spark.quantities import parse_duration, parse_size
 from pbio_spark.storage.compressed import decompressed
 from pbio_spark.storage.errors import translated
@@ -55,7 +57,7 @@ STEP = 1024
 """Items between two updates of the progress bar."""
 
 
-def each_file(paths: list[str], action: Callable[[Scanner], bool | None]) -> None:
+def each_file(paths: list[str], action: Callable[[Scanner], bool | None], *, skip_bad: bool = False) -> None:
     """Run an action on a scanner of each file. It reports an error and continues with the other files.
 
     Raises typer.Exit with code 1 at the end if there was an error, or an action returned False.
@@ -63,7 +65,7 @@ def each_file(paths: list[str], action: Callable[[Scanner], bool | None]) -> Non
     failed = False
     for path in expand(paths):
         try:
-            with scanner_of(path) as scanner:
+            with scanner_of(path) as stored, _as_items(stored, skip_bad) as scanner:
                 try:
                     failed |= action(scanner) is False
                 except PbioError as error:
@@ -75,6 +77,28 @@ def each_file(paths: list[str], action: Callable[[Scanner], bool | None]) -> Non
             failed = True
     if failed:
         raise typer.Exit(1)
+
+
+@contextmanager
+def _as_items(scanner: Scanner, skip_bad: bool) -> Iterator[Scanner]:
+    """A ULog file as the FFS file of its sound records. Its first damage is raised afterwards, or only reported."""
+    if scanner.window.read(0, len(ULOG_MAGIC)) != ULOG_MAGIC:
+        yield scanner
+        return
+    from pbio_spark.reading.ulog import ulog_to_items
+
+    damage = None
+    with TemporaryFile() as file:
+        for item in ulog_to_items(cast(BinaryIO, scanner.window.source), scanner.window.name):
+            if isinstance(item, bytes):
+                file.write(item)
+            elif skip_bad:
+                report(item)
+            else:
+                damage = damage or item
+        yield Scanner(file, scanner.window.name)
+    if damage is not None:
+        raise damage
 
 
 def expand(paths: list[str]) -> Iterator[str]:

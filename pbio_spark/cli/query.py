@@ -40,6 +40,8 @@ _FLAGS = {
     "c_sync": ("EXPR", "The condition that each frame meets."),
     "c_length": ("EXPR", "The bytes of a record, by its frame."),
     "c_tag": ("EXPR", "The kind of a record, by its frame."),
+    "c_checksum": ("NAME|JSON", "The checksum of each record, or @FILE."),
+    "c_trailer": ("BYTES", "The bytes at the end of a record that no array takes."),
     "c_file_header": ("NAME", "The struct at the start of each file."),
     "record_count": ("EXPR", "The number of raw records in each file."),
     "machine": ("NAME", "The machine that wrote the raw records."),
@@ -53,7 +55,7 @@ _FLAGS = {
     "reader_format": ("TYPE", "The record type that all versions in the table become."),
     "transforms": ("JSON", "The transforms between versions, or @FILE."),
 }
-_MAY_BE_FILES = ("c_header", "c_struct", "reader_format", "transforms")
+_MAY_BE_FILES = ("c_header", "c_struct", "c_checksum", "reader_format", "transforms")
 
 _OF_TYPES = ("c_struct", "machine", "c_include_path", "c_defines", "c_union_members", "c_skip_fields", "c_enums_as")
 OF_TABLES = tuple(name for name in _FLAGS if name not in _OF_TYPES)

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from pbio_spark.channels import Modulator
     from pbio_spark.options.raw_files import RawFiles
     from pbio_spark.pushdown.predicates import Predicate
+    from pbio_spark.reading.raw_checksums import RecordChecksum
 
 
 KAFKA_PREFIX = "kafka."
@@ -121,7 +122,7 @@ class Options:
         "value. With patterns, the first that fits the end of a file's path decides, and `readerFormat` and "
         "`transforms` may name versions by them. See [C structs](../c-structs.md).",
     )
-    c_struct: str | Mapping[int, str] | None = option(
+    c_struct: str | Mapping[int | str, str] | None = option(
         values.c_structs,
         None,
         *DECODES,
@@ -150,6 +151,20 @@ class Options:
         *READS,
         doc="The kind of a record, which `cStruct` maps to a struct. Records with other tags are left out and counted; "
         "without `cLength` they are corruption.",
+    )
+    c_checksum: RecordChecksum | None = option(
+        values.checksum,
+        None,
+        *READS,
+        doc="The [checksum](c-headers.md#checksums) of each record, which decides what is a record "
+        "and where reading resumes.",
+    )
+    c_trailer: int | None = option(
+        values.size_from_zero,
+        None,
+        *READS,
+        doc="The bytes at the end of a record that no array takes; by default those of a checksum there. "
+        "Without `cLength`, they follow the struct.",
     )
     c_file_header: str | None = option(
         values.text,

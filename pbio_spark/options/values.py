@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from ecode import Function
     from pbio_spark.channels import Modulator
     from pbio_spark.pushdown.predicates import Predicate
+    from pbio_spark.reading.raw_checksums import RecordChecksum
 
 
 class NotAValue(ValueError):  # noqa: N818 - what it says
@@ -213,14 +214,24 @@ def count_or_expression(value: str) -> int | str:
     return whole(value) if re.fullmatch(r"\s*-?\d+\s*", value) else value
 
 
-def c_structs(value: str) -> str | dict[int, str]:
-    """a name; or a JSON object of tags (numbers or characters) and names: `{"0x102": "position", "A": "add"}`"""
+def checksum(value: str) -> RecordChecksum:
+    """`ubx`, `sbf`, `novatel`, `ccsds`; or a JSON object: `{"algorithm": "crc", "width": 16, "poly": "0x1021"}`"""
+    from pbio_spark.reading.raw_checksums import parse_checksum
+
+    try:
+        return parse_checksum(value)
+    except ValueError as error:
+        raise NotAValue(str(error)) from None
+
+
+def c_structs(value: str) -> str | dict[int | str, str]:
+    """a name; or a JSON object of tags (numbers, characters, constants) and names: `{"0x102": "fix", "A": "add"}`"""
     if not value.lstrip().startswith("{"):
         return text(value)
-    names: dict[int, str] = {}
+    names: dict[int | str, str] = {}
     for key, name in parse_json(value).items():
-        tag = ord(key) if len(key) == 1 and not key.isdigit() else int(key, 0)
-        if not isinstance(name, str) or tag in names or not -(2**63) <= tag < 2**63:
+        tag = ord(key) if len(key) == 1 and not key.isdigit() else key if key.isidentifier() else int(key, 0)
+        if not isinstance(name, str) or tag in names or not (isinstance(tag, str) or -(2**63) <= tag < 2**63):
             raise NotAValue(f"the tag {key} is out of range, is given twice, or has no name")
         names[tag] = name
     if not names:

@@ -7,6 +7,7 @@ record, which `mode` handles.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import BinaryIO
 
 import pyarrow as pa
@@ -18,6 +19,7 @@ from pbio_spark.reading.chunks import Chunker, Resumption
 from pbio_spark.reading.plan import FilePart, ReadPlan
 from pbio_spark.reading.raw import RawChunker
 from pbio_spark.reading.raw_frames import FrameChunker
+from pbio_spark.reading.ulog import ULogChunker, is_ulog
 
 
 def read_batches(
@@ -34,8 +36,11 @@ def read_batches(
     """
     resumption = Resumption(part.anchors, plan.errors.resync)
     store = plan.store if finder is None else finder
-    chunker: Chunker | RawChunker | FrameChunker
-    if part.raw is None:
+    chunker: Chunker | RawChunker | FrameChunker | ULogChunker
+    if part.raw is None and part.start == 0 and is_ulog(source):
+        chunker = ULogChunker(source, part.name, plan.limits, plan.selection.names)
+        part = replace(part, raw=chunker.layout)
+    elif part.raw is None:
         chunker = Chunker(source, part.name, plan.formats, store, plan.limits, plan.walk, resumption)
     elif part.raw.framing is not None:
         chunker = FrameChunker(source, part.name, part.raw, plan.limits, is_split=plan.errors.tail == "planned")

@@ -7,7 +7,7 @@ records like any others, for the same kernels.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import BinaryIO
@@ -31,6 +31,7 @@ from pbio_spark.wire.window import Window
 
 SIZE_HINT = "check the packing of the struct (#pragma pack, packed), machine and skipBytes"
 SHAPE_HINT = "a file with a trailer needs recordCount, and one with several kinds of record cFrame"
+JUNK_HINT = "check cSync, cLength, cTag, cChecksum and the frame's packing; mode=DROPMALFORMED passes over such bytes"
 TAIL_HINT = "truncatedTail=ignore reads the whole records"
 """Only for files whose ends are known not to pass for records."""
 SCRATCH = 64
@@ -53,11 +54,17 @@ class Framing:
 
     Attributes:
         has_sync: whether records can be recognised anywhere in a file.
+        step: their size, if they lie at multiples of it also after corruption.
+        tables: of a checksum.
+        hint: for bytes that are no record.
     """
 
     size: int
     kernel: Kernel
     has_sync: bool
+    step: int = 0
+    tables: bytes = b""
+    hint: str = JUNK_HINT
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +78,7 @@ class RawLayout:
         header: gives `skip` and `records` for each file; see `of_file`.
     """
 
-    structs: tuple[CStruct, ...]
+    structs: Sequence[CStruct]
     skip: int = 0
     records: int | None = None
     header: FileHeader | None = None
@@ -139,7 +146,7 @@ class RawLayout:
             number: of its struct, or JUNK.
         """
         if number == JUNK:
-            return junk_to_error(len(record))
+            return junk_to_error(len(record), self.framing.hint if self.framing else JUNK_HINT)
         struct = self.structs[number]
         form = struct.format
         if not status:  # no kernel has seen it
@@ -160,10 +167,9 @@ class RawLayout:
         return error
 
 
-def junk_to_error(size: int) -> PbioError:
+def junk_to_error(size: int, hint: str = JUNK_HINT) -> PbioError:
     """The error of bytes between the records of a framed log."""
-    reason = f"{size} bytes are no record: their frame is not valid, or the record is half written"
-    hint = "check cSync, cLength, cTag and the frame's packing; mode=DROPMALFORMED passes over such bytes"
+    reason = f"{size} bytes are no record: their frame is not valid, or the record is half written or corrupt"
     return PbioError("PBIO_BAD_ITEM", reason, hint=hint)
 
 

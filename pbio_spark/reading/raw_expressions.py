@@ -98,7 +98,7 @@ class _Site:
 
     Attributes:
         size: of one element there.
-        unpacking: of an element that is a struct; None if it lies as in the format.
+        unpacking: of a struct, or of a number in the other byte order; None if it lies as in the format.
         bits: if it is a bit field of the struct at the address.
     """
 
@@ -150,7 +150,8 @@ class _StructBinding:
         if site.bits is not None:
             return self._bits(site.address, site.bits)
         load = number_at(self._format, number, 0)
-        text = f"load_{load.type}{load.order}({site.address})"
+        order = load.order if site.unpacking is None else "" if load.order else "_swapped"
+        text = f"load_{load.type}{order}({site.address})"
         return text if number.kind is Kind.FLOAT else wrapped(f"as_int64({text})", number)
 
     def _bits(self, address: str, bits: BitField) -> str:

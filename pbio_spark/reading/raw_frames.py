@@ -5,6 +5,7 @@ Bytes between records are entries of their own, of the format `JUNK`, so that th
 
 from __future__ import annotations
 
+import logging
 import os
 from collections.abc import Iterator
 from dataclasses import replace
@@ -29,6 +30,12 @@ PIECE = 1 << 20
 SURE, CERTAIN = 3, 12
 """The points (see `raw_walk`) of a place where reading resumes, and of one where a file is split."""
 WINDOW = 4 << 20
+NUMBER, POINTS, LEAST, MOST, CARRIER = (SCRATCH + 8 * place for place in range(5))
+"""Where in `scratch` the function `measure` leaves its other results, and the walk a record with others in it."""
+TABLES, CLEARED = 2 * SCRATCH, 1024
+"""The place there of a checksum's tables; without one, of so many lengths that covered no records."""
+
+log = logging.getLogger("pbio_spark.source")
 
 TABLE = (
     *("position", "is_lost", "count", "data", "length", "left", "stop", "sure", "is_growing", "scratch"),
@@ -60,7 +67,7 @@ class FrameChunker:
         self, source: BinaryIO, name: str, layout: RawLayout, limits: BatchLimits, *, is_split: bool = False
     ) -> None:
         self.formats = list(layout.formats)
-        self.is_growing = False
+        self.is_growing = self._has_warned = False
         self._source, self._name, self._layout, self._limits, self._is_split = source, name, layout, limits, is_split
 
     def chunks(self, start: int, end: int, ordinal: int | None, *, joins: bool = False) -> Iterator[Chunk]:
@@ -108,7 +115,8 @@ class FrameChunker:
         """At most so many entries that begin before `stop`, by the bytes before `bound`."""
         framing, limits = self._layout.framing, self._limits
         assert framing is not None
-        sure, scratch = CERTAIN if is_lost else SURE, np.zeros(2 * SCRATCH, np.uint8)
+        sure = CERTAIN if is_lost else SURE
+        scratch = np.frombuffer(bytearray(TABLES) + (framing.tables or bytes(8 * CLEARED)), np.int64)
         buffer = np.empty(max(min(WINDOW, limits.most_bytes, bound - offset), FIRST_WINDOW), np.uint8)
         position = length = 0
         why = FrameStop.MORE
@@ -131,6 +139,10 @@ class FrameChunker:
             why = FrameStop(framing.kernel(room_for, table))
             position, is_lost, count = table[0], bool(table[1]), table[2]
             most = None if most is None else most - count
+            if (carrier := int(scratch[CARRIER // 8])) and not self._has_warned:
+                self._has_warned = True
+                message = "%s: the record at offset %d covers sound ones; unless it carries them, its length is corrupt"
+                log.warning(f"{message}, which cChecksum can tell", self._name, offset + carrier - 1)
             if count:
                 places = positions[:count], positions[:count] + address_of(buffer), ends[:count]
                 yield Chunk(buffer[:length], offset, *places, formats[:count], are_valid[:count], 0)

@@ -28,7 +28,7 @@ def unpack_structs(struct: CStruct, data: Bytes, starts: Int64s, ends: Int64s) -
         starts = address_of(memory) + np.arange(0, fixed, unpacking.length)
         return memory, starts, starts + unpacking.length
     # The elements of all arrays follow the other fields of all records.
-    counts, firsts = (ends - starts - struct.size) // flexible.size, places + struct.size
+    counts, firsts = (ends - starts - struct.size - flexible.trailer) // flexible.size, places + struct.size
     if flexible.unpacking is None:
         size, rest = flexible.size, data[firsts[0] : ends[-1] - address_of(data)]
         memory, offsets = np.empty(fixed + len(rest), np.uint8), firsts - firsts[0]

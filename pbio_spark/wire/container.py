@@ -27,6 +27,7 @@ from typing import NoReturn
 from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.lookup3 import id_length
+from pbio_spark.formats.ulog import ULOG_MAGIC
 from pbio_spark.storage.archives import UNPACK, name_archive
 from pbio_spark.storage.compressed import LARGEST_EXPANDED, Decompressed, is_truncated, largest_expanded
 from pbio_spark.wire.header import length_word
@@ -348,6 +349,8 @@ _BOM = b"\xef\xbb\xbf"
 def _what_it_is(head: bytes, name: str) -> tuple[str, str]:
     """What the first bytes say about a file that is not an FFS file, and a hint."""
     base = os.path.basename(name)
+    if head.startswith(ULOG_MAGIC):
+        return "a ULog file cannot be streamed, indexed, continued or dumped", "read it in a batch"
     if base in _BP_FILES or head[:4] == b"ADIO":
         return "this is a file of an ADIOS2 BP folder", _BP_HINT
     if any(head[:8] == (12).to_bytes(8, order) for order in ("little", "big")) and head[16:17] == b"\2":

@@ -2,6 +2,8 @@
 
 import struct
 
+from pyubx2 import calc_checksum
+
 HEADER = """#include <stdint.h>
 #pragma pack(1)
 struct head { uint8_t a, b, group, id; uint16_t size; };
@@ -15,7 +17,8 @@ UBX = {"cHeader": HEADER, "cStruct": '{"258": "position", "0x135": "sky", "1028"
 
 
 def framed(tag, payload):
-    return b"\xb5\x62" + tag.to_bytes(2) + len(payload).to_bytes(2, "little") + payload + bytes(2)
+    checked = tag.to_bytes(2) + len(payload).to_bytes(2, "little") + payload
+    return b"\xb5\x62" + checked + calc_checksum(checked)
 
 
 def position(n):

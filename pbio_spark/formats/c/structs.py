@@ -207,7 +207,7 @@ class _Walk:
             dims.append(declared.count)
             declared = declared.element
         element: Type
-        size, unpacking, notes = declared.size, None, Notes(units=field.unit)
+        size, unpacking, notes = declared.size, None, Notes(units=field.any_unit if self._has_all_notes else field.unit)
         if declared.record is not None:
             if path.count(".") >= _DEEPEST:
                 self._refuse(field, path, f"nested more than {_DEEPEST} deep")
@@ -223,6 +223,8 @@ class _Walk:
             element = CHAR
         else:
             element = self._number(declared, field, path)
+            if field.order not in (None, self._header.machine.byte_order) and not field.width:
+                unpacking = Unpacking(size, size, tuple(ByteCopy(at, size - 1 - at, 1) for at in range(size)))
         if self._has_all_notes:
             notes = replace(notes, bits=field.width or None, constants=() if notes.symbols else declared.constants)
         extents = tuple(dim or f"{field.name}_count" for dim in dims)

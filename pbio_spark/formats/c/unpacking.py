@@ -67,9 +67,11 @@ class FlexibleArray:
         size: of an element in the struct.
         unpacking: of an element that is a struct.
         count, slot: the offsets, in the format's record, of the number of elements and of the pointer to them.
+        trailer: the bytes at the end of the record that it does not take.
     """
 
     size: int
     unpacking: Unpacking | None
     count: int
     slot: int
+    trailer: int = 0

@@ -7,6 +7,7 @@ partitions     `k=v` folders -> columns
 indexing       files -> what is known without decoding: formats, places to split
 summaries      the same from the summaries of folders
 raw            the same for files of raw records
+ulog           the same for ULog files
 planning       files -> splits and schema
 skipping       blocks that a filter excludes, by file indexes
 splits         splits -> batches

@@ -33,6 +33,7 @@ from pbio_spark.reading.ranges import RangeFinder
 from pbio_spark.reading.raw import RawChunker
 from pbio_spark.reading.raw_frames import FrameChunker
 from pbio_spark.reading.request import BatchLimits
+from pbio_spark.reading.ulog import is_ulog
 from pbio_spark.storage.compressed import decompressed, frames_of
 from pbio_spark.storage.files import opened_as_stored
 from pbio_spark.storage.locations import locate
@@ -42,6 +43,7 @@ from pbio_spark.tables.base import PARTITION_BYTES
 from pbio_spark.tables.files.listing import ListedFile, list_files
 from pbio_spark.tables.files.raw import raw_file_index
 from pbio_spark.tables.files.summaries import summarized_indexes
+from pbio_spark.tables.files.ulog import index_ulog
 from pbio_spark.tables.query.request import store_of
 from pbio_spark.versions import LaterVersionError
 from pbio_spark.wire import IndexCheck, ItemKind, Scanner, TruncatedError
@@ -215,6 +217,9 @@ def _file_index(
             return known, PbioError("PBIO_CHECKSUM", reason, file=file.path, hint=hint)
         stored.seek(0)
         source = decompressed(stored, file.path)
+        with suppress(PbioError):  # of a codec, which the walk reports
+            if is_ulog(source):
+                return index_ulog(file, source, options.format_name, None if walk else HEAD)
         walker = partial(index_file, stop=None if walk else HEAD, store=store, resync=options.resync)
         if source is stored:
             file_index, error = _by_heads(file, source) or walker(file, source)

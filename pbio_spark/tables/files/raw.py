@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from bisect import bisect_left
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -24,6 +25,10 @@ from pbio_spark.wire.hints.sidecar import STEP, FileIndex, SplitPoint
 MOST_POINTS = 4096
 SEARCHED, REACH = 32 << 20, 256 << 10
 """The size from which a framed log is searched for places to split it, and how far each search walks."""
+ERASED_TAIL = 64
+"""So many bytes of 0xFF at the end of a file are hardly values."""
+
+log = logging.getLogger("pbio_spark.source")
 
 
 def list_with_layouts(
@@ -73,9 +78,21 @@ def raw_file_index(
             return unknown, error
         if layout.framing is not None:
             return replace(unknown, points=_boundaries(source, file, layout, options, may_walk=walk)), None
-    size = file.size if frames is None else frames.size
+        size = file.size if frames is None else frames.size
+        _warn_of_erased_tail(source, file.path, layout, layout.count(size))
     points = _points(layout, size, frames, min(options.max_partition_bytes or STEP, STEP))
     return FileIndex(size, file.modified, layout.formats, (layout.count(size),), points, True, frames=frames), None
+
+
+def _warn_of_erased_tail(source: BinaryIO, name: str, layout: RawLayout, records: int) -> None:
+    last = max(ERASED_TAIL // layout.size, 1)
+    if records >= last:
+        source.seek(layout.offset(records - last))
+        if set(source.read(min(last * layout.size, REACH))) == {0xFF}:
+            remedy = (
+                'to leave them out, give mode=DROPMALFORMED and a cSync that they fail, such as "time != 0xFFFFFFFF"'
+            )
+            log.warning("%s ends with records of only 0xFF, as erased flash has them; %s", name, remedy)
 
 
 def _boundaries(
@@ -87,6 +104,9 @@ def _boundaries(
     chunker = FrameChunker(source, file.path, layout, BatchLimits())
     if file.size <= step:
         return ()
+    if (size := layout.framing.step) and layout.records is None:
+        step = max(step // 2 // size, file.size // MOST_POINTS // size, 1) * size
+        return tuple(SplitPoint(offset, None) for offset in range(layout.skip + step, file.size - size, step))
     if layout.framing.has_sync and layout.records is None:
         step = max(step // 2, file.size // MOST_POINTS)
         starts = range(layout.skip + step, file.size, step)

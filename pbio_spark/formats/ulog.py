@@ -1,0 +1,93 @@
+"""The declarations of a ULog file -> the struct of a topic's messages, from their first byte.
+
+>>> struct = topic_to_struct("gps", {"gps": "uint64_t timestamp;int32_t lat;uint8_t[4] _padding0;"})
+>>> [field.name for field in struct.format.record.fields], struct.size
+(['multi_id', 'timestamp', 'lat'], 17)
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from functools import lru_cache
+
+from ecode.types import CHAR, FLOAT32, FLOAT64, INT8, INT64, UINT8, UINT64, Array, Basic, Kind, Ref
+from pbio_spark.errors import PbioError
+from pbio_spark.formats.body.struct_layout import FieldLayout, StructLayout
+from pbio_spark.formats.body.type_string import type_to_type_string
+from pbio_spark.formats.c.header import CStruct
+from pbio_spark.formats.format import Format
+from pbio_spark.formats.machine import MACHINES
+
+ULOG_MAGIC = b"ULog\x01\x12\x35"
+INSTANCE, PAYLOAD = 3, 5
+"""Offsets in a message of data. A reader puts the instance in place of the number of the subscription."""
+
+_TYPES = {"float": FLOAT32, "double": FLOAT64, "bool": Basic(Kind.BOOLEAN, 1), "char": CHAR}
+_TYPES |= {
+    f"{sign}int{8 * size}_t": Basic(Kind.UNSIGNED if sign else Kind.INTEGER, size)
+    for sign in ("", "u")
+    for size in (1, 2, 4, 8)
+}
+_FIELD = re.compile(r"\s*([^\s\[]+)(?:\[([0-9]{1,5})\])? (\S+)\s*")
+_TIME = re.compile(r"time|_us(ec)?$")
+_DEEPEST, _LONGEST = 30, 0xFFFF + INSTANCE
+
+
+def topic_to_struct(topic: str, declared: Mapping[str, str]) -> CStruct:
+    """Raises PBIO_BAD_BODY, and what `Format.from_structs` raises."""
+    names = [topic]
+    for name in names:
+        if name not in declared:
+            raise _refusal(topic, f"the log does not declare the type {name[:80]!r}")
+        names += [inner for inner in _list_structs(name, declared[name]) if inner not in names]
+    return _lay_out(tuple((name, declared[name]) for name in names))
+
+
+@lru_cache(maxsize=1 << 12)
+def _list_structs(name: str, text: str) -> list[str]:
+    return sorted({type_ for type_, _, _ in _parse(name, text)} - _TYPES.keys())
+
+
+def _parse(name: str, text: str) -> list[tuple[str, int | None, str]]:
+    """The type, the length and the name of each field."""
+    matches = {part: _FIELD.fullmatch(part) for part in text.split(";") if part.strip()}
+    for part in (part for part, match in matches.items() if match is None):
+        raise _refusal(name, f"{part[:80]!r} declares no field")
+    return [
+        (type_, int(count) if count else None, field) for type_, count, field in _FIELD.findall(text.replace(";", "\n"))
+    ]
+
+
+@lru_cache(maxsize=1 << 12)
+def _lay_out(declared: tuple[tuple[str, str], ...]) -> CStruct:
+    texts, topic, inner = dict(declared), declared[0][0], dict[str, StructLayout]()
+
+    def lay_out(name: str, depth: int) -> StructLayout:
+        if depth > _DEEPEST:
+            raise _refusal(topic, f"{name} contains itself, or is nested more than {_DEEPEST} deep")
+        fields = [] if depth else [FieldLayout("multi_id", type_to_type_string(UINT8), 1, INSTANCE)]
+        offset = used = 0 if depth else PAYLOAD
+        for spelling, count, field in _parse(name, texts[name]):
+            if (basic := _TYPES.get(spelling)) is None and spelling not in inner:
+                inner[spelling] = lay_out(spelling, depth + 1)
+            if (basic == UINT64 and _TIME.search(field)) or (basic == CHAR and count is None):
+                basic = INT64 if basic == UINT64 else INT8
+            element, size = (Ref(spelling), inner[spelling].record_length) if basic is None else (basic, basic.size)
+            start, offset = offset, offset + size * (1 if count is None else count)
+            if offset > _LONGEST:
+                raise _refusal(topic, f"{name} is larger than any message")
+            if count != 0 and not field.startswith("_padding"):
+                fields.append(
+                    FieldLayout(field, type_to_type_string(Array(element, (count,)) if count else element), size, start)
+                )
+                used = offset
+        return StructLayout(name, tuple(fields), offset if depth else used)  # a message lacks its last padding
+
+    top = lay_out(topic, 0)
+    form = Format.from_structs((top, *reversed(inner.values())), MACHINES["x86-64"])
+    return CStruct(form, top.record_length, None, frozenset(), (), topic)
+
+
+def _refusal(topic: str, reason: str) -> PbioError:
+    return PbioError("PBIO_BAD_BODY", reason, format=topic, hint="ignoreCorruptFiles=true leaves the log out")

@@ -1,0 +1,38 @@
+"""The file index of a ULog file. It has no places to split, since a subscription may come anywhere."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection
+from difflib import get_close_matches
+from typing import BinaryIO
+
+import numpy as np
+
+from pbio_spark.errors import PbioError
+from pbio_spark.reading.request import BatchLimits
+from pbio_spark.reading.ulog import ULogChunker
+from pbio_spark.storage.compressed import frames_of
+from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.wire.hints.sidecar import FileIndex
+
+
+def index_ulog(
+    file: ListedFile, source: BinaryIO, topics: Collection[str], stop: int | None
+) -> tuple[FileIndex, PbioError | None]:
+    """The formats of some topics, or of all. Before `stop`, a topic that is declared counts as having a record."""
+    counts = Counter[int]()
+    try:
+        size = file.size if (frames := frames_of(source)) is None else frames.size
+        chunker, is_whole = ULogChunker(source, file.path, BatchLimits(), topics), stop is None or stop >= size
+        for chunk in chunker.chunks(0, stop or size, None):
+            counts.update(dict(enumerate(np.bincount(chunk.formats[chunk.is_valid]).tolist())))
+        declared = [topic for topic in topics if topic in chunker.declared]
+        numbers = [chunker.find_number(topic) for topic in declared]
+        counts |= Counter(() if is_whole else numbers)
+        if topics and not declared and chunker.declared:  # for the hint, if no other log has it
+            return index_ulog(file, source, get_close_matches(min(topics), chunker.declared, 1, 0), stop)
+    except PbioError as error:
+        return FileIndex(file.size, file.modified, (), (), (), False), error
+    records = tuple(counts[number] for number in range(len(chunker.formats)))
+    return FileIndex(size, file.modified, tuple(chunker.formats), records, (), is_whole, frames=frames), None

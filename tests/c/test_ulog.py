@@ -1,0 +1,137 @@
+"""ULog files give what pyulog reads of them."""
+
+import gzip
+import json
+import random
+import re
+import struct
+from collections import Counter
+
+import pyarrow as pa
+import pytest
+from pyulog import ULog
+
+import pbio_spark as pb
+from tests.conftest import ROOT
+from tests.spark.channels.query import Query, columns
+
+GPS = "vehicle_gps_position"
+OLD, NEW = ("int32_t lat", "i"), ("double latitude_deg", "d")
+
+
+def message(letter, body):
+    return struct.pack("<Hc", len(body), letter.encode()) + body
+
+
+def subscribe(tag, topic, instance=0):
+    return message("A", struct.pack("<BH", instance, tag) + topic.encode())
+
+
+def make_log(latitude=OLD, tag=0, more="", appended=0, count=50):
+    """Two receivers, of which the second comes late, and motors with a nested type."""
+    flags = message("B", struct.pack("<8xQQ16x", bool(appended), appended))
+    types = [
+        "motors:uint64_t timestamp;motor[2] motor;char[4] name;bool armed;uint8_t[3] _padding0;",
+        "motor:float amps;int16_t[2] rpm;uint8_t state;uint8_t[3] _padding0;",
+        f"{GPS}:uint64_t timestamp;{latitude[0]};{more}uint8_t[4] _padding0;",
+    ]
+    parts = [b"ULog\x01\x12\x35\x01", bytes(8), flags, *(message("F", text.encode()) for text in types)]
+    parts += [subscribe(tag, GPS), subscribe(tag + 1, "motors"), message("L", b"6" + bytes(8) + b"take-off")]
+    for n in range(count):
+        parts += [subscribe(tag + 300, GPS, 1)] * (n == 40)
+        value = 475_000_000 if latitude is OLD else 47.5
+        parts.append(message("D", struct.pack(f"<HQ{latitude[1]}{len(more) and 1}x", tag + 300 * (n >= 40), n, value)))
+        parts.append(
+            message("D", struct.pack("<HQ" + "fhhB3x" * 2 + "4s?", tag + 1, n, *(0.5, n, -n, 200) * 2, b"quad", 1))
+        )
+    return b"".join(parts)
+
+
+def flatten(value, path=""):
+    if isinstance(value, str | list):
+        items = enumerate(value.encode() if isinstance(value, str) else value)
+        return [pair for number, item in items for pair in flatten(item, f"{path}[{number}]")]
+    if isinstance(value, dict):
+        return [pair for name, item in value.items() for pair in flatten(item, f"{path}.{name}".lstrip("."))]
+    return [(path, value)]
+
+
+def times(path, **options):
+    return pb.read_arrow(path, formatName=GPS, **options)["timestamp"].to_pylist()
+
+
+@pytest.fixture
+def flights(tmp_path):
+    (folder := tmp_path / "flights").mkdir()
+    (folder / "a.ulg").write_bytes(make_log())
+    (folder / "b.ulg.gz").write_bytes(gzip.compress(make_log(tag=7, more="uint8_t fix;")))
+    (folder / "c").write_bytes(make_log(NEW, 1))
+    return folder
+
+
+@pytest.mark.parametrize("options", [{}, {"recordsPerBatch": 7}, {"scanLimit": 1}])
+def test_each_topic_equals_pyulog(tmp_path, options):
+    (path := tmp_path / "a.ulg").write_bytes(make_log())
+    topics = ULog(str(path)).data_list
+    assert len(topics) == 3
+    for topic in topics:
+        table = pb.read_arrow(path, formatName=topic.name, predicate=f"multi_id = {topic.multi_id}", **options)
+        rows = [dict(flatten(row)) for row in table.drop_columns("multi_id").to_pylist()]
+        wanted = {name: values.tolist() for name, values in topic.data.items() if "_padding" not in name}
+        assert {name: [row[name] for row in rows] for name in rows[0]} == wanted
+        assert table["timestamp"].type == "int64"
+
+
+def test_the_examples_of_the_page(flights, spark):
+    page = (ROOT / "docs" / "ulog.md").read_text(encoding="utf-8").replace("flights/", str(flights))
+    (first, second), known = re.findall(r"```python\n(.*?)```", page, re.DOTALL), {"spark": spark, "pbio": pb}
+    exec(first, known)
+    assert tuple(known["positions"].selectExpr("count(*)", "count(lat)", "sum(multi_id)").first()) == (150, 100, 30)
+    exec(second, known)
+    assert known["positions"]["latitude_deg"].to_pylist() == [47.5] * 150
+
+
+def test_a_torn_end_and_appended_data(tmp_path):
+    (path := tmp_path / "a.ulg").write_bytes(torn := make_log()[:-50])
+    with pytest.raises(pb.PbioError, match="PBIO_TRUNCATED"):
+        times(path)
+    assert times(path, truncatedTail="ignore") == list(range(49))
+    path.write_bytes(make_log(appended=len(torn))[:-50] + message("D", struct.pack("<HQi", 0, 99, 0)))
+    assert times(path) == [*range(49), 99]
+
+
+def test_a_number_that_is_used_again(tmp_path):
+    again = subscribe(1, GPS, 2) + message("D", struct.pack("<HQi", 1, 99, 0))
+    (tmp_path / "a").write_bytes(make_log() + again)
+    assert times(tmp_path) == [*range(50), 99]
+
+
+def test_corrupt_bytes_are_bad_records_or_coded_errors(tmp_path):
+    chance, log, path = random.Random(1), make_log(), tmp_path / "a.ulg"
+    path.write_bytes(log[: -59 * 5] + bytes(99) + log[-59 * 5 :])
+    with pytest.raises(pb.PbioError, match="PBIO_BAD_ITEM"):
+        times(path)
+    assert times(path, mode="DROPMALFORMED") == list(range(50))
+    outcomes = Counter()
+    for _ in range(200):
+        at = chance.randrange(500)
+        path.write_bytes(log[:at] + chance.choice([b"", chance.randbytes(1) + log[at + 1 :]]))
+        try:
+            outcomes[len(pb.read_arrow(path, formatName="motors", mode="PERMISSIVE"))] += 1
+        except pb.PbioError as error:
+            outcomes[error.code] += 1
+    assert outcomes[50] > 0 < outcomes["PBIO_BAD_BODY"]
+
+
+def test_describe_the_commands_and_mistakes(flights, pbio):
+    assert [row["records"] for row in pb.describe(flights, formatName=GPS).versions] == [50] * 3
+    assert pbio("count", flights / "c").out == "100\n"
+    assert pbio("formats", flights).out.count(GPS) == 3
+    assert pbio("verify", flights).code == 0
+    assert "47.5" in pbio("cat", flights / "c", "-n", "1").out
+    assert json.loads(pbio("cat", flights, "--name", "motors", "-n", "1").out)["name"] == "quad"
+    for options, words in (({}, "PBIO_SEVERAL_FORMATS"), ({"formatName": "motrs"}, "did you mean 'motors'")):
+        with pytest.raises(pb.PbioError, match=words):
+            pb.read_arrow(flights, **options)
+    with pytest.raises(pb.PbioError, match="cannot be streamed"):
+        Query(flights, None, columns(("timestamp", pa.int64())), formatName=GPS).batch()

@@ -90,17 +90,32 @@ class ULogChunker:
 
     def chunks(self, start: int, end: int, ordinal: int | None, *, joins: bool = False) -> Iterator[Chunk]:
         """Raises PBIO_NOT_FFS, and what `topic_to_struct` raises."""
-        frames = FrameChunker(self._source, self._name, self.layout, self._limits)
-        frames.is_growing = True  # a letter is too little to tell that a torn message hides others
         end = min(end, self._source.seek(0, os.SEEK_END))
         for first, stop in pairwise((_HEADER, *self._find_appended(end), end)):
-            for chunk in frames.chunks(first, stop, None):
+            for chunk in self._walk(first, stop, self._limits):
                 if chunk.error is None:
                     yield from (part for part in self._read_messages(chunk) if len(part.positions))
                 elif stop == end:
                     yield chunk
                 else:
                     log.warning("%s: a torn message before appended data is left out", self._name)
+
+    def read_declarations(self, end: int) -> None:
+        """Fill `declared` from the messages before the first data. Raises PBIO_NOT_FFS."""
+        self._find_appended(end)
+        for chunk in self._walk(_HEADER, end, replace(self._limits, most_bytes=1 << 17)):
+            self._declare(chunk)
+            if _DATA in chunk.formats:
+                return
+
+    def _walk(self, start: int, end: int, limits: BatchLimits) -> Iterator[Chunk]:
+        frames = FrameChunker(self._source, self._name, self.layout, limits)
+        frames.is_growing = True  # a letter is too little to tell that a torn message hides others
+        return frames.chunks(start, end, None)
+
+    def _declare(self, chunk: Chunk) -> None:
+        texts = (str(body, "utf-8", "replace").partition(":") for _, body in _list_messages(chunk, _FORMAT))
+        self.declared.update({name: fields for name, _, fields in texts})
 
     def _find_appended(self, end: int) -> list[int]:
         self._source.seek(_HEADER)
@@ -111,21 +126,16 @@ class ULogChunker:
         return sorted({offset for offset in offsets if _HEADER < offset < end}) if letter == b"B" and flags else []
 
     def _read_messages(self, chunk: Chunk) -> Iterator[Chunk]:
-        letters, data, first = chunk.formats, chunk.data.data, 0
-        entries = np.flatnonzero((letters == _FORMAT) | (letters == _SUBSCRIPTION))
-        sizes = chunk.ends[entries] - chunk.starts[entries]
-        for entry, at, size in zip(entries.tolist(), chunk.positions[entries].tolist(), sizes.tolist(), strict=True):
-            if data[at + 2] == _FORMAT:
-                name, _, fields = str(data[at + _FRAME : at + size], "utf-8", "replace").partition(":")
-                self.declared[name] = fields
-                continue
-            instance, tag = struct.unpack_from("<BH", data, at + _FRAME)
+        self._declare(chunk)
+        first = 0
+        for entry, body in _list_messages(chunk, _SUBSCRIPTION):
+            instance, tag = struct.unpack_from("<BH", body)
             if self._numbers[tag] != JUNK:  # it is used again
                 yield self._to_records(chunk, slice(first, entry))
                 first = entry
-            topic = str(data[at + _FRAME + 3 : at + size], "utf-8", "replace")
+            topic = str(body[3:], "utf-8", "replace")
             self._numbers[tag], self._instances[tag] = self.find_number(topic), instance
-        yield self._to_records(chunk, slice(first, len(letters)))
+        yield self._to_records(chunk, slice(first, None))
 
     def find_number(self, topic: str) -> int:
         """The place of a topic among the formats, to which it is added if it is wanted."""
@@ -154,6 +164,13 @@ class ULogChunker:
         chunk.data[chunk.positions[entries] + INSTANCE] = self._instances[tags]
         columns = {name: getattr(chunk, name)[kept] for name in ("positions", "starts", "ends", "formats")}
         return replace(chunk, **columns, is_valid=columns["formats"] >= 0)
+
+
+def _list_messages(chunk: Chunk, letter: int) -> list[tuple[int, memoryview]]:
+    """The place in the chunk and the body of each message of one kind."""
+    entries, data = np.flatnonzero(chunk.formats == letter), chunk.data.data
+    places = entries.tolist(), chunk.positions[entries].tolist(), (chunk.ends[entries] - chunk.starts[entries]).tolist()
+    return [(entry, data[at + _FRAME : at + size]) for entry, at, size in zip(*places, strict=True)]
 
 
 def ulog_to_items(source: BinaryIO, name: str) -> Iterator[bytes | PbioError]:

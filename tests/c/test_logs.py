@@ -41,7 +41,7 @@ def test_each_struct_is_a_format_and_other_tags_are_counted(read, caplog):
     assert "6 records with other tags left out" in caplog.text
     skies = read(log, **UBX, formatName="sky", predicate="time > 0")["satellites"].to_pylist()
     assert skies == [[{"number": k, "quality": k, "used": 0} for k in range(n % 5)] for n in range(1, 6)]
-    assert read(log, **UBX, formatName="note")["text"].to_pylist() == ["größe"]
+    assert read(log, **UBX, cTrailer=2, formatName="note")["text"].to_pylist() == ["größe"]
     assert times(read(log, **UBX, formatName="position,sky")) == [n for n in range(6) for _ in "ps"]
     assert times(read(log, **POSITIONS, filter="{ return input.lat % 2; }")) == [1, 3, 5]
     with pytest.raises(pb.PbioError, match=r"SEVERAL_FORMATS.*position, sky, note"):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection
 from difflib import get_close_matches
+from functools import lru_cache
 from typing import BinaryIO
 
 import numpy as np
@@ -20,19 +21,28 @@ from pbio_spark.wire.hints.sidecar import FileIndex
 def index_ulog(
     file: ListedFile, source: BinaryIO, topics: Collection[str], stop: int | None
 ) -> tuple[FileIndex, PbioError | None]:
-    """The formats of some topics, or of all. Before `stop`, a topic that is declared counts as having a record."""
+    """The formats of some topics, or of all. With a `stop`, a topic that is declared counts as having a record."""
     counts = Counter[int]()
     try:
         size = file.size if (frames := frames_of(source)) is None else frames.size
-        chunker, is_whole = ULogChunker(source, file.path, BatchLimits(), topics), stop is None or stop >= size
-        for chunk in chunker.chunks(0, stop or size, None):
-            counts.update(dict(enumerate(np.bincount(chunk.formats[chunk.is_valid]).tolist())))
+        chunker = ULogChunker(source, file.path, BatchLimits(), topics)
+        is_whole = stop is None or (stop >= size and not topics)
+        if topics and not is_whole:
+            chunker.read_declarations(size)
+        else:
+            for chunk in chunker.chunks(0, stop or size, None):
+                counts.update(dict(enumerate(np.bincount(chunk.formats[chunk.is_valid]).tolist())))
         declared = [topic for topic in topics if topic in chunker.declared]
         numbers = [chunker.find_number(topic) for topic in declared]
         counts |= Counter(() if is_whole else numbers)
         if topics and not declared and chunker.declared:  # for the hint, if no other log has it
-            return index_ulog(file, source, get_close_matches(min(topics), chunker.declared, 1, 0), stop)
+            return index_ulog(file, source, _find_nearest(min(topics), frozenset(chunker.declared)), stop)
     except PbioError as error:
         return FileIndex(file.size, file.modified, (), (), (), False), error
     records = tuple(counts[number] for number in range(len(chunker.formats)))
     return FileIndex(size, file.modified, tuple(chunker.formats), records, (), is_whole, frames=frames), None
+
+
+@lru_cache
+def _find_nearest(topic: str, declared: frozenset[str]) -> list[str]:
+    return get_close_matches(topic, declared, 1, 0)

@@ -93,7 +93,8 @@ def convert(
     .pbio, with .zst, .lz4, .gz or .bz2 after that to compress them. Records can also be made of Parquet files, and of
     JSON lines, whose type comes from --type, from --like, or from the lines.
 
-    Records that are read as one version keep its history. A folder keeps the partitions of its input.
+    Records that are read as one version keep its history. A folder keeps the partition columns of its input, with
+    their inferred types. The flags that select rows and columns are only for an input of records.
 
     With --type, the type itself says what may be null: pointers, such as "*date", "*double" and "*(string[])", and
     strings. --nulls is for a type that comes from the lines.

@@ -19,8 +19,7 @@ def rewrite_records(query: TableQuery, output: str) -> int:
     """Returns the number of rows."""
     from pbio_spark.tables.frames.lazy import LazyTable
 
-    partitioning = [name for name in query.scan().partitioning if name in query.columns.names]
-    return _write(LazyTable(query), output, partitioning)
+    return _write(LazyTable(query), output)
 
 
 def parquet_to_records(paths: Sequence[str], output: str, name: str | None) -> int:
@@ -49,7 +48,7 @@ def parquet_to_records(paths: Sequence[str], output: str, name: str | None) -> i
         raise PbioError("PBIO_BAD_VALUE", f"cannot read Parquet: {error}", file=", ".join(paths), hint=hint) from None
 
 
-def _write(frame: Any, output: str, partitioning: Sequence[str], **options: Any) -> int:
+def _write(frame: Any, output: str, partitioning: Sequence[str] = (), **options: Any) -> int:
     """A file is replaced, as by any conversion. A folder must be new, since it may hold other records."""
     from pbio_spark.tables.frames.write import names_file, write_frame
 

@@ -54,7 +54,9 @@ def as_batches(given: Any, format_of: FormatOf) -> pa.RecordBatchReader | None:
         return pa.RecordBatchReader.from_stream(given)
     except pa.ArrowInvalid as error:
         reason = f"the {type(given).__name__} is not a table: {error}"
-        raise PbioError("PBIO_BAD_VALUE", reason, hint="give a frame of named columns") from None
+        raise PbioError(
+            "PBIO_BAD_VALUE", reason, hint="give a frame of named columns, in types that Arrow has"
+        ) from None
 
 
 _Column = tuple[str, Any, Callable[[Any], pa.Array]]
@@ -66,7 +68,7 @@ def _table(columns: Iterator[_Column]) -> pa.Table:
         try:
             arrays.append(to_arrow(values))
         except (pa.ArrowException, OverflowError, UnicodeError) as error:
-            hint = "give the column values of one type, or write its rows as dicts"
+            hint = "give the column dense values of one type, or write its rows as dicts"
             raise PbioError("PBIO_BAD_VALUE", str(error), field="$" + step_to_text(name), hint=hint) from None
         except PbioError as error:
             error.field = f"${step_to_text(name)}{error.field or ''}"

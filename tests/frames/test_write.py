@@ -110,15 +110,15 @@ def test_a_folder_is_rewritten_as_its_latest_version(versions, tmp_path, pbio):
     command = ("convert", versions, "--reader-format", "latest", "--to", "pbio", "-o", f"{tmp_path}/new/")
     assert pbio(*command).code == 0
     assert "PBIO_PATH_EXISTS" in pbio(*command).err
-    pb.write(pb.scan(versions, readerFormat="latest"), versions, mode="overwrite", partitionColumns="day")
+    pb.write(pb.scan(versions, readerFormat="latest"), versions, mode="overwrite")
     for folder in (versions, tmp_path / "new"):
         assert pb.read_arrow(folder).to_pydict() == {"id": [1, 2], "m": [2000, 500], "day": [1, 2]}
         assert pb.read_arrow(folder, readerFormat="trip@1")["km"].to_pylist() == [2, 0.5]
 
 
-@pytest.mark.parametrize("target", TARGETS[:2])
-def test_columns_that_are_no_version_keep_the_name_and_warn(versions, tmp_path, caplog, target):
-    pb.write(pb.scan(versions, readerFormat="latest"), tmp_path / target)
+@pytest.mark.parametrize(("target", "options"), [("trips.ffs", {}), ("trips", {"partitionColumns": "id"})])
+def test_columns_that_are_no_version_keep_the_name_and_warn(versions, tmp_path, caplog, target, options):
+    pb.write(pb.scan(versions, readerFormat="latest"), tmp_path / target, **options)
     assert [form.name for form in pb.read_formats(tmp_path / target)] == ["trip"]
     assert "without its history" in caplog.text
 

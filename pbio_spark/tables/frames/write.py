@@ -72,7 +72,11 @@ def write_frame(frame: Any, path: Path, mode: str, given: dict[str, Any]) -> int
     reader = _frame_to_batches(frame)
     schema, batches = plain_schema(reader.schema), _cut(reader)
     if isinstance(frame, LazyTable) and isinstance(source := frame._query.table.snapshot, FileScan):
-        options = _with_source(options, source, schema, is_new=entry is None or mode == "overwrite")
+        is_new = entry is None or mode == "overwrite"
+        if is_new and not (options.partition_columns or names_file(path, entry)):
+            kept = (name for name in frame._query.scan().partitioning if name in schema.names)
+            options = replace(options, partition_columns=tuple(kept))
+        options = _with_source(options, source, schema, is_new=is_new)
     if names_file(path, entry):
         if entry is not None and mode == "append":
             hint = "append to a folder, or with open_writer(append=True), which keeps the rows before a failure"
@@ -121,6 +125,6 @@ def _with_source(options: Options, source: FileScan, schema: pa.Schema, *, is_ne
     if claims and is_new and not (find_claim(stored) or options.transforms or options.write_format):
         log.warning(
             "the columns are not those of one version, so they are written without its history; to keep that, read "
-            "with readerFormat, and write partition columns as folders"
+            "with readerFormat, and keep the partitions of the input (a folder, with the same partitionColumns)"
         )
     return replace(options, format_bodies=(*options.format_bodies, *source.options.format_bodies, *source.described))

@@ -50,7 +50,8 @@ class Connection:
         self._running.cancel()
         with suppress(asyncio.CancelledError, Exception):
             await self._running
-        await self._peer.close()  # a task that is cancelled before it starts runs no `finally`
+        with suppress(asyncio.CancelledError):  # of the task's own wait for the end, whose future is shared
+            await self._peer.close()  # a task that is cancelled before it starts runs no `finally`
 
 
 async def serve_session(peer: Peer, session: Session, dismiss: Callable[[], Awaitable[None]] | None = None) -> None:

@@ -57,15 +57,19 @@ STEP = 1024
 """Items between two updates of the progress bar."""
 
 
-def each_file(paths: list[str], action: Callable[[Scanner], bool | None], *, skip_bad: bool = False) -> None:
+def each_file(
+    paths: list[str], action: Callable[[Scanner], bool | None], *, skip_bad: bool = False, is_strict: bool = False
+) -> None:
     """Run an action on a scanner of each file. It reports an error and continues with the other files.
+
+    With `is_strict`, the action does not get what is sound of a corrupt ULog file.
 
     Raises typer.Exit with code 1 at the end if there was an error, or an action returned False.
     """
     failed = False
     for path in expand(paths):
         try:
-            with scanner_of(path) as stored, _as_items(stored, skip_bad) as scanner:
+            with scanner_of(path) as stored, _as_items(stored, skip_bad, is_strict) as scanner:
                 try:
                     failed |= action(scanner) is False
                 except PbioError as error:
@@ -80,7 +84,7 @@ def each_file(paths: list[str], action: Callable[[Scanner], bool | None], *, ski
 
 
 @contextmanager
-def _as_items(scanner: Scanner, skip_bad: bool) -> Iterator[Scanner]:
+def _as_items(scanner: Scanner, skip_bad: bool, is_strict: bool) -> Iterator[Scanner]:
     """A ULog file as the FFS file of its sound records. Its first damage is raised afterwards, or only reported."""
     if scanner.window.read(0, len(ULOG_MAGIC)) != ULOG_MAGIC:
         yield scanner
@@ -92,6 +96,8 @@ def _as_items(scanner: Scanner, skip_bad: bool) -> Iterator[Scanner]:
         for item in ulog_to_items(cast(BinaryIO, scanner.window.source), scanner.window.name):
             if isinstance(item, bytes):
                 file.write(item)
+            elif is_strict:
+                raise item
             elif skip_bad:
                 report(item)
             else:

@@ -61,6 +61,10 @@ NullValueText = Annotated[
     str | None,
     typer.Option("--null-value", metavar="VALUE", help='The value of nulls: a number, or {"column": value}.'),
 ]
+OutputPath = Annotated[
+    str,
+    typer.Option("--output", "-o", metavar="PATH", help="The file to write; with --to pbio, FOLDER/ is a new folder."),
+]
 GuardFormulas = Annotated[
     bool, typer.Option("--guard-formulas", help="In CSV, put ' before text that a spreadsheet would take as a formula.")
 ]
@@ -69,12 +73,7 @@ GuardFormulas = Annotated[
 @with_query()
 def convert(
     files: Files,
-    output: Annotated[
-        str,
-        typer.Option(
-            "--output", "-o", metavar="PATH", help="The file to write; with --to pbio, FOLDER/ is a new folder."
-        ),
-    ],
+    output: OutputPath,
     to: ToKind = None,
     name: Name = None,
     depth: Depth = -1,

@@ -54,7 +54,7 @@ def verify(
             print(f"{printable(name)}: valid ({counts}, checksums: {len(blocks) or 'none to compare'})")
         return sound
 
-    each_file(files, check)
+    each_file(files, check, is_strict=True)
 
 
 class Walk:

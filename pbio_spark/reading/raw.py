@@ -154,6 +154,9 @@ class RawLayout:
             reason = f"the value has {len(record)} bytes, but the record has {struct.size}{skipped}"
             if self.framing is not None:
                 reason = f"the record has {len(record)} bytes by cLength, but its struct has {struct.size}"
+                reason += (
+                    f" and its trailer {trailer}" if (trailer := struct.flexible and struct.flexible.trailer) else ""
+                )
             return PbioError("PBIO_BAD_RECORD", reason, format=form.name, hint=SIZE_HINT)
         data = np.frombuffer(record if self.framing else record[-struct.size :], np.uint8)
         edges = address_of(data) + np.array([0, len(data) if struct.flexible else struct.size])

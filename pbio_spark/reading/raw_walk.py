@@ -82,6 +82,10 @@ def judge(data, length, left, place, scratch):
         return 0
     if STEP > 1 and size >= {ERASED} and end + FRAME <= length and is_erased(data + end - {ERASED}, {ERASED} + FRAME):
         return 0
+    if UNCHECKED > 0 and end + FRAME <= length and not is_synced(data + end, scratch):
+        for lost in range(1, min(UNCHECKED + 1, size)):  # of the bytes after the checksum
+            if is_synced(data + end - lost, scratch):
+                return 0
     return size if is_sound(data + place, size, scratch) else 0
 
 
@@ -296,12 +300,17 @@ def compile_framing(
     has_sync, has_length = "cSync" in expressions, "cLength" in expressions
     if checksum is not None:
         source = functions + checksum_to_function(checksum, TABLES) + _COMMON + _BY_PROOF
-        kernel = _compile(source, FRAME=frame.size, STEP=1, PROOF=checksum.width // 8)
+        unchecked = max(-checksum.place - checksum.width // 8, 0)
+        kernel = _compile(source, FRAME=frame.size, STEP=1, PROOF=checksum.width // 8, UNCHECKED=unchecked)
         return Framing(frame.size, kernel, True, tables=checksum_to_tables(checksum))
     sizes = {struct.size + trailer for struct in structs}
-    if has_sync and "==" not in expressions["cSync"] and not has_length and len(sizes) == 1:
+    if has_length:
+        terms = [re.fullmatch(r"\s*(0x[\da-f]+|[1-9]\d*)\s*", term) for term in expressions["cLength"].split("+")]
+        sizes = {max(sum(int(term[1], 0) for term in terms if term), 1)} if all(terms) else set()
+    if has_sync and not _tests_for_constant(expressions["cSync"]) and len(sizes) == 1:
         source = f"{functions}@within\ndef is_sound(at, size, scratch):\n    return True\n\n{_COMMON}{_BY_PROOF}"
-        return Framing(frame.size, _compile(source, FRAME=frame.size, STEP=min(sizes), PROOF=CERTAIN), True, min(sizes))
+        kernel = _compile(source, FRAME=frame.size, STEP=min(sizes), PROOF=CERTAIN, UNCHECKED=0)
+        return Framing(frame.size, kernel, True, min(sizes))
     kernel = compile_walk(functions, frame.size, has_sync=has_sync, may_cover=has_sync and has_length)
     return Framing(frame.size, kernel, has_sync)
 
@@ -344,3 +353,20 @@ def _measure(structs: Sequence[CStruct], tags: Mapping[int, int], expressions: M
     results = ((NUMBER, "number"), (POINTS, "points"), (LEAST, "least"), (MOST, "most"))
     lines += [f"    store_int64(scratch + {place}, {name})" for place, name in results]
     return "\n".join([*lines, f"    return size if FRAME <= size <= {LONGEST} else 0", "", ""])
+
+
+def _tests_for_constant(condition: str) -> bool:
+    """Whether a condition asks for an equality.
+
+    >>> [_tests_for_constant(text) for text in ("a == 5", "a != 255", "!(a == 255 && b == 255)", "!(a != 5)")]
+    [True, False, False, True]
+    """
+    are_negated = [False]
+    for sign in re.findall(r"'.'|[=!]=|!\s*\(|[()]", condition):
+        if sign.endswith("("):
+            are_negated.append(are_negated[-1] != sign.startswith("!"))
+        elif sign == ")":
+            are_negated = are_negated[:-1] or [False]
+        elif sign == ("!=" if are_negated[-1] else "=="):
+            return True
+    return False

@@ -100,13 +100,14 @@ class ULogChunker:
                 else:
                     log.warning("%s: a torn message before appended data is left out", self._name)
 
-    def read_declarations(self, end: int) -> None:
-        """Fill `declared` from the messages before the first data. Raises PBIO_NOT_FFS."""
+    def read_declarations(self, end: int) -> bool:
+        """Fill `declared` from the messages before the first data; False if there is none. Raises PBIO_NOT_FFS."""
         self._find_appended(end)
         for chunk in self._walk(_HEADER, end, replace(self._limits, most_bytes=1 << 17)):
             self._declare(chunk)
             if _DATA in chunk.formats:
-                return
+                return True
+        return False
 
     def _walk(self, start: int, end: int, limits: BatchLimits) -> Iterator[Chunk]:
         frames = FrameChunker(self._source, self._name, self.layout, limits)

@@ -62,6 +62,11 @@ def test_long_junk_and_a_torn_end_with_a_checksum(read):
         read(record(1) + record(2)[:-1], **options)
 
 
+def test_a_record_that_is_torn_after_its_checksum_does_not_swallow_the_next(read):
+    options = FRAMED | {"cChecksum": {"name": "ccsds", "at": -4}, "cLength": "size + 10", "mode": "DROPMALFORMED"}
+    assert read(record(0) + b"\r" + record(1) + b"\r\n" + record(2) + b"\r\n", **options) == [1, 2]
+
+
 DIGITS = b"123456789"
 CRC = {"algorithm": "crc", "order": "big"}
 
@@ -110,6 +115,8 @@ def test_records_of_one_size_keep_their_places_in_flash(read, caplog):
     for size in (None, 500):
         rows = read(data, cHeader=header, cSync="time != 0xFFFFFFFF", mode="DROPMALFORMED", maxPartitionBytes=size)
         assert rows == list(range(198))
+    spelled = {"cSync": "!(time == 0xFFFFFFFF)", "cLength": "sizeof(r)"}
+    assert read(data, cHeader=header, **spelled, mode="DROPMALFORMED") == rows
     read(data, cHeader=header)
     assert "ends with records of only 0xFF" in caplog.text
 

@@ -100,6 +100,19 @@ def test_a_torn_end_and_appended_data(tmp_path):
     assert times(path) == [*range(49), 99]
 
 
+def test_a_log_that_is_torn_among_its_declarations(flights):
+    (flights / "d").write_bytes(make_log()[:160])
+    assert len(pb.read_arrow(flights, formatName="motors", truncatedTail="ignore")) == 150
+    with pytest.raises(pb.PbioError, match="PBIO_TRUNCATED"):
+        pb.read_arrow(flights, formatName="motors")
+
+
+def test_verify_does_not_call_a_torn_log_valid(tmp_path, pbio):
+    (tmp_path / "a.ulg").write_bytes(make_log()[:-5])
+    result = pbio("verify", tmp_path / "a.ulg")
+    assert (result.code, result.out) == (1, "")
+
+
 def test_a_number_that_is_used_again(tmp_path):
     again = subscribe(1, GPS, 2) + message("D", struct.pack("<HQi", 1, 99, 0))
     (tmp_path / "a").write_bytes(make_log() + again)

@@ -17,4 +17,4 @@ def test_the_examples(tmp_path: Path) -> None:
     (tmp_path / "examples.txt").write_text("".join(examples), encoding="utf-8")
     command = [sys.executable, "-m", "doctest", "--fail-fast", "examples.txt"]
     ran = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert (len(examples), ran.returncode) == (20, 0), ran.stdout
+    assert (len(examples), ran.returncode) == (22, 0), ran.stdout

@@ -28,10 +28,12 @@ def index_ulog(
         chunker = ULogChunker(source, file.path, BatchLimits(), topics)
         is_whole = stop is None or (stop >= size and not topics)
         if topics and not is_whole:
-            chunker.read_declarations(size)
+            has_data = chunker.read_declarations(size)
         else:
             for chunk in chunker.chunks(0, stop or size, None):
                 counts.update(dict(enumerate(np.bincount(chunk.formats[chunk.is_valid]).tolist())))
+            has_data = bool(chunker.formats) or chunker.read_declarations(size)
+        topics = topics if has_data else ()  # the declarations may be torn
         declared = [topic for topic in topics if topic in chunker.declared]
         numbers = [chunker.find_number(topic) for topic in declared]
         counts |= Counter(() if is_whole else numbers)

@@ -129,6 +129,8 @@ READS = {
     "recordCount": (1, "raw", {"cHeader": BYTE}, {"n": [0]}),
     "cFileHeader": ("r", "raw", {"cHeader": BYTE}, {"n": [1]}),
     "cSync": ("n == 1", "raw", {"cHeader": BYTE, "mode": "DROPMALFORMED"}, {"n": [1]}),
+    "cTrailer": (1, "raw", {"cHeader": BYTE, "cSync": "n < 2"}, {"n": [0]}),
+    "cChecksum": ({"algorithm": "xor", "width": 8}, "raw", {"cHeader": BYTE, "cLength": "2"}, "PBIO_BAD_ITEM"),
     "cLength": ("2", "raw", {"cHeader": BYTE}, {"n": [0]}),
     "cTag": ("n", "raw", {"cHeader": BYTE, "cStruct": {1: "r"}, "cFrame": "r", "cLength": "1"}, {"n": [1]}),
     "cFrame": ("r", "raw", {"cHeader": BYTE, "cStruct": {1: "r"}, "cTag": "n", "cLength": "1"}, {"n": [1]}),
@@ -143,9 +145,10 @@ def test_an_id_may_name_a_format_that_only_an_option_describes(tmp_path):
     assert list(pb.read(tmp_path, readerFormat=N.id.hex(), formatBodies=bodies)) == [{"n": 1}]
 
 
-@sees("basePath")
+@sees("basePath partitionTypeInference")
 def test_the_base_path(tmp_path):
     assert outcome(save(tmp_path / "day=3/a", 1), basePath=tmp_path) == {"n": [1], "day": [3]}
+    assert outcome(tmp_path, partitionTypeInference=False) == {"n": [1], "day": ["3"]}
 
 
 @sees(" ".join(READS))
@@ -416,7 +419,7 @@ def test_choosing_datasets(spark, tmp_path):
     assert [row.year for row in frame.collect()] == [2011]
 
 
-@sees("species mesh applyPositionOffset basePath ignoreCorruptFiles", Bp5Options)
+@sees("species mesh applyPositionOffset basePath ignoreCorruptFiles partitionTypeInference", Bp5Options)
 def test_a_series(spark, tmp_path):
     series = write_series(tmp_path / "seed=3", "file")
     (tmp_path / "seed=3" / "openpmd_000020.bp" / "md.idx").write_bytes(b"")
@@ -427,6 +430,9 @@ def test_a_series(spark, tmp_path):
     assert sorted(map(tuple, counted)) == [(3, 5, 7), (3, 100, 102)]
     cells = spark.read.format("bp5").load(series, **options, mesh="rho").where("iteration = 5 AND index2 = 1")
     assert [row.rho for row in cells.collect()] == [1.0, 5.0, 9.0, 13.0, 17.0, 21.0]
+    assert (
+        spark.read.format("bp5").load(series, **options, mesh="rho", partitionTypeInference=False).first().seed == "3"
+    )
 
 
 @sees("storage")

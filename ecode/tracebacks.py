@@ -1,14 +1,13 @@
 """How a coded error is shown: with the frames of the user's program, and without those of these packages.
 
-Only the display changes, when an error ends a program, a thread or a notebook's cell. So no call pays for it, and
-handlers and debuggers see every frame. Any other exception is a defect or the user's own, and is shown whole.
+Only the display changes, in IPython and Jupyter, which ask the error for it. Handlers and debuggers see every frame.
+Any other exception is a defect or the user's own, and is shown whole.
 """
 
 from __future__ import annotations
 
 import os
 import sys
-import threading
 import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -112,23 +111,3 @@ def _users_frames(trace: TracebackType | None) -> TracebackType | None:
 
 def _package_of(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__", "")).partition(".")[0]
-
-
-def _install_hooks() -> None:
-    """Go before the hooks that show uncaught exceptions; they still do the showing."""
-    of_program, of_threads = sys.excepthook, threading.excepthook
-
-    def show_in_program(kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
-        with _shortened(error):
-            of_program(kind, error, error.__traceback__ if isinstance(error, CodedError) else trace)
-
-    def show_in_thread(failure: threading.ExceptHookArgs) -> None:
-        with _shortened(error := failure.exc_value):
-            if isinstance(error, CodedError):
-                failure = threading.ExceptHookArgs((failure.exc_type, error, error.__traceback__, failure.thread))
-            of_threads(failure)
-
-    sys.excepthook, threading.excepthook = show_in_program, show_in_thread
-
-
-_install_hooks()

@@ -8,18 +8,24 @@ from collections.abc import Sequence
 from ecode.errors import printable as printable
 
 LOGGERS = ("pbio_spark", *(f"pbio_spark.{name}" for name in ("source", "columns", "channels", "kafka", "gateways")))
+LONGEST = 700
 
 
 def escape_logs() -> None:
-    """Make the strings in the messages of this package's loggers printable, whatever handlers a program has."""
+    """Make the strings of this package's loggers printable and short, whatever handlers a program has."""
     for name in LOGGERS:
         logging.getLogger(name).addFilter(_escape_arguments)
 
 
 def _escape_arguments(record: logging.LogRecord) -> bool:
     if isinstance(record.args, tuple):
-        record.args = tuple(printable(value) if isinstance(value, str) else value for value in record.args)
+        record.args = tuple(_shorten(printable(value)) if isinstance(value, str) else value for value in record.args)
     return True
+
+
+def _shorten(text: str) -> str:
+    """The reason is at its start, and the remedy at its end."""
+    return text if len(text) <= LONGEST else f"{text[: LONGEST - 203]} … {text[-200:]}"
 
 
 def table(headers: tuple[str, ...], rows: Sequence[tuple[str, ...]], right: str = "") -> str:

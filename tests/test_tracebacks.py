@@ -1,4 +1,4 @@
-"""A mistake shows the user's frames and its message; a defect shows everything."""
+"""In a notebook, a mistake shows the user's frames and its message; a defect shows everything."""
 
 from __future__ import annotations
 
@@ -17,17 +17,21 @@ import pbio_spark as pbio
 from tests.conftest import ROOT
 
 SET_UP = """
-import threading, ecode, pbio_spark as pbio
+import ecode, pbio_spark as pbio
 load, bad = {"Load": {"host": "string", "load": "float64"}}, "{ return input.lod > 1; }"
 with pbio.FileWriter("a.ffs") as writer:
     writer.data(pbio.Format.of(pbio.parse_record(load)), {"host": "a", "load": 1.0})
+"""
+AS_IPYTHON = """import sys, traceback
+render = lambda error: getattr(error, "_render_traceback_", lambda: traceback.format_exception(error))()
+sys.excepthook = lambda kind, error, trace: sys.stderr.writelines(render(error))
 """
 CHANNEL = 'space = pbio.ChannelSpace.create("space"); channel = space.create_channel("loads", load)\n'
 DEFECT = "import pbio_spark.tables.api as api; api.listed_paths = lambda paths: {}[paths]; pbio.read_arrow('a.ffs')"
 
 
 def stderr_of(folder: Path, program: str, **env: str) -> str:
-    (folder / "program.py").write_text(SET_UP + program)
+    (folder / "program.py").write_text(SET_UP + AS_IPYTHON + program)
     env = {**os.environ, "PYTHONPATH": str(ROOT), "PBIO_TRACEBACK": "", **env}
     return subprocess.run([sys.executable, "program.py"], cwd=folder, env=env, capture_output=True, text=True).stderr
 
@@ -55,10 +59,10 @@ def test_a_program_shows_its_own_line_and_the_message_once(tmp_path: Path, progr
     assert "PBIO_TRACEBACK=1" in shown.splitlines()[-1]
 
 
-def test_a_thread_shows_none_of_our_frames(tmp_path: Path) -> None:
-    program = 'thread = threading.Thread(target=lambda: pbio.read_arrow("a.ffs", filter=bad))\n'
-    shown = stderr_of(tmp_path, program + "thread.start(); thread.join()")
-    assert (files_in(shown), "PBIO_BAD_PROGRAM" in shown) == ({"threading.py", "program.py"}, True)
+def test_an_import_leaves_the_hooks_of_the_program_alone() -> None:
+    hooks = "(sys.excepthook, threading.excepthook)"
+    program = f"import sys, threading; own = {hooks}; from pbio_spark import PbioError; print(own == {hooks})"
+    assert subprocess.check_output([sys.executable, "-c", program], cwd=ROOT, text=True) == "True\n"
 
 
 def test_a_handler_keeps_its_frame(tmp_path: Path) -> None:

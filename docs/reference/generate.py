@@ -111,7 +111,7 @@ def errors() -> str:
         "task in the second, after `An exception was thrown from the Python worker:`. Usage errors of commands have no",
         "code.",
         "",
-        "An uncaught error shows the frames of your program, and not those of the package. Set `PBIO_TRACEBACK=1` to",
+        "In a notebook, an error shows the frames of your cells, not those of the package. Set `PBIO_TRACEBACK=1` to",
         "see all of them. An exception without a code always shows its whole traceback.",
     ]
     for heading, codes in (

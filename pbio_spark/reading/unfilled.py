@@ -10,6 +10,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import accumulate
 from typing import NoReturn
 
 from ecode.errors import valid_text
@@ -171,15 +172,18 @@ class Unfilled:
         for (forms, is_lost), paths in groups.items():
             verb, them = ("is", "it") if len(paths) == 1 else ("are", "them")
             why = f"which lose {them} on the way to the reader schema" if is_lost else f"which lack {them}"
-            renames = "".join(_perhaps(path, forms, readers[0][0]) for path in paths)
+            renames = "".join(_perhaps(path, forms, readers[0][0]) for path in paths[:2])
             share = _share(forms, all_, counts)
             subject = "the column" if len(paths) == 1 else "the columns"
             parts.append(f"{subject} {_quoted(paths)} {verb} null for {share}, {why}: {_which(forms, labels)}{renames}")
         them = "it" if sum(map(len, groups.values())) == 1 else "them"
+        shown = max(sum(size <= 450 for size in accumulate(map(len, parts))), 1)
+        others = sum(map(len, list(groups.values())[shown:]))
+        rest = f"; so are {others} more in some records, which pbio.describe shows" * bool(others)
         self._warn(
             "; ".join(parts),
-            f"{'; '.join(parts)}. A transform or the option defaults fills {them}; onUnfilled=ignore says "
-            f"that {'it' if them == 'it' else 'they'} may be null",
+            f"{'; '.join(parts[:shown])}{rest}. A transform or the option defaults fills {them}; onUnfilled=ignore "
+            f"says that {'it' if them == 'it' else 'they'} may be null",
         )
 
     def _check_names(self, plans: Sequence[ReadPlan], formats: Sequence[Format]) -> None:

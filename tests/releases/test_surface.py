@@ -1,13 +1,14 @@
 """Programs keep working: nothing that a release offered leaves the public surface."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
 
 import morph
 import pbio_spark as pbio
-from tests.releases.surface import REQUIRED, surface
+from tests.releases.surface import REQUIRED, TREE, public_names, surface
 
 SNAPSHOTS = {path.parent.name: path for path in sorted(Path(__file__).parent.glob("*/surface.json"))}
 
@@ -31,6 +32,16 @@ def breaks(release):
 @pytest.mark.parametrize("release", SNAPSHOTS)
 def test_nothing_leaves_the_surface(release):
     assert breaks(release) == SUPERSEDED.get(release, set())
+
+
+def test_a_new_public_member_is_in_the_manual():
+    """The next release would make it a promise."""
+    released = {name for path in SNAPSHOTS.values() for name in json.loads(path.read_text())}
+    released.add("ecode:Program.typed")  # then an attribute of instances, which snapshots do not list
+    manual = "".join(page.read_text("utf-8") for page in TREE.glob("docs/**/*.md"))
+    documented = set(re.findall(r"[`.](\w+)", manual))
+    new = [name for name in surface(public_names()).keys() - released if ":" in name]
+    assert [name for name in new if re.split("[:.]", name)[-1] not in documented] == []
 
 
 def test_breaks_are_noticed(monkeypatch):

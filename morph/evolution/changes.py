@@ -128,20 +128,16 @@ def partners_of(
     for name, later in known.items():
         pair(name, later)
         missing.pop(name, None)
-    for name, later in renamed_fields(new, old, _is_alike, is_guessed=is_guessed).items() if missing else ():
+    for name, later in renamed_fields(new, old, is_alike, is_guessed=is_guessed).items() if missing else ():
         pair(name, later)
-    visible = ([field for field in struct.fields if not field.notes.hidden] for struct in (old, new))
-    for before, after in zip(*visible, strict=False):  # in the same place, although its neighbours are renamed too
-        if before.name in missing and _is_alike(before, after):
-            pair(before.name, after.name)
     for before in [field for field in missing.values() if field.notes.units and is_guessed]:
         same = [name for name, after in free.items() if after.notes.units == before.notes.units]
-        if len(same := [name for name in same if _is_alike(before, free[name])]) == 1:
-            pair(before.name, same[0])  # moved too, but the only one with that unit
+        if len(same := [name for name in same if is_alike(before, free[name])]) == 1:
+            pair(before.name, same[0])  # the only one with that unit
     return {f.name: by_name[name] for f in old.fields if (name := renamed.get(f.name, f.name)) in by_name}
 
 
-def _is_alike(one: Field, other: Field) -> bool:
+def is_alike(one: Field, other: Field) -> bool:
     """A rename often comes with another unit or width."""
     one, other = _without_unit(one), _without_unit(other)
     return can_fill(one, other) or can_fill(other, one)

@@ -45,8 +45,7 @@ Renames: TypeAlias = Mapping[Path, str | None]
 def suspected_renames(source: Record, wanted: Record) -> dict[str, str]:
     """For each wanted field that a type lacks, by path, the unmatched field that it may be.
 
-    That field has a fitting type, and either a similar name or the same place between the same neighbours. Matching
-    structures are compared too, in place or in an array.
+    That field has a fitting type and a similar name. Matching structures are compared too, in place or in an array.
     """
     found: dict[str, str] = {}
     met: set[tuple[str, str]] = set()
@@ -108,22 +107,23 @@ def renamed_fields(
     for number, want in missing.items() if is_guessed else ():
         first = max(min(bisect(places, number) - NEAREST // 2, len(places) - NEAREST), 0)
         fitting = {free[place].name: place for place in places[first : first + NEAREST] if fits(free[place], want)}
-        likely = similar_name(want.name, fitting)
-        if likely is None and number in fitting.values() and _neighbours(mine, number) == _neighbours(theirs, number):
-            likely = mine.fields[number].name
+        likely = similar_name(want.name, [name for name in fitting if not _differ_by_a_word(name, want.name)])
         if likely is not None:
             pairs[want.name] = likely
             places.remove(fitting[likely])
     return pairs
 
 
+def _differ_by_a_word(first: str, second: str) -> bool:
+    """As `pump_level` and `pump_torque` do; a short word may be a unit."""
+    words = [name[:LONGEST_GUESSED].casefold().split("_") for name in (first, second)]
+    rests = ["_".join(word for word in own if word not in other) for own, other in (words, words[::-1])]
+    return not set(words[0]).isdisjoint(words[1]) and min(map(len, rests)) > 3 and _similarity(*rests) < SIMILAR
+
+
 def _letters(name: str) -> str:
     """What `max_load` and `maxLoad` have in common."""
     return "".join(filter(str.isalnum, name.casefold()))
-
-
-def _neighbours(struct: Struct, number: int) -> list[str | None]:
-    return [struct.fields[at].name if 0 <= at < len(struct.fields) else None for at in (number - 1, number + 1)]
 
 
 def known_renames(graph: TransformGraph, old: Key, new: Key) -> Renames:

@@ -10,16 +10,16 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Mapping
 
 from ecode.types import Record
 from morph.evolution.changes import NO_RENAMES, ChangeKind, field_changes
 from morph.evolution.renames import Renames
-from morph.shortform.fills import Changes
 from morph.shortform.writer import ProgramDraft, Take
 
 
 def suggest_changes(old: Record, new: Record, renames: Renames = NO_RENAMES) -> dict[str, str | None]:
-    """The renames that transforms show or that names, types and places suggest, and None for each old field that
+    """The renames that transforms show or that names and units suggest, and None for each old field that
     nothing else fills.
 
     Raises MORPH_TOO_COMPLEX.
@@ -34,7 +34,7 @@ def suggest_changes(old: Record, new: Record, renames: Renames = NO_RENAMES) -> 
     return {".".join(path): None if path in draft.gaps else ".".join(sources[path]) for path in (*sources, *draft.gaps)}
 
 
-def changes_to_json(changes: Changes) -> str:
+def changes_to_json(changes: Mapping[str, object]) -> str:
     """JSON in which every character can be seen."""
     text = json.dumps(changes, ensure_ascii=False)
     return text if text.isprintable() else json.dumps(changes)

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Annotated
+from contextlib import suppress
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
@@ -34,6 +35,9 @@ from pbio_spark.formats.formats_to_graph import formats_to_graph, formats_to_his
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
+
+if TYPE_CHECKING:
+    from pbio_spark.explore.evidence.samples import Profiler
 
 BREAKING, MISUSE = 1, 2
 
@@ -66,7 +70,7 @@ def check(
         gate = _open_gate(old, new, machine, query, said_names(allow))
         if transform is not None:
             gate.add_transform(parse_transform(transform))
-        lines = list(gate.lines(suggest=suggest))
+        lines = list(gate.lines(_open_profiler(old, new) if suggest else None))
     except (PbioError, MorphError, OSError, typer.Exit) as error:
         if not isinstance(error, typer.Exit):  # which follows a report
             report(error)
@@ -86,6 +90,17 @@ def _open_gate(old: str, new: str, machine: str, query: TableFlags, allowed: Seq
     before, after = (header_to_format(header, has_all_notes=True) for header in headers)
     ids = {before: header_to_format(headers[0]).id, after: header_to_format(headers[1]).id}
     return _Gate(([before], [before]), ([after], [after]), allowed, ids)
+
+
+def _open_profiler(*arguments: str) -> Profiler:
+    from pbio_spark.explore.evidence.samples import Profiler
+    from pbio_spark.explore.inventory import Inventory, take_inventory
+
+    records = Inventory()
+    for path in dict.fromkeys(split_spec(argument)[0] for argument in arguments):
+        with suppress(PbioError, OSError):  # a declaration has no records
+            records.origins |= take_inventory(path, {}, lambda *_: None).origins
+    return Profiler(records)
 
 
 _Side = tuple[Sequence[Format], Sequence[Format]]
@@ -148,9 +163,9 @@ class _Gate:
         versions = {form: formats_to_history(self._formats).version_of(form.id.hex()) for form in fresh}
         return [form for form in fresh if not any(versions[form] in other.ancestors for other in versions.values())]
 
-    def lines(self, *, suggest: bool) -> Iterator[str]:
-        """The report; with `suggest` as comments before the short form of each transform."""
-        start, written = "// " * suggest, self._written()
+    def lines(self, profiler: Profiler | None) -> Iterator[str]:
+        """The report; with a profiler as comments before the short form of each transform."""
+        start, written = "// " * (profiler is not None), self._written()
         names = {form: self._names_of(form) for form in self._new}
         for old in self._old:
             is_only = len(self._old) == len(written) == 1 == len({form.name for form in self._new})
@@ -160,12 +175,26 @@ class _Gate:
             for new in (new for new in written if is_only or old.name in names[new]):
                 before = self.losses
                 yield from (start + printable(line) for line in self._report(old, new))
-                if suggest and self.losses > before:
-                    renames = known_renames(self._graph, old.id.hex(), new.id.hex())
-                    yield f'{{"changes": {changes_to_json(suggest_changes(old.record, new.record, renames))}}}'
+                if profiler is not None:
+                    yield from self._suggest(old, new, profiler, has_loss=self.losses > before)
         count = f"{self.losses} loss{'es' * (self.losses > 1)}"
         lost = "only what is allowed" if self._has_allowed_loss else "nothing"
         yield start + (f"breaking: {count} for old readers" if self.losses else f"compatible: old readers lose {lost}")
+
+    def _suggest(self, old: Format, new: Format, profiler: Profiler, *, has_loss: bool) -> Iterator[str]:
+        from pbio_spark.explore.evidence.findings import find_undeclared
+        from pbio_spark.explore.evidence.suggestions import findings_to_entry
+
+        findings = []
+        if renames := known_renames(self._graph, old.id.hex(), new.id.hex()):
+            entry = {"changes": suggest_changes(old.record, new.record, renames)}
+        else:
+            findings = find_undeclared(profiler.profile([old], old), profiler.profile([new], new))
+            entry = findings_to_entry(old.record, new.record, findings)
+        for finding in findings:
+            yield printable(f"// {'.'.join(finding.path)}, {finding.kind}: {finding.evidence}")
+        if has_loss or findings:
+            yield changes_to_json(entry)
 
     def _names_of(self, form: Format) -> set[str]:
         return {self._graph.known(key).name for key in self._graph.routes(form.id.hex(), len(self._formats))}

@@ -12,6 +12,7 @@ Each takes a path, draws into matplotlib axes and returns them. They need `pip i
     inventory    files, a space or a store -> formats, records and bytes
     steps        what changed from one version to the next
     type_names   types as the JSON of a record type spells them
+    evidence     what names and values show of changes that nobody declared
     readings     who can read whom
     survey       all of that, and the places of fields
     description  the survey as tables

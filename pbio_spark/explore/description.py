@@ -13,10 +13,12 @@ import os
 import re
 from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property
+from html import escape
 from typing import Any, TypeAlias
 
 from ecode.errors import valid_text
 from pbio_spark.explore import html
+from pbio_spark.explore.evidence.suggestions import suggest_entries
 from pbio_spark.explore.inventory import Advance, Place, take_inventory
 from pbio_spark.explore.steps import before_and_after
 from pbio_spark.explore.survey import FormatSurvey, spans_of
@@ -72,7 +74,7 @@ def _cell(value: object) -> str:
 
 
 class FormatDescription:
-    """What `describe` found. A notebook shows all four parts; each part has `to_pandas()`, and iterates as dicts.
+    """What `describe` found. A notebook shows it as a report; each part has `to_pandas()`, and iterates as dicts.
 
     A version is a record type, labelled `name@version`; it has a format for each machine.
     """
@@ -81,13 +83,45 @@ class FormatDescription:
         self._survey = survey
 
     @cached_property
+    def findings(self) -> DescriptionPart:
+        """A row for each change that names or sampled values suggest, with its evidence."""
+        rows = (
+            (step.old.label, step.new.label, ".".join(finding.path), str(finding.kind), suggestion, finding.evidence)
+            for step, finding, suggestion in self._survey.findings
+        )
+        return self._part("findings", "old new field finding suggestion evidence", rows)
+
+    @cached_property
+    def profiles(self) -> DescriptionPart:
+        """A row for each sampled field of each version: its nulls, quantiles and most frequent values."""
+        rows = (
+            (
+                *(version.label, ".".join(path), profile.count, profile.nulls),
+                *(profile.quantiles[::2].tolist() or [None] * 3),
+                [str(value) for value, count in profile.frequencies.most_common(3) if count > 1],
+            )
+            for family in self._survey.families
+            for version in family
+            for path, profile in self._survey.profile(version).items()
+            if profile.count
+        )
+        columns = "version field sampled nulls p10 median p90 frequent"
+        return DescriptionPart(columns, rows, lambda: f"<pre>{escape(repr(self.profiles))}</pre>")
+
+    def suggest_transforms(self) -> list[dict[str, Any]]:
+        """The suggestions of `findings` as a value for the option `transforms`, to be checked and edited."""
+        steps = [step for step in self._survey.steps if self._survey.transform_of(step) is None]
+        families = ([step for step in steps if step.new in family] for family in self._survey.families)
+        return [entry for family in families for entry in suggest_entries(family, self._survey.profile)]
+
+    @cached_property
     def versions(self) -> DescriptionPart:
         """A row for each format: its version and machine, its records and their bytes, its files or channels."""
         found = self._survey.inventory
         rows = (
             (
                 *(version.label, form.machine, form.id.hex(), sum(not f.notes.hidden for f in form.record.fields)),
-                *(found.records[form.id], found.sizes[form.id], list(found.found_in.get(form.id, ()))),
+                *(found.records[form.id], found.sizes[form.id], found.name_origins(form.id)),
             )
             for version, form in self._survey.formats()
         )
@@ -149,6 +183,8 @@ class FormatDescription:
 
     def __repr__(self) -> str:
         lines = [repr(self.versions), *(["", repr(self.changes)] if len(self.changes) else [])]
+        findings = [printable("{old} to {new}: {field}, {finding}: {evidence}".format(**row)) for row in self.findings]
+        lines = [*findings[:_ROWS], "", *lines] if findings else lines
         return "\n".join([*lines, *(f"problem: {printable(one)}" for one in self.problems)])
 
     def _repr_html_(self) -> str:
@@ -158,8 +194,9 @@ class FormatDescription:
 def describe(path: Place, **options: Any) -> FormatDescription:
     """Which versions a place holds, what changed between them, who can read whom, and how their bytes lie.
 
-    It counts the records of files in one pass without decoding them, and those of a space from its log. A file that is
-    corrupt or of another kind is listed in `problems`.
+    It counts the records of files in one pass without decoding them, and those of a space from its log. A sample is
+    decoded when findings, profiles or changes are first used. A file that is corrupt or of another kind is listed in
+    `problems`.
 
     Args:
         path: files, folders or globs; a channel space or a format store, or its address.

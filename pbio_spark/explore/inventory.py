@@ -37,13 +37,22 @@ OF_PATHS = (
 """Those that apply to paths, beside the options of raw records."""
 
 
+@dataclass(frozen=True, slots=True)
+class Origin:
+    """A file or a channel, and how to read it."""
+
+    name: str
+    path: str
+    options: Options = field(compare=False)
+
+
 @dataclass(slots=True)
 class Inventory:
     """Formats by ID in the order of appearance, and what was found of each.
 
     Attributes:
         sizes: the bytes of records with their headers, uncompressed.
-        found_in: the files or channels with records.
+        origins: the files or channels with records.
         places: how many of each kind were read: `file`, `channel`, `format store`.
         problems: what could not be counted, and why.
     """
@@ -51,7 +60,7 @@ class Inventory:
     formats: dict[bytes, Format] = field(default_factory=dict)
     records: Counter[bytes] = field(default_factory=Counter)
     sizes: Counter[bytes] = field(default_factory=Counter)
-    found_in: dict[bytes, dict[str, None]] = field(default_factory=dict)
+    origins: dict[bytes, dict[Origin, None]] = field(default_factory=dict)
     places: Counter[str] = field(default_factory=Counter)
     problems: list[tuple[str, PbioError]] = field(default_factory=list)
 
@@ -62,14 +71,17 @@ class Inventory:
     def keep(self, formats: Iterable[Format]) -> None:
         """Forget all but some formats and their histories."""
         kept = {older.id for form in formats for older in oldest_first(with_history(form, self.formats.get))}
-        for by_id in (self.formats, self.records, self.sizes, self.found_in):
+        for by_id in (self.formats, self.records, self.sizes, self.origins):
             for format_id in by_id.keys() - kept:
                 del by_id[format_id]
 
-    def count(self, format_id: bytes, records: int, size: int, where: str) -> None:
+    def count(self, format_id: bytes, records: int, size: int, origin: Origin) -> None:
         self.records[format_id] += records
         self.sizes[format_id] += size
-        self.found_in.setdefault(format_id, {})[where] = None
+        self.origins.setdefault(format_id, {})[origin] = None
+
+    def name_origins(self, format_id: bytes) -> list[str]:
+        return list(dict.fromkeys(origin.name for origin in self.origins.get(format_id, ())))
 
 
 def take_inventory(place: Place, options: Mapping[str, Any], advance: Advance | None = None) -> Inventory:
@@ -186,6 +198,10 @@ def _add_space(inventory: Inventory, space: ChannelSpace, options: Options, adva
     if options.reads_channels:
         channels = {info.id: info for info in choose_channels(channels, options, space.root)}
     met = {info.format: None for _, info in sorted(channels.items())}
+    unnamed = replace(options, channels=(), channel_pattern=None)
+    origins = {
+        key: Origin(info.name, space.root, replace(unnamed, channel=info.name)) for key, info in channels.items()
+    }
     last = space.history.last_version()
     first = min((max(info.id, info.first) for info in channels.values()), default=last + 1)
     for version, entry in space.history.commits(range(first, last + 1)):
@@ -195,7 +211,7 @@ def _add_space(inventory: Inventory, space: ChannelSpace, options: Options, adva
             if version >= channels[group.channel].first:
                 met[group.format] = None
                 size = group.end - group.start - ITEM_HEAD * group.count
-                inventory.count(bytes.fromhex(group.format), group.count, size, channels[group.channel].name)
+                inventory.count(bytes.fromhex(group.format), group.count, size, origins[group.channel])
     inventory.add(space.formats.find(map(bytes.fromhex, met)))
     if options.reads_channels:
         _add_priors(inventory, space.formats)
@@ -222,7 +238,7 @@ def _add_files(
     for file in files:
         name = file.path.removeprefix(f"{root}/") if file.path.startswith(f"{root}/") else file.path.rpartition("/")[2]
         try:
-            for share in _count_file(inventory, file, name, store):
+            for share in _count_file(inventory, file, Origin(name, like(file.path, path), options), store):
                 advance("files", done + int(share * file.size), total)
         except PbioError as error:
             inventory.problems.append((name, error.at(file=file.path)))
@@ -230,7 +246,7 @@ def _add_files(
         done += file.size
 
 
-def _count_file(inventory: Inventory, file: ListedFile, name: str, store: FormatStore | None) -> Iterable[float]:
+def _count_file(inventory: Inventory, file: ListedFile, origin: Origin, store: FormatStore | None) -> Iterable[float]:
     """Count the records of a file as far as it is valid, and yield the share that is done."""
     import numpy as np
 
@@ -238,6 +254,7 @@ def _count_file(inventory: Inventory, file: ListedFile, name: str, store: Format
     from pbio_spark.reading.ulog import ULogChunker, is_ulog
     from pbio_spark.tables.files.indexing import CHUNKS, chunker_of
 
+    name = origin.name
     unknown = junk = other_tags = 0
     with opened(file.path) as source:
         size = source.seek(0, os.SEEK_END)
@@ -254,7 +271,7 @@ def _count_file(inventory: Inventory, file: ListedFile, name: str, store: Format
                 for number in np.unique(chunk.formats[chunk.formats >= 0]).tolist():
                     form, lengths = chunker.formats[number], (chunk.ends - chunk.starts)[chunk.formats == number]
                     header_size = form.header_size if file.raw is None and not is_log else 0
-                    inventory.count(form.id, len(lengths), int(lengths.sum()) + len(lengths) * header_size, name)
+                    inventory.count(form.id, len(lengths), int(lengths.sum()) + len(lengths) * header_size, origin)
                 yield chunk.offset / size
         finally:
             inventory.add(chunker.formats)

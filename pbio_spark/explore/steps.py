@@ -4,13 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
-from ecode.types import Field
+from ecode.types import Field, Record
 from morph import Lineage
 from morph.evolution.changes import ChangeKind, FieldChange, field_changes
 from morph.evolution.lineages import Relative
 from morph.evolution.renames import known_renames
 from pbio_spark.explore.type_names import TypeNames
+
+if TYPE_CHECKING:
+    from pbio_spark.explore.evidence.findings import Finding
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,6 +25,8 @@ class VersionStep:
     new: Relative
     changes: tuple[FieldChange, ...]
     type_names: TypeNames
+    records: tuple[Record, Record]
+    findings: tuple[Finding, ...] = ()
 
     def detail(self, change: FieldChange) -> str:
         """What stands beside the name of a changed field: `int32`, `→ new_name`, `float32 → float64`."""
@@ -39,7 +45,7 @@ def steps_of(lineage: Lineage) -> Iterator[VersionStep]:
             if old.record is not None and new.record is not None:
                 renames = {} if lineage.graph is None else known_renames(lineage.graph, old.key, new.key)
                 changes = field_changes(old.record, new.record, renames)
-                yield VersionStep(old, new, changes, TypeNames(old.record, new.record))
+                yield VersionStep(old, new, changes, TypeNames(old.record, new.record), (old.record, new.record))
         latest[new.name] = new
 
 

@@ -3,15 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import accumulate
 
 from ecode.types import Basic, Kind, Ref
 from morph import MorphError, Transform
+from morph.evolution.changes import field_changes
 from morph.evolution.lineages import Relative, history_to_lineage, labels_of
+from morph.evolution.suggest import changes_to_json
 from morph.history import History
+from morph.twins import count_nullable
 from morph.units import count_paths
+from pbio_spark.explore.evidence.findings import Finding, FindingKind, find_jumps, find_undeclared
+from pbio_spark.explore.evidence.profiles import ENOUGH, Profiles
+from pbio_spark.explore.evidence.samples import Profiler
+from pbio_spark.explore.evidence.suggestions import findings_to_entry, findings_to_renames, select_entry
 from pbio_spark.explore.inventory import Advance, Inventory
 from pbio_spark.explore.readings import Reading, readings_by
 from pbio_spark.explore.steps import VersionStep, families_of, steps_of
@@ -22,6 +29,9 @@ from pbio_spark.formats.formats_to_graph import formats_to_graph
 
 MOST_COMPARED = 100
 """Of more versions of one record type, only so many of the newest are compared all with all."""
+
+MOST_RUN = 12
+"""How many of the newest transforms are compiled and run on a sample."""
 
 MOST_FIELDS_COMPARED = 2_000_000
 """Fewer versions are compared if the cells of their matrix would together have more fields, nested ones included."""
@@ -48,6 +58,7 @@ class FormatSurvey:
 
     def __init__(self, title: str, inventory: Inventory, advance: Advance) -> None:
         self.title, self.inventory, self._advance = title, inventory, advance
+        self._profiler = Profiler(inventory)
         self.graph = formats_to_graph(inventory.formats.values())
         self.history = History(self.graph)
         self.lineage = history_to_lineage(self.history)
@@ -57,13 +68,51 @@ class FormatSurvey:
     def formats(self) -> Iterator[tuple[Relative, Format]]:
         """Each format after its version."""
         for version in (one for family in self.families for one in family):
-            for key in (version.key, *version.others):
-                yield version, self.inventory.formats[bytes.fromhex(key)]
+            yield from ((version, form) for form in self._formats_of(version))
 
     @cached_property
     def steps(self) -> list[VersionStep]:
         order = {one.key: number for number, family in enumerate(self.families) for one in family}
-        return sorted(steps_of(self.lineage), key=lambda step: order[step.new.key])
+        steps = sorted(steps_of(self.lineage), key=lambda step: order[step.new.key])
+        return [step if self.transform_of(step) else self._with_evidence(step) for step in steps]
+
+    def profile(self, version: Relative, reader: Relative | None = None) -> Profiles:
+        """The fields of a version, or those that a reader gets of its records."""
+        widest = max(self._formats_of(reader or version), key=lambda form: count_nullable(form.record))
+        return self._profiler.profile(self._formats_of(version), widest)
+
+    def _formats_of(self, version: Relative) -> list[Format]:
+        return [self.inventory.formats[bytes.fromhex(key)] for key in (version.key, *version.others)]
+
+    def _count(self, version: Relative) -> int:
+        return sum(self.inventory.records[form.id] for form in self._formats_of(version))
+
+    def _with_evidence(self, step: VersionStep) -> VersionStep:
+        findings = tuple(find_undeclared(self.profile(step.old), self.profile(step.new)))
+        changes = field_changes(*step.records, findings_to_renames(step.records[0], findings))
+        return replace(step, findings=findings, changes=changes)
+
+    @cached_property
+    def findings(self) -> list[tuple[VersionStep, Finding, str | None]]:
+        """Each with its suggestion as JSON. Those that put wrong values into a table come first, then the newest."""
+        findings: list[tuple[VersionStep, Finding, str | None]] = []
+        declared = [step for step in self.steps if self.transform_of(step)]
+        declared = [step for step in declared if min(self._count(step.old), self._count(step.new)) >= ENOUGH]
+        for done, step in enumerate(declared := declared[-MOST_RUN:]):
+            self._advance("transforms", done, len(declared))
+            jumps = find_jumps(self.profile(step.old), self.profile(step.new, step.old), FindingKind.JUMP)
+            findings += ((step, jump, None) for jump in jumps)
+        markers = set()
+        for step in (step for step in reversed(self.steps) if step.findings):
+            entry = findings_to_entry(*step.records, step.findings)
+            for finding in step.findings:
+                own = select_entry(entry, finding)
+                if finding.kind is FindingKind.MARKER:
+                    markers.add((step.old.key, finding.path))
+                    if finding.new.marker is not None and (step.new.key, finding.new_path) in markers and not own:
+                        continue  # the next step reports it
+                findings.append((step, finding, changes_to_json(own) if own else None))
+        return sorted(findings, key=lambda row: (row[1].scale is None, row[1].kind is FindingKind.RENAMED))
 
     def transform_of(self, step: VersionStep) -> Transform | None:
         """The transform from the new version of a step to the old one."""
@@ -102,6 +151,7 @@ class FormatSurvey:
     def problems(self) -> list[str]:
         """What could not be read, and what is left out."""
         found = [f"{where}: {error.reason} [{error.code}]" for where, error in self.inventory.problems]
+        found += [problem for problem in self._profiler.problems if problem not in found]
         found += [
             f"a transform leads to the format {one.key}, which is not here"
             for one in self.lineage.types

@@ -90,9 +90,9 @@ def short_form(suggestion: str) -> dict:
 
 def test_a_suggestion_has_renames_and_leaves_the_rest_null(pbio) -> None:
     old = typed(a="int", v=unit("V", "int[2]"), m=unit("kg"), **{"t\u00a0C": "string"})
-    new = typed(b="int", w=unit("mV", "int[2]"), m=unit("s"))
+    new = typed(a_ms="int", v_mv=unit("mV", "int[2]"), m=unit("s"))
     suggestion = pbio("check", old, new, "--suggest").out
-    assert short_form(suggestion) == {"changes": {"a": "b", "v": "w", "m": None, "t\u00a0C": None}}
+    assert short_form(suggestion) == {"changes": {"a": "a_ms", "v": "v_mv", "m": None, "t\u00a0C": None}}
     assert pbio("check", old, new, "--transform", suggestion).code == 1
     assert pbio("check", old, new, "--transform", suggestion, "--allow", "m,t\u00a0C").code == 0
 
@@ -108,11 +108,11 @@ def test_a_suggestion_has_renames_and_leaves_the_rest_null(pbio) -> None:
     ],
 )
 def test_a_suggestion_keeps_what_readers_convert(pbio, tmp_path, before, after, written, read) -> None:
-    old, new = typed(a="double", v=before), typed(b="double", v=after)
+    old, new = typed(a="double", v=before), typed(a_ms="double", v=after)
     suggestion = short_form(pbio("check", old, new, "--suggest").out)
-    assert suggestion == {"changes": {"a": "b"}}
+    assert suggestion == {"changes": {"a": "a_ms"}}
     with pb.open_writer(tmp_path / "new.ffs", pb.evolve(old, new, **suggestion)) as writer:
-        writer.write({"id": 1, "key": "k", "b": 0.5, "v": written})
+        writer.write({"id": 1, "key": "k", "a_ms": 0.5, "v": written})
     assert list(pb.read(tmp_path, readerFormat=old)) == [{"id": 1, "key": "k", "a": 0.5, "v": read}]
 
 

@@ -20,14 +20,15 @@ def r(**fields: object) -> Record:
         (r(id=INT64, temp=FLOAT64), r(id=INT64, temperature_k=FLOAT64), {"temperature_k": "temp"}),
         (r(id=INT64, temp=FLOAT64), r(id=INT64, temperature_k=STRING), {}),  # another type
         (r(id=INT64, temp=INT32), r(id=INT64, temperature_k=FLOAT64), {"temperature_k": "temp"}),  # one that fits
-        (r(a=INT32, host=STRING, b=INT32), r(a=INT32, machine=STRING, b=INT32), {"machine": "host"}),  # the same place
+        (r(a=INT32, host=STRING, b=INT32), r(a=INT32, machine=STRING, b=INT32), {}),  # only the same place
+        (r(pump_level=INT32), r(pump_voltage=INT32), {}),
         (r(a=INT32, host=STRING, b=INT32), r(a=INT32, b=INT32, machine=STRING), {}),
         (r(x=INT32), r(x=INT32, y=INT32), {}),  # what has a partner is not free
         (r(name=Array(CHAR, (8,))), r(nome=STRING), {"nome": "name"}),
         (r(value_a=INT32), r(value_b=INT32, value_c=INT32), {"value_b": "value_a"}),  # each only once
     ],
 )
-def test_a_name_or_a_place_that_is_alike(old: Record, new: Record, found: dict[str, str]) -> None:
+def test_a_name_that_is_alike(old: Record, new: Record, found: dict[str, str]) -> None:
     assert suspected_renames(old, new) == found
 
 

@@ -1,6 +1,7 @@
 """A survey as HTML, for notebooks and as a page. It loads nothing, and takes its ink and paper from what surrounds it.
 
 markup    elements in which names stay text
+findings  changes that nobody declared, with pictures of the values
 versions  the table of formats, and the steps between versions
 matrix    who can read whom, with an explanation for each cell
 layouts   the bytes of each format
@@ -13,6 +14,7 @@ from hashlib import sha256
 from importlib.resources import files
 
 from pbio_spark.explore import palette
+from pbio_spark.explore.html.findings import findings
 from pbio_spark.explore.html.layouts import layouts
 from pbio_spark.explore.html.markup import Markup, counted, joined, tag
 from pbio_spark.explore.html.matrix import readers
@@ -21,6 +23,7 @@ from pbio_spark.explore.survey import FormatSurvey
 from pbio_spark.text import size_text
 
 SECTIONS = {
+    "findings": ("Findings", findings),
     "versions": ("Versions", versions),
     "changes": ("What changed", changes),
     "readers": ("Who can read whom", readers),
@@ -66,10 +69,10 @@ def _all(survey: FormatSurvey, *, is_page: bool) -> list[Markup]:
     heading = "h2.heading" if is_page else "div.heading"  # a notebook has its own outline
     title = tag("h1.title", tag("span.soft", "Formats in "), survey.title) if is_page and survey.title else None
     links = tag("nav", (tag("a", text, href=f"#{name}") for name, (text, _) in SECTIONS.items())) if is_page else None
-    sections = (
+    sections = [
         tag("section", tag(heading, text), draw(survey), id=name if is_page else None)
         for name, (text, draw) in SECTIONS.items()
-    )
+    ]
     return [tag("header", title, _figures(survey), _problems(survey), links), *sections]
 
 

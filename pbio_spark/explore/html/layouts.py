@@ -5,14 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
-from pbio_spark.explore.html.markup import Markup, counted, folded, joined, tag
+from pbio_spark.explore.html.markup import Markup, counted, tag
 from pbio_spark.explore.html.versions import machine_text
 from pbio_spark.explore.survey import ByteSpan, FormatSurvey, spans_of
 from pbio_spark.formats import Format
 
 ROW = 8
-_FORMATS = 3
-"""How many are not folded."""
 
 
 def layouts(survey: FormatSurvey) -> Markup:
@@ -20,7 +18,7 @@ def layouts(survey: FormatSurvey) -> Markup:
     key = tag("div.key", (tag("span", tag(f"i.{kind}"), text) for kind, text in kinds))
     cards = [_card(version.label, form) for version, form in survey.formats()]
     note = tag("p.note", "Eight bytes in a row, after the header of the record.")
-    return joined([note, key, folded(cards, _FORMATS, "format", "div.cards")])
+    return tag("details.fold", tag("summary", counted(len(cards), "format")), note, key, tag("div.cards", cards))
 
 
 def _card(label: str, form: Format) -> Markup:

@@ -26,7 +26,7 @@ def versions(survey: FormatSurvey) -> Markup:
     newest = {one.key for family in survey.families for one in family[-max(_ROWS // len(survey.families), 1) :]}
     rows, shown, before = [], [], None
     for version, form in survey.formats():
-        records, places = found.records[form.id], list(found.found_in.get(form.id, ()))
+        records, places = found.records[form.id], found.name_origins(form.id)
         bar = tag("span.bar", style=f"width:{max(100 * records / most, 1):.0f}%") if records else None
         counts = (
             tag("td.number", f"{records:,}"),
@@ -68,8 +68,8 @@ def changes(survey: FormatSurvey) -> Markup:
 def _step(survey: FormatSurvey, step: VersionStep) -> Markup:
     old = f"@{step.old.version}" if step.old.name == step.new.name else step.old.label
     name = tag("div.name", tag("b", step.new.label), " ", tag("div.soft", f"since {old}"))
-    listed = [_change(step, change) for change in step.changes]
-    said = tag("div.changes", listed) if listed else tag("div.soft", "The same fields")
+    listed = [joined(_change(step, change)) for change in step.changes]
+    said = folded(listed, _ROWS, "change", "div.changes") if listed else tag("div.soft", "The same fields")
     transform = survey.transform_of(step)
     if transform is None:
         return tag("div.step", name, said, tag("div.soft", "No transform"))

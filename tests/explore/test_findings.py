@@ -1,0 +1,113 @@
+"""Changes that nobody declared are found in the values, and their suggestions give a right table."""
+
+import json
+
+import numpy as np
+import pyarrow as pa
+import pytest
+
+import pbio_spark as pb
+from tests.explore.histories import write_history
+from tests.selection import LONG
+
+NOISE = np.random.default_rng(0).normal(size=300)
+PRICES = (20 + 3 * NOISE).round(2)
+
+
+def write(folder, *versions):
+    for number, columns in enumerate(versions):
+        pb.write(pa.table(columns), folder / f"{number}.ffs", formatName="r")
+    return pb.describe(folder)
+
+
+def read(folder, **options):
+    transforms = json.loads(json.dumps(pb.describe(folder).suggest_transforms()))
+    return pb.read_arrow(folder, transforms=transforms, **options).to_pydict()
+
+
+def list_findings(description):
+    return [(row["field"], row["finding"]) for row in description.findings]
+
+
+def test_nine_of_ten_planted_changes_are_found_and_at_most_one_of_ten_findings_is_false(tmp_path):
+    planted, reported = set(), set()
+    for seed in range(100 if LONG else 12):
+        planted |= {(seed, *change) for change in write_history(tmp_path / str(seed), seed)}
+        for row in pb.describe(tmp_path / str(seed)).findings:
+            ((name, text),) = json.loads(row["suggestion"] or "{}").get("changes", {row["field"]: "marker"}).items()
+            reported.add((seed, row["new"], name, text))
+    print(len(planted), "planted,", len(planted & reported), "found,", len(reported - planted), "false")
+    assert len(planted & reported) >= 0.9 * len(planted), str(sorted(planted - reported))
+    assert len(reported - planted) <= 0.1 * len(reported), sorted(reported - planted)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "convert"),
+    [
+        ("temp_c", "temperature_f", lambda x: x * 1.8 + 32),
+        ("alt_ft", "alt_m", lambda x: x * 0.3048),
+        ("price", "price_cents", lambda x: (x * 100).round().astype(int)),
+        ("fare", "what it costs", lambda x: x),
+    ],
+)
+def test_a_rename_with_a_unit_becomes_one_column(tmp_path, old, new, convert):
+    write(tmp_path, {old: PRICES}, {new: convert(PRICES + 0.25)}, {old: PRICES, "more": NOISE})
+    assert read(tmp_path)[new] == pytest.approx(convert(np.r_[PRICES, PRICES + 0.25, PRICES]))
+
+
+def test_a_name_that_changes_its_scale_is_right_in_all_versions_and_no_other_value_is_lost(tmp_path):
+    flags, cents = NOISE > 0, PRICES * 100
+    versions = {"p": PRICES, "a": flags}, {"p": PRICES}, {"p": cents, "b": NOISE}, {"p": cents, "a": flags, "b": NOISE}
+    assert list_findings(write(tmp_path, *versions)) == [("p", "other scale")]
+    assert read(tmp_path) == {**pb.read_arrow(tmp_path).to_pydict(), "p": pytest.approx(np.tile(PRICES, 4))}
+    assert read(tmp_path, readerFormat="latest")["p"] == pytest.approx(np.tile(cents, 4))
+
+
+@pytest.mark.parametrize(("name", "factor"), [("rain", 1), ("rainfall", 1), ("rain", 10), ("rainfall", 10)])
+def test_a_marker_becomes_null(tmp_path, name, factor):
+    new = pa.array(PRICES * factor, mask=NOISE > 1)
+    description = write(tmp_path, {"rain": np.where(NOISE > 1, -999, PRICES)}, {name: new, "ok": NOISE > 0})
+    assert ("rain", "null marker") in list_findings(description)
+    assert read(tmp_path, readerFormat="latest")[name] == pytest.approx(new.to_pylist() * 2)
+
+
+@pytest.mark.parametrize(("change", "expected"), [("mm / 100", [("m", "still jumps")]), ("mm / 1000", [])])
+def test_a_declared_transform_is_checked_in_a_channel(tmp_path, change, expected):
+    space, old = pb.ChannelSpace.create(tmp_path), {"r": {"m": "double"}}
+    space.create_channel("c", old).submit([{"m": x} for x in PRICES])
+    space.evolve_channel("c", pb.evolve(old, {"r": {"mm": "double"}}, changes={"m": change}))
+    space.channel("c").submit([{"mm": 1000 * x} for x in PRICES])
+    description = pb.describe(space)
+    assert (list_findings(description), description.problems) == (expected, [])
+
+
+def test_position_longer_runs_and_values_that_several_fields_share_are_no_evidence(tmp_path):
+    old = {"id": np.arange(300), "attendance": PRICES * 1000, "BWH": PRICES, "IWH": PRICES + 0.1}
+    description = write(tmp_path, old, {"id": np.arange(300) * 10, "odds": PRICES / 10, "BWH": PRICES, "WHH": PRICES})
+    assert description.suggest_transforms() == []
+    assert {row["change"] for row in description.changes} == {"added", "removed"}
+
+
+def test_a_profile_is_bounded_and_the_same_each_time(tmp_path):
+    columns = {"n": np.arange(100_000), "place": [{"city": "Oslo"}, {"city": None}] * 50_000}
+    number, city = write(tmp_path, columns).profiles
+    assert [number, city] == list(pb.describe(tmp_path).profiles)
+    assert (number["sampled"], number["median"]) == (4096, pytest.approx(50_000, rel=0.05))
+    assert (city["field"], city["frequent"], city["nulls"]) == ("place.city", ["Oslo"], pytest.approx(2048, rel=0.1))
+
+
+def test_check_suggests_the_same_and_the_report_shows_values_as_text(tmp_path, pbio):
+    tags = ["<script>", "b", "c", "d", "e"] * 60
+    description = write(tmp_path, {"p": PRICES, "tag": tags}, {"p": PRICES * 100, "label": tags})
+    (entry,) = description.suggest_transforms()
+    suggested = pbio("check", tmp_path / "0.ffs", tmp_path / "1.ffs", "--suggest").out
+    assert json.dumps({"changes": entry["changes"]}) in suggested
+    assert entry["changes"] == {"tag": "label", "p": "p / 100.0"}
+    assert "&lt;script&gt;" in description.findings._repr_html_()
+
+
+def test_the_warning_about_many_changes_is_short(tmp_path, caplog):
+    write_history(tmp_path / "h", 0, versions=10)
+    pb.read_arrow(tmp_path / "h", readerFormat="r@10", mismatchThreshold=1)
+    assert max(map(len, caplog.messages)) <= 700
+    assert "pbio.describe" in caplog.text

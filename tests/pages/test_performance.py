@@ -24,12 +24,13 @@ def other_limit(spark: SparkSession) -> Iterator[str | None]:
     spark.conf.set(LIMIT, 1 << 20)
     yield before
     spark.conf.set(LIMIT, str(before))
+    spark.conf.unset("spark.sql.execution.arrow.maxRecordsPerBatch")
 
 
 def test_the_examples_run_and_are_what_conf_says(spark: SparkSession, other_limit: str | None) -> None:
     exec("".join(BLOCKS), {"spark": spark})
     assert spark.conf.get(LIMIT) == str(2**31 - 1) == other_limit
-    assert spark.conf.get("spark.sql.execution.arrow.maxRecordsPerBatch") == "10000"
+    assert spark.conf.get("spark.sql.execution.arrow.maxRecordsPerBatch") == "500"
 
 
 def test_commands_name_what_is_there() -> None:

@@ -111,3 +111,10 @@ def test_the_warning_about_many_changes_is_short(tmp_path, caplog):
     pb.read_arrow(tmp_path / "h", readerFormat="r@10", mismatchThreshold=1)
     assert max(map(len, caplog.messages)) <= 700
     assert "pbio.describe" in caplog.text
+
+
+def test_a_version_that_begins_late_in_a_file_is_sampled(tmp_path):
+    for name, values in (("t_s", np.tile(PRICES, 300)), ("t_ms", PRICES * 1000)):
+        with pb.open_writer(tmp_path / "a.ffs", {"r": {name: "double"}}, append=True) as writer:
+            writer.write(pa.table({name: values}))
+    assert pb.describe(tmp_path).suggest_transforms() == [{"changes": {"t_s": "t_ms / 1000.0"}}]

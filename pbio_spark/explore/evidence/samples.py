@@ -50,6 +50,7 @@ class Profiler:
             format_bodies=(form, reader),
             on_unfilled="ignore",
             truncated_tail="ignore",
+            scan_limit=1,
             max_batch_bytes=HEAD // 4,
         )
         try:

@@ -323,17 +323,15 @@ def test_an_overwrite_does_not_remove_a_channel_space(spark: SparkSession, space
 def test_a_space_that_came_while_files_were_written_is_kept(tmp_path: Path, place: str) -> None:
     folder = tmp_path / "all" / "k=1"
     writer = PbioWriter(str(folder), Options(), SCHEMA, overwrite=True)
-    staged = writer.job.output(
-        fsspec.filesystem("file"), f"{folder}/{writer.job.staging}", "a", writer.job.format
-    ).close()
+    staged = writer.job.write([pa.RecordBatch.from_pylist([dict.fromkeys(SCHEMA.names)], SCHEMA)], 0, 0)
     made = tmp_path / place / ("" if place == "all" else "inner")
     made.mkdir(exist_ok=True)
     (made / "_space.json").touch()
     (made / "events.pbio").touch()
     with pytest.raises(PbioError, match="PBIO_CHANNEL_SPACE"):
-        writer.commit([TaskMessage((staged,))])
+        writer.commit([TaskMessage(staged)])
     writer.abort([])
-    assert [path.name for path in folder.rglob("*") if path.is_file() and path.name == "a"] == []
+    assert list(folder.rglob("*part-*")) == []
     assert (made / "events.pbio").exists()
 
 

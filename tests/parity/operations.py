@@ -5,6 +5,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+import pytest
 from pyspark.sql import SparkSession
 from pyspark.sql import functions as sf
 
@@ -193,6 +194,8 @@ def follow_settings(place):
 
 def insert_from_a_stream(place):
     """A stream has a session of its own."""
+    if os.environ.get("PBIO_DEPLOYMENT") == "connect":
+        pytest.skip("Spark loses a client's jars in foreachBatch, whatever the format; see docs/spark/connect.md")
     place.write().save(place.path)
     stream = place.spark.readStream.format(place.format).schema("id INT, name STRING, day INT").load(place.path)
     writer = stream.writeStream.foreachBatch(lambda rows, _: rows.write.insertInto("t"))

@@ -20,16 +20,16 @@ SET_UP, COMMANDS = (text for language, text in blocks(README) if language == "sh
 INSTALLS = re.findall(r"pip install '[^']*'", TEXT)
 
 SOURCES_OF_FIGURES = {
-    ("SQL over all 30 columns", "Parquet"): ("Queries", "every column", "with the adapter"),
-    ("the same over three versions", "Parquet"): ("Queries", "every column", "three versions"),
-    ("two of the 30 columns", "Parquet"): ("Queries", "two columns of 30", "with the adapter"),
-    ("two of the 30 columns", "Avro"): ("Queries", "two columns of 30", "against Avro"),
-    ("eight joins", "Parquet"): ("Joins", "all eight", "against Parquet"),
-    ("reading 200 files", "Parquet"): ("Buckets", "read them", "speed against Parquet"),
-    ("writing rows of five numbers", "Avro"): ("Writes and streams", "write against Avro", "5 numbers"),
-    ("decoding records of 100 bytes", "the FFS library in C"): ("Records", "records of 100 B to Arrow", "ratio"),
+    ("six queries", "Parquet"): ("Queries", ".*", "with the adapter"),
+    ("the same", "Avro"): ("Queries", ".*", "against Avro"),
+    ("the same over three versions", "Parquet"): ("Queries", ".*", "three versions"),
+    ("the same without", "Parquet"): ("Queries", ".*", "without the adapter"),
+    ("ten joins", "Parquet"): ("Joins", ".*", "against Parquet"),
+    ("reads and writes", "Parquet"): ("Buckets", "(read|write).*", "speed against Parquet"),
+    ("writing rows", "Avro"): ("Writes and streams", "write against Avro", ".+"),
+    ("decoding records", "the FFS library in C"): ("Records", "records of (100 B to Arrow|10 kB)", "ratio"),
 }
-"""For each row of the README's table, in order: the section, the row and the column on the page on performance."""
+"""For each row of the README's table, in order: the section, the rows and the columns on the page on performance."""
 
 
 def run(command: list[str], folder: Path, **variables: str) -> str:
@@ -114,5 +114,7 @@ def test_the_figures_are_those_of_the_page_on_performance() -> None:
         section = page.partition(f"\n## {title}\n")[2].partition("\n## ")[0]
         assert re.search(rf'ONLY="?{benchmark.strip("`").removeprefix("ONLY=")}\b', section), job
         heading, *rows = read_table(section)
-        (figure,) = (cells[heading.index(column)] for cells in rows if cells[0] == row)
-        assert speed == (f"**{figure}**" if float(figure) < 1 else figure), job
+        places = [place for place, name in enumerate(heading) if re.fullmatch(column, name)]
+        figures = [cells[place] for cells in rows if re.fullmatch(row, cells[0]) for place in places]
+        ends = min(figures, key=float), max(figures, key=float)
+        assert speed == " to ".join(f"**{end}**" if float(end) < 1 else end for end in ends), job

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import json
 from typing import Annotated, Any, Literal
 
 import msgspec
 import numpy as np
+
+from ecode.json_text import parse_json
 
 NAMED: dict[str, dict[str, Any]] = {
     "ubx": {"algorithm": "fletcher", "width": 16, "modulus": 256, "start": 2},
@@ -48,7 +49,7 @@ class RecordChecksum(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 def parse_checksum(text: str) -> RecordChecksum:
     """Raises ValueError."""
-    given = json.loads(text) if text.lstrip().startswith("{") else {"name": text}
+    given = parse_json(text) if text.lstrip().startswith("{") else {"name": text}
     name = str(given.pop("name", "")).strip().lower()
     if name and name not in NAMED:
         raise ValueError(f"unknown name {name[:40]!r}")

@@ -92,6 +92,11 @@ def test_algorithms_give_their_published_values(read, checksum, data):
         read(data[:5] + b"?" + data[6:], **options)
 
 
+def test_a_checksum_with_a_key_twice_is_refused(read):
+    with pytest.raises(pb.PbioError, match="duplicate key 'name'"):
+        read(record(1), **FRAMED, cChecksum='{"name": "ubx", "name": "ccsds"}')
+
+
 @pytest.mark.parametrize("checksum", ["crc", {"algorithm": "crc", "width": 16}, {"name": "ubx", "begin": 1}])
 def test_a_checksum_that_says_too_little_is_refused(read, checksum):
     with pytest.raises(pb.PbioError, match=r"PBIO_BAD_OPTION.*cChecksum"):

@@ -15,7 +15,7 @@ from morph.evolution.suggest import changes_to_json
 from morph.history import History
 from morph.twins import count_nullable
 from morph.units import count_paths
-from pbio_spark.explore.evidence.findings import Finding, FindingKind, find_jumps, find_undeclared
+from pbio_spark.explore.evidence.findings import Finding, FindingKind, find_remaining_jumps, find_undeclared
 from pbio_spark.explore.evidence.profiles import ENOUGH, Profiles
 from pbio_spark.explore.evidence.samples import Profiler
 from pbio_spark.explore.evidence.suggestions import findings_to_entry, findings_to_renames, select_entry
@@ -100,7 +100,7 @@ class FormatSurvey:
         declared = [step for step in declared if min(self._count(step.old), self._count(step.new)) >= ENOUGH]
         for done, step in enumerate(declared := declared[-MOST_RUN:]):
             self._advance("transforms", done, len(declared))
-            jumps = find_jumps(self.profile(step.old), self.profile(step.new, step.old), FindingKind.JUMP)
+            jumps = find_remaining_jumps(self.profile(step.old), self.profile(step.new, step.old))
             findings += ((step, jump, None) for jump in jumps)
         markers = set()
         for step in (step for step in reversed(self.steps) if step.findings):

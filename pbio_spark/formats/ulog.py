@@ -51,12 +51,13 @@ def _list_structs(name: str, text: str) -> list[str]:
 
 def _parse(name: str, text: str) -> list[tuple[str, int | None, str]]:
     """The type, the length and the name of each field."""
-    matches = {part: _FIELD.fullmatch(part) for part in text.split(";") if part.strip()}
-    for part in (part for part, match in matches.items() if match is None):
-        raise _refusal(name, f"{part[:80]!r} declares no field")
-    return [
-        (type_, int(count) if count else None, field) for type_, count, field in _FIELD.findall(text.replace(";", "\n"))
-    ]
+    fields = []
+    for part in filter(str.strip, text.split(";")):
+        if (match := _FIELD.fullmatch(part)) is None:
+            raise _refusal(name, f"{part[:80]!r} declares no field")
+        type_, count, field = match.groups()
+        fields.append((type_, int(count) if count else None, field))
+    return fields
 
 
 @lru_cache(maxsize=1 << 12)

@@ -47,10 +47,11 @@ class Finding:
 def find_undeclared(old: Profiles, new: Profiles) -> list[Finding]:
     """Between two versions that no transform links."""
     pairs = {path: (old[path], new[path]) for path in old if path in new}
-    renames = list(_find_renames(old, new, _measure_drift(old, new)))
+    drift = _measure_drift(old, new)
+    renames = list(_find_renames(old, new, drift))
     pairs |= {rename.path: (rename.old, rename.new) for rename in renames}
     markers = (marker for path, pair in pairs.items() for marker in _find_marker(path, *pair))
-    return [*renames, *find_jumps(old, new, FindingKind.SCALED), *markers]
+    return [*renames, *_find_jumps(old, new, FindingKind.SCALED, drift), *markers]
 
 
 def _find_marker(path: Path, old: Profile, new: Profile) -> Iterator[Finding]:
@@ -74,9 +75,13 @@ def compose_findings(old: Profiles, new: Profiles, between: Sequence[Finding]) -
             yield from _find_marker(path, before, new[last])
 
 
-def find_jumps(old: Profiles, new: Profiles, kind: FindingKind) -> Iterator[Finding]:
+def find_remaining_jumps(old: Profiles, transformed: Profiles) -> Iterator[Finding]:
+    """Between a version and what its readers get of a later one."""
+    return _find_jumps(old, transformed, FindingKind.JUMP, _measure_drift(old, transformed))
+
+
+def _find_jumps(old: Profiles, new: Profiles, kind: FindingKind, drift: float) -> Iterator[Finding]:
     """Of fields that keep their name."""
-    drift = _measure_drift(old, new)
     for path in (path for path in old if path in new and not _declares_units(old[path], new[path])):
         if scales := find_scales(old[path], new[path], drift):
             yield Finding(kind, path, old[path], new[path], _describe_jump(old[path], new[path], scales), scales[0])

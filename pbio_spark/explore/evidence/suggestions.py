@@ -79,9 +79,9 @@ def suggest_entries(steps: Sequence[VersionStep], profile: Callable[[Relative], 
     Renames need no types, and so also serve later versions. If a name changes its meaning, every step names its types,
     so that each version is on one side of that change.
     """
-    entries = [findings_to_entry(*step.records, step.findings) for step in steps]
+    entries = [(step, findings_to_entry(*step.records, step.findings)) for step in steps if step.findings]
     loose, order = dict[frozenset[Path], dict[str, Any]](), TopologicalSorter[str]()
-    findings = [(finding, entry) for step, entry in zip(steps, entries, strict=True) for finding in step.findings]
+    findings = [(finding, entry) for step, entry in entries for finding in step.findings]
     for finding, entry in sorted(findings, key=lambda pair: pair[0].scale is None):
         names = frozenset((finding.path, finding.new_path))  # files out of order show a rename both ways
         if (own := select_entry(entry, finding)) and loose.setdefault(names, own) is own:

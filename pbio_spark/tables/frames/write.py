@@ -20,6 +20,7 @@ from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.listing import PathEntry, find_entry
 from pbio_spark.storage.locations import locate
 from pbio_spark.tables.api import Path
+from pbio_spark.tables.files.partitions import folder_names
 from pbio_spark.tables.files.planning import FileScan
 from pbio_spark.tables.frames.lazy import LazyTable
 from pbio_spark.tables.write.job import TaskOutput, WriteJob
@@ -74,7 +75,7 @@ def write_frame(frame: Any, path: Path, mode: str, given: dict[str, Any]) -> int
     if isinstance(frame, LazyTable) and isinstance(source := frame._query.table.snapshot, FileScan):
         is_new = entry is None or mode == "overwrite"
         if is_new and not (options.partition_columns or names_file(path, entry)):
-            kept = (name for name in frame._query.scan().partitioning if name in schema.names)
+            kept = (name for name in folder_names(source.files) if name in schema.names)
             options = replace(options, partition_columns=tuple(kept))
         options = _with_source(options, source, schema, is_new=is_new)
     if names_file(path, entry):

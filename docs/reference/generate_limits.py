@@ -7,7 +7,8 @@ from ecode.limits import MOST_LISTED, PARTS_PER_BYTE, SOURCE_WORK, Limits
 from ecode.text import LONGEST
 from ecode.typed_to_numba.emitter import MOST_WRITTEN
 from morph.errors import MAX_PAIRS, MAX_PATHS
-from morph.evolution.renames import LONGEST_GUESSED, MOST_GUESSED, NEAREST
+from morph.evolution.names import LONGEST_GUESSED
+from morph.evolution.renames import MOST_GUESSED, NEAREST
 from pbio_spark.bp5.data import arrays, zfp
 from pbio_spark.explore.survey import MOST_COMPARED, MOST_FIELDS_COMPARED
 from pbio_spark.formats.arrow.schema import MAX_COLUMNS, MAX_NESTING

@@ -1,6 +1,7 @@
 """How record types change over time.
 
 edits         how one record type becomes another
+names         what the names of two fields have in common
 renames       fields that may have changed only their names
 changes       the changes of fields, and what old readers lose by them
 suggest       two record types -> the `changes` to start from

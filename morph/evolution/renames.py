@@ -12,31 +12,25 @@ transforms link two versions, `known_renames` overrules it.
 
 from __future__ import annotations
 
-import difflib
 from bisect import bisect
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from functools import lru_cache
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
 from typing import TypeAlias
 
 from ecode.types import Field, Record, Struct
 from morph.comparison.convertible import shape
 from morph.effects import Effects, Unwritten, effect_to_assignment
 from morph.errors import MorphError
+from morph.evolution.names import compare_names
 from morph.field_map import can_fill
 from morph.transforms import Key, TransformGraph
 from morph.units import Path
-
-SIMILAR = 0.6
-"""The least ratio of similar names."""
 
 NEAREST = 32
 """With how many unmatched fields around its place a name is compared."""
 
 MOST_GUESSED = 1000
 """For how many unmatched fields of two record types a similar name is sought."""
-
-LONGEST_GUESSED = 100
-"""How many characters of two names are compared."""
 
 Renames: TypeAlias = Mapping[Path, str | None]
 """For fields of an old record type that transforms use, their name in the new one; None if they have none there."""
@@ -69,27 +63,6 @@ def suspected_renames(source: Record, wanted: Record) -> dict[str, str]:
     return found
 
 
-def similar_name(name: str, known: Collection[str]) -> str | None:
-    """The most similar of some names, or None: similar in letters, or one begins or ends with the other.
-
-    >>> similar_name("tmep", ["temp", "place"]), similar_name("temperature_k", ["t", "temp"]), similar_name("x", ["y"])
-    ('temp', 'temp', None)
-    """
-    rated = {other: _similarity(name[:LONGEST_GUESSED], other[:LONGEST_GUESSED]) for other in known}
-    best = max(rated, key=rated.__getitem__, default=None)
-    return best if best is not None and rated[best] >= SIMILAR else None
-
-
-@lru_cache(1 << 16)
-def _similarity(one: str, other: str) -> float:
-    one, other = one.casefold(), other.casefold()
-    ratio = difflib.SequenceMatcher(None, one, other).ratio()
-    short, long = sorted((one, other), key=len)
-    # Names of one or two letters are prefixes or suffixes of many others.
-    is_part = len(short) > 2 and (long.startswith(short) or long.endswith(short))
-    return max(ratio, SIMILAR + ratio / 10) if is_part else ratio
-
-
 def renamed_fields(
     mine: Struct, theirs: Struct, fits: Callable[[Field, Field], bool] = can_fill, *, is_guessed: bool = True
 ) -> Mapping[str, str]:
@@ -107,18 +80,11 @@ def renamed_fields(
     for number, want in missing.items() if is_guessed else ():
         first = max(min(bisect(places, number) - NEAREST // 2, len(places) - NEAREST), 0)
         fitting = {free[place].name: place for place in places[first : first + NEAREST] if fits(free[place], want)}
-        likely = similar_name(want.name, [name for name in fitting if not _differ_by_a_word(name, want.name)])
-        if likely is not None:
+        likely = max(fitting, key=partial(compare_names, want.name), default="")
+        if compare_names(want.name, likely):
             pairs[want.name] = likely
             places.remove(fitting[likely])
     return pairs
-
-
-def _differ_by_a_word(first: str, second: str) -> bool:
-    """As `pump_level` and `pump_torque` do; a short word may be a unit."""
-    words = [name[:LONGEST_GUESSED].casefold().split("_") for name in (first, second)]
-    rests = ["_".join(word for word in own if word not in other) for own, other in (words, words[::-1])]
-    return not set(words[0]).isdisjoint(words[1]) and min(map(len, rests)) > 3 and _similarity(*rests) < SIMILAR
 
 
 def _letters(name: str) -> str:

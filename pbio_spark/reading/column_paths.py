@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 
-from ecode.suggest import misspelled
+from ecode.suggest import did_you_mean, misspelled
 from ecode.types import Record, Struct, references
-from morph.evolution.renames import similar_name
+from morph.evolution.names import compare_names
 from pbio_spark.columns import Absent, Converter, Deref, Items, Masked, Node, Structure
 
 if TYPE_CHECKING:
@@ -99,8 +99,8 @@ def first_mistake(unfilled: Sequence[str], columns: Collection[str], records: Co
 
 def suggestion(name: str, known: Sequence[str]) -> str:
     """What a name may have been meant to be, or what names there are."""
-    near = similar_name(name, known)
-    return f"did you mean {near!r}?" if near is not None else listed(known)
+    alike = (f"did you mean {other!r}?" for other in known if compare_names(name, other))
+    return did_you_mean(name[:100], known) or next(alike, "") or listed(known)
 
 
 def listed(names: Iterable[str]) -> str:

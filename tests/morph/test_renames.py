@@ -25,7 +25,8 @@ def r(**fields: object) -> Record:
         (r(a=INT32, host=STRING, b=INT32), r(a=INT32, b=INT32, machine=STRING), {}),
         (r(x=INT32), r(x=INT32, y=INT32), {}),  # what has a partner is not free
         (r(name=Array(CHAR, (8,))), r(nome=STRING), {"nome": "name"}),
-        (r(value_a=INT32), r(value_b=INT32, value_c=INT32), {"value_b": "value_a"}),  # each only once
+        (r(accel_x=INT32), r(accel_y=INT32), {}),
+        (r(value=INT32), r(value_a=INT32, value_b=INT32), {"value_a": "value"}),  # each only once
     ],
 )
 def test_a_name_that_is_alike(old: Record, new: Record, found: dict[str, str]) -> None:

@@ -2,7 +2,6 @@
 
 samples      some records of a version
 profiles     a sample -> the nulls, quantiles and frequent values of each field
-names        what two names have in common
 scales       the factor between the values of two fields
 findings     renames, jumps and markers, with their evidence
 suggestions  findings -> entries of the option `transforms`

@@ -10,8 +10,8 @@ from itertools import product
 from statistics import median_low
 
 from morph.evolution.changes import is_alike
+from morph.evolution.names import ABBREVIATED, compare_names
 from morph.units import Path
-from pbio_spark.explore.evidence.names import ABBREVIATED, compare_names
 from pbio_spark.explore.evidence.profiles import VARIED, Profile, Profiles
 from pbio_spark.explore.evidence.scales import Rescaling, compose_scales, find_scales, measure_shift
 

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from pbio_spark.explore.evidence.names import split_name
+from morph.evolution.names import split_name
 from pbio_spark.explore.evidence.profiles import Profile, compare_quantiles
 
 

@@ -13,6 +13,7 @@ from typing import NoReturn
 import ecode
 from ecode.native import compile_kernel, loads
 from ecode.semantics.arithmetic import plain
+from ecode.typed import Compare, Constant, Expression, Not, Return, Typed, children, walk
 from ecode.typed_to_numba import Destinations, Keep, typed_to_numba
 from ecode.typed_to_numba.bindings import Reader, Site, WrittenFields
 from ecode.typed_to_numba.emitter import FIRST_TRAP, Emitter
@@ -54,19 +55,48 @@ def kernel(count, table):
     return FileHeader(struct.name, struct.size, compile_kernel(source), count is not None)
 
 
-def _to_function(struct: CStruct, option: str, text: str) -> str:
-    record = struct.format.record
-    members = [field.name for field in record.fields if not (field.notes.hidden or _is_open(field))]
+def find_constant(struct: CStruct, text: str) -> int | None:
+    """The value of an expression that is the same for all records."""
+    result = _to_result(struct, text)
+    return result.value if isinstance(result, Constant) and isinstance(result.value, int) else None
 
+
+def asks_for_equality(struct: CStruct, text: str) -> bool:
+    """As `a == 5` and `!(a != 5)` do, and `a != 255` does not."""
+    waiting: list[tuple[Typed, bool]] = [(_to_result(struct, text), False)]
+    while waiting:
+        node, is_negated = waiting.pop()
+        if isinstance(node, Compare) and node.op == ("!=" if is_negated else "=="):
+            return True
+        waiting += [(child, is_negated != isinstance(node, Not)) for child in children(node)]
+    return False
+
+
+def _to_result(struct: CStruct, text: str) -> Expression:
+    nodes = walk(_to_program(struct, text).typed.body)
+    return next(node.value for node in nodes if isinstance(node, Return) and node.value)
+
+
+def _to_program(struct: CStruct, text: str) -> ecode.Program:
+    members = _list_members(struct)
+    qualified = _WORD.sub(lambda word: f"{_STRUCT}.{word[0]}" if word[0] in members else word[0], text)
+    return ecode.compile(f"{{ return ({qualified}\n); }}", [ecode.Param(_STRUCT, struct.format.record)], returns=INT64)
+
+
+def _list_members(struct: CStruct) -> list[str]:
+    return [field.name for field in struct.format.record.fields if not (field.notes.hidden or _is_open(field))]
+
+
+def _to_function(struct: CStruct, option: str, text: str) -> str:
     def refuse(reason: str, hint: str = "") -> NoReturn:
-        hint = hint or f"write an expression in C over the members of {struct.name}: {', '.join(members[:20])}"
+        members = ", ".join(_list_members(struct)[:20])
+        hint = hint or f"write an expression in C over the members of {struct.name}: {members}"
         raise PbioError("PBIO_BAD_OPTION", f"option {option!r} cannot be {text[:200]!r}: {reason}", hint=hint) from None
 
     if re.search(r"[;{}]", _WORD.sub("", text)):
         refuse("it must be one expression")
-    qualified = _WORD.sub(lambda word: f"{_STRUCT}.{word[0]}" if word[0] in members else word[0], text)
     try:
-        program = ecode.compile(f"{{ return ({qualified}\n); }}", [ecode.Param(_STRUCT, record)], returns=INT64)
+        program = _to_program(struct, text)
         to = Destinations({}, Keep.ALL, _Result())
         event = typed_to_numba(program.typed, {_STRUCT: _StructBinding(struct)}, to, program.limits)
     except ecode.EcodeError as error:

@@ -18,7 +18,7 @@ from pbio_spark.formats.c.header import CStruct
 from pbio_spark.reading.chunks import JUNK, OTHER_TAG
 from pbio_spark.reading.raw import Framing
 from pbio_spark.reading.raw_checksums import RecordChecksum, checksum_to_function, checksum_to_tables
-from pbio_spark.reading.raw_expressions import expressions_to_functions
+from pbio_spark.reading.raw_expressions import asks_for_equality, expressions_to_functions, find_constant
 from pbio_spark.reading.raw_frames import (
     CARRIER,
     CERTAIN,
@@ -305,9 +305,9 @@ def compile_framing(
         return Framing(frame.size, kernel, True, tables=checksum_to_tables(checksum))
     sizes = {struct.size + trailer for struct in structs}
     if has_length:
-        terms = [re.fullmatch(r"\s*(0x[\da-f]+|[1-9]\d*)\s*", term) for term in expressions["cLength"].split("+")]
-        sizes = {max(sum(int(term[1], 0) for term in terms if term), 1)} if all(terms) else set()
-    if has_sync and not _tests_for_constant(expressions["cSync"]) and len(sizes) == 1:
+        length = find_constant(frame, expressions["cLength"])
+        sizes = set() if length is None else {min(max(length, 1), LONGEST)}
+    if has_sync and not asks_for_equality(frame, expressions["cSync"]) and len(sizes) == 1:
         source = f"{functions}@within\ndef is_sound(at, size, scratch):\n    return True\n\n{_COMMON}{_BY_PROOF}"
         kernel = _compile(source, FRAME=frame.size, STEP=min(sizes), PROOF=CERTAIN, UNCHECKED=0)
         return Framing(frame.size, kernel, True, min(sizes))
@@ -353,20 +353,3 @@ def _measure(structs: Sequence[CStruct], tags: Mapping[int, int], expressions: M
     results = ((NUMBER, "number"), (POINTS, "points"), (LEAST, "least"), (MOST, "most"))
     lines += [f"    store_int64(scratch + {place}, {name})" for place, name in results]
     return "\n".join([*lines, f"    return size if FRAME <= size <= {LONGEST} else 0", "", ""])
-
-
-def _tests_for_constant(condition: str) -> bool:
-    """Whether a condition asks for an equality.
-
-    >>> [_tests_for_constant(text) for text in ("a == 5", "a != 255", "!(a == 255 && b == 255)", "!(a != 5)")]
-    [True, False, False, True]
-    """
-    are_negated = [False]
-    for sign in re.findall(r"'.'|[=!]=|!\s*\(|[()]", condition):
-        if sign.endswith("("):
-            are_negated.append(are_negated[-1] != sign.startswith("!"))
-        elif sign == ")":
-            are_negated = are_negated[:-1] or [False]
-        elif sign == ("!=" if are_negated[-1] else "=="):
-            return True
-    return False

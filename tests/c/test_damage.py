@@ -120,8 +120,9 @@ def test_records_of_one_size_keep_their_places_in_flash(read, caplog):
     for size in (None, 500):
         rows = read(data, cHeader=header, cSync="time != 0xFFFFFFFF", mode="DROPMALFORMED", maxPartitionBytes=size)
         assert rows == list(range(198))
-    spelled = {"cSync": "!(time == 0xFFFFFFFF)", "cLength": "sizeof(r)"}
-    assert read(data, cHeader=header, **spelled, mode="DROPMALFORMED") == rows
+    for length in ("sizeof(r)", "3 * (1 << 2)"):
+        spelled = {"cSync": "!(time == 0xFFFFFFFF) /* == */", "cLength": length}
+        assert read(data, cHeader=header, **spelled, mode="DROPMALFORMED") == rows
     read(data, cHeader=header)
     assert "ends with records of only 0xFF" in caplog.text
 

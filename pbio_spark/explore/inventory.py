@@ -250,17 +250,15 @@ def _count_file(inventory: Inventory, file: ListedFile, origin: Origin, store: F
     """Count the records of a file as far as it is valid, and yield the share that is done."""
     import numpy as np
 
-    from pbio_spark.reading.chunks import JUNK, OTHER_TAG, UNKNOWN_FORMAT
-    from pbio_spark.reading.ulog import ULogChunker, is_ulog
-    from pbio_spark.tables.files.indexing import CHUNKS, chunker_of
+    from pbio_spark.reading.chunks import JUNK, OTHER_TAG, UNKNOWN_FORMAT, Chunker
+    from pbio_spark.tables.files.indexing import chunker_of
 
     name = origin.name
     unknown = junk = other_tags = 0
     with opened(file.path) as source:
         size = source.seek(0, os.SEEK_END)
         source.seek(0)
-        is_log = file.raw is None and is_ulog(source)
-        chunker = ULogChunker(source, file.path, CHUNKS) if is_log else chunker_of(source, file, store=store)
+        chunker = chunker_of(source, file, store=store, topics=())
         try:
             for chunk in chunker.chunks(0, size, 0) if size else ():
                 if chunk.error is not None:
@@ -270,7 +268,7 @@ def _count_file(inventory: Inventory, file: ListedFile, origin: Origin, store: F
                 other_tags += int((chunk.formats == OTHER_TAG).sum())
                 for number in np.unique(chunk.formats[chunk.formats >= 0]).tolist():
                     form, lengths = chunker.formats[number], (chunk.ends - chunk.starts)[chunk.formats == number]
-                    header_size = form.header_size if file.raw is None and not is_log else 0
+                    header_size = form.header_size if isinstance(chunker, Chunker) else 0
                     inventory.count(form.id, len(lengths), int(lengths.sum()) + len(lengths) * header_size, origin)
                 yield chunk.offset / size
         finally:

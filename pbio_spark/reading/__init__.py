@@ -22,6 +22,7 @@ In a task:
     raw         the same for raw records: C structs without headers; `raw_unpacking` makes records of their formats
     ulog        the same for ULog files, which declare their structs
     raw_frames  the same for framed logs; `raw_walk` and `raw_expressions` compile their walk, on the driver
+    chunkers    chooses among these
     decoders    the decoder of each format, one for all that are decoded alike
     prefilter   decodes the columns of a predicate first
     batches     chunks -> batches, bad records by mode

@@ -15,11 +15,12 @@ import pyarrow as pa
 from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.formats.store import FormatFinder
 from pbio_spark.reading.batches import BatchMaker
+from pbio_spark.reading.chunkers import choose_chunker
 from pbio_spark.reading.chunks import Chunker, Resumption
 from pbio_spark.reading.plan import FilePart, ReadPlan
 from pbio_spark.reading.raw import RawChunker
 from pbio_spark.reading.raw_frames import FrameChunker
-from pbio_spark.reading.ulog import ULogChunker, is_ulog
+from pbio_spark.reading.ulog import ULogChunker
 
 
 def read_batches(
@@ -36,18 +37,15 @@ def read_batches(
     """
     resumption = Resumption(part.anchors, plan.errors.resync)
     store = plan.store if finder is None else finder
-    chunker: Chunker | RawChunker | FrameChunker | ULogChunker
-    if part.raw is None and part.start == 0 and is_ulog(source):
-        chunker = ULogChunker(source, part.name, plan.limits, plan.selection.names)
+    topics = None if part.start else plan.selection.names
+    of_structs = choose_chunker(source, part.name, part.raw, plan.limits, topics)
+    chunker = of_structs or Chunker(source, part.name, plan.formats, store, plan.limits, plan.walk, resumption)
+    if isinstance(chunker, ULogChunker):
         part = replace(part, raw=chunker.layout)
-    elif part.raw is None:
-        chunker = Chunker(source, part.name, plan.formats, store, plan.limits, plan.walk, resumption)
-    elif part.raw.framing is not None:
-        chunker = FrameChunker(source, part.name, part.raw, plan.limits, is_split=plan.errors.tail == "planned")
-    else:
-        chunker = RawChunker(source, part.name, part.raw, plan.limits)
-        if plan.errors.tail == "error" and plan.errors.mode == "FAILFAST":
-            chunker.check_length(part.end)
+    elif isinstance(chunker, FrameChunker):
+        chunker.is_split = plan.errors.tail == "planned"
+    elif isinstance(chunker, RawChunker) and plan.errors.tail == "error" and plan.errors.mode == "FAILFAST":
+        chunker.check_length(part.end)
     maker = BatchMaker(plan, part, chunker.formats)
     if isinstance(chunker, Chunker):
         chunker.find_sweeper = maker.find_sweeper

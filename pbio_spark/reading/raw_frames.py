@@ -56,19 +56,15 @@ class FrameStop(IntEnum):
 class FrameChunker:
     """Reads chunks of one framed log, as a `Chunker` does of an FFS file.
 
-    Args:
-        is_split: whether another reader begins at the end of the part, which must then be the end of a record.
-
     Attributes:
+        is_split: whether another reader begins at the end of the part, which must then be the end of a record.
         is_growing: whether the rest of a last record may still be written, so that no records are looked for in it.
     """
 
-    def __init__(
-        self, source: BinaryIO, name: str, layout: RawLayout, limits: BatchLimits, *, is_split: bool = False
-    ) -> None:
+    def __init__(self, source: BinaryIO, name: str, layout: RawLayout, limits: BatchLimits) -> None:
         self.formats = list(layout.formats)
-        self.is_growing = self._has_warned = False
-        self._source, self._name, self._layout, self._limits, self._is_split = source, name, layout, limits, is_split
+        self.is_split = self.is_growing = self._has_warned = False
+        self._source, self._name, self._layout, self._limits = source, name, layout, limits
 
     def chunks(self, start: int, end: int, ordinal: int | None, *, joins: bool = False) -> Iterator[Chunk]:
         """The entries from the start of a record, or 0, up to an offset; a torn last record is a chunk of damage.
@@ -82,10 +78,10 @@ class FrameChunker:
         layout, end = self._layout.of_file(source, name), min(end, size)
         start = max(start, layout.skip)
         most = None if layout.records is None else max(layout.records - ordinal, 0)
-        for chunk in self._walk(start, end, size if self._is_split else end, most):
+        for chunk in self._walk(start, end, size if self.is_split else end, most):
             yield replace(chunk, ordinal=ordinal, is_counted=is_counted)
             start, ordinal = chunk.offset + int(chunk.ends[-1]) - address_of(chunk.data), ordinal + len(chunk.ends)
-        if self._is_split and start != end:
+        if self.is_split and start != end:
             reason, hint = "the log was split inside a record", "raise maxPartitionBytes above the size of the file"
             raise PbioError("PBIO_BAD_INDEX", reason, file=name, offset=end, hint=hint)
         error = truncated_frame(source, name, min(start, end)) if end == size else None

@@ -28,10 +28,9 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.options.options import Options, fails_on_truncation
+from pbio_spark.reading.chunkers import StructChunker, choose_chunker
 from pbio_spark.reading.chunks import Chunker, Resumption
 from pbio_spark.reading.ranges import RangeFinder
-from pbio_spark.reading.raw import RawChunker
-from pbio_spark.reading.raw_frames import FrameChunker
 from pbio_spark.reading.request import BatchLimits
 from pbio_spark.reading.ulog import is_ulog
 from pbio_spark.storage.compressed import decompressed, frames_of
@@ -318,12 +317,15 @@ def _next_point(points: Sequence[SplitPoint], file: ListedFile) -> int:
 
 
 def chunker_of(
-    source: BinaryIO, file: ListedFile, formats: Iterable[Format] = (), store: FormatStore | None = None
-) -> Chunker | RawChunker | FrameChunker:
+    source: BinaryIO,
+    file: ListedFile,
+    formats: Iterable[Format] = (),
+    store: FormatStore | None = None,
+    topics: Collection[str] | None = None,
+) -> Chunker | StructChunker:
     """What finds the records of an open file, whose formats are known or described in it."""
-    if file.raw is not None:
-        return (RawChunker if file.raw.framing is None else FrameChunker)(source, file.path, file.raw, CHUNKS)
-    return Chunker(source, file.path, tuple(formats), store, CHUNKS)
+    of_structs = choose_chunker(source, file.path, file.raw, CHUNKS, topics)
+    return of_structs or Chunker(source, file.path, tuple(formats), store, CHUNKS)
 
 
 def _made(file_index: FileIndex, source: BinaryIO) -> FileIndex:

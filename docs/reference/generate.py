@@ -69,6 +69,10 @@ TOPICS = {
 """The headings of options.md, by the first option below each."""
 
 
+VALUE_KINDS = {"names": "channels", "size": "scan_limit"}
+"""The values that many options take, each with one such option."""
+
+
 def options() -> str:
     """Every option once, with the calls that understand it."""
     lines = [
@@ -78,6 +82,8 @@ def options() -> str:
         'In "applies to", `bp5:` marks the calls of the BP5 source, `format("bp5")`.',
     ]
     of_pbio, of_bp5 = ({entry.name: entry for entry in fields(table)} for table in (Options, Bp5Options))
+    kinds = {of_pbio[name].metadata["parse"].__doc__: kind for kind, name in VALUE_KINDS.items()}
+    lines += [f'The value "{kind}" is {text}.' for text, kind in kinds.items()]
     for name in of_pbio | of_bp5:
         if name in TOPICS:
             lines += ["", f"## {TOPICS[name]}", "", "| option | meaning | default | value | applies to |"]
@@ -90,7 +96,8 @@ def options() -> str:
             assert (bp5.default, bp5.metadata["parse"].__doc__) == (entry.default, entry.metadata["parse"].__doc__)
             scopes.append("bp5: " + ", ".join(scope for scope in READS if scope in bp5.metadata["scopes"]))
             meaning += "" if bp5.metadata["doc"] == meaning else f" **BP5:** {bp5.metadata['doc']}"
-        cells = (meaning, _default(entry.default), entry.metadata["parse"].__doc__, "; ".join(scopes))
+        value = entry.metadata["parse"].__doc__
+        cells = (meaning, _default(entry.default), kinds.get(value, value), "; ".join(scopes))
         lines.append(f"| `{option_name(name)}` | {' | '.join(cells)} |")
     return "\n".join(lines) + "\n"
 
@@ -282,8 +289,8 @@ null. It then continues in new files, in the format with masks, and the write wa
 `to_pbio`, `open_writer` and the commands refuse nulls by default, since their readers expect one format.
 
 A channel that was created from a schema has masks, so a DataFrame with nulls can be published unchanged.
-A channel from a record type or a file represents nulls as that type does. In
-E-code a null reads as zero, and `present(input.x)` tells the difference. [Nulls](../decisions/nulls.md) gives
+A channel from a record type or a file represents nulls as that type does.
+[Nulls](../decisions/nulls.md) gives
 the reasons.
 
 ## Writing in an existing format
@@ -303,9 +310,8 @@ metadata of a field has `units`, `accuracy` and `comment` as text, and `pbio.def
 There, symbols are the values of a
 string column. DDL has no notes, and a field that is a pointer has no default.
 
-A column has one unit: the one that the reader states, else that of the channel, else that of the oldest format that is
-read. Records in another unit pass through a transform that converts them, or the read fails and names both units.
-Columns that the transform's target lacks are then null. A column is not written to a field of another unit.
+A column has [one unit](evolution-rules.md#columns-of-all-versions). Records in another unit pass through a transform
+that converts them, or the read fails. A column is not written to a field of another unit.
 
 A field without a unit fits any, so state units in the types of channels and of lasting jobs. Otherwise each run takes
 the first unit that it meets, and so does each task if planning sees none. Only a stream of files stores its choice.

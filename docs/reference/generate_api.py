@@ -161,7 +161,7 @@ def _members(name: str, cls: type) -> list[str]:
         if member.startswith("_") or not (summary := _paragraph(held)):
             continue
         if f"{name}.{member}" in COMMON:
-            items[member] = f"{_link(f'{name}.{member}')}: {summary}"
+            items[member] = _link(f"{name}.{member}")
         elif isinstance(held, property | cached_property):
             items[member] = f"`{member}`: {summary}"
         elif callable(getattr(cls, member)):

@@ -5,7 +5,8 @@ from __future__ import annotations
 import inspect
 import re
 import textwrap
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Iterator, Mapping
 from enum import EnumType
 from typing import Any, Literal, get_args, get_origin, get_type_hints
 
@@ -34,16 +35,23 @@ for each of the options `storage.KEY`.
 
 def cli() -> str:
     """The page."""
-    lines = [INTRODUCTION]
-    for name, app in (("pbio", pbio_app), ("ecode", ecode_app)):
-        lines += _sections(name, typer.main.get_command(app))
-    return "\n\n".join(lines) + "\n"
+    apps = ("pbio", pbio_app), ("ecode", ecode_app)
+    commands = dict(pair for name, app in apps for pair in _list_commands(name, typer.main.get_command(app)))
+    uses = Counter(row for command in commands.values() for row in _list_arguments(command))
+    common = {names: meaning for (names, meaning), count in reversed(uses.most_common()) if count > 1}
+    sections = (text for words, command in commands.items() for text in _sections(words, command, common))
+    return "\n\n".join([INTRODUCTION, *sections, "## Common arguments", _to_table(sorted(common.items()))]) + "\n"
 
 
-def _sections(words: str, command: Any) -> Iterator[str]:
-    """The paragraphs about a command, and about the commands below it."""
-    below = getattr(command, "commands", {})
-    yield f"{'##' if below else '###'} `{words}`"
+def _list_commands(words: str, command: Any) -> Iterator[tuple[str, Any]]:
+    yield words, command
+    for verb, below in sorted(getattr(command, "commands", {}).items(), key=lambda item: hasattr(item[1], "commands")):
+        yield from _list_commands(f"{words} {verb}", below)
+
+
+def _sections(words: str, command: Any, common: Mapping[str, str]) -> Iterator[str]:
+    """The paragraphs about a command. Arguments that have their `common` meaning are only named."""
+    yield f"{'##' if hasattr(command, 'commands') else '###'} `{words}`"
     for paragraph in inspect.cleandoc(command.help).split("\n\n"):
         if paragraph.startswith("\b"):  # lines that the help does not wrap
             title, _, rest = paragraph[2:].partition("\n")
@@ -51,14 +59,23 @@ def _sections(words: str, command: Any) -> Iterator[str]:
             yield f"```sh\n{textwrap.dedent(rest)}\n```" if is_code else f"```text\n{paragraph[2:]}\n```"
         else:
             yield _text(paragraph)
+    rows = _list_arguments(command)
+    if shared := [names for names, meaning in rows if common.get(names) == meaning]:
+        yield f"[Common arguments](#common-arguments): {', '.join(shared)}."
+    if own := [row for row in rows if row[0] not in shared]:
+        yield _to_table(own)
+
+
+def _list_arguments(command: Any) -> list[tuple[str, str]]:
     hints = get_type_hints(inspect.unwrap(command.callback)) if command.callback else {}
-    if rows := [_row(one, hints.get(one.name)) for one in command.params if one.help and one.name != "storage"]:
-        yield "\n".join(["| argument | meaning |", "| --- | --- |", *rows])
-    for verb, one in sorted(below.items(), key=lambda item: hasattr(item[1], "commands")):
-        yield from _sections(f"{words} {verb}", one)
+    return [_row(param, hints.get(param.name)) for param in command.params if param.help and param.name != "storage"]
 
 
-def _row(parameter: Any, hint: Any) -> str:
+def _to_table(rows: list[tuple[str, str]]) -> str:
+    return "\n".join(f"| {names} | {meaning} |" for names, meaning in [("argument", "meaning"), ("---", "---"), *rows])
+
+
+def _row(parameter: Any, hint: Any) -> tuple[str, str]:
     if parameter.param_type_name == "argument":
         names = [parameter.metavar or parameter.name.upper()]
     else:
@@ -70,7 +87,7 @@ def _row(parameter: Any, hint: Any) -> str:
         meaning += " Required."
     elif parameter.show_default and parameter.default not in (None, False, "", [], ()):
         meaning += f" Default: `{parameter.default}`."
-    return f"| {', '.join(f'`{name}`' for name in names)} | {meaning} |"
+    return ", ".join(f"`{name}`" for name in names), meaning
 
 
 def _choices(hint: Any) -> list[str]:

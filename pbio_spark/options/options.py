@@ -420,10 +420,8 @@ class Options:
         *DECODES,
         doc="What happens to a column of `.schema()` or `readerFormat` that no record, transform or default can "
         "fill, a name in `defaults` or `fieldAliases` that matches nothing, and one of `transforms` that fits no "
-        "type. By default such a column is null with a warning, unless it looks like a misspelling of a field or no "
-        "column would be filled. Those two cases, names and transforms fail where all formats are known, and warn in "
-        "streams, beyond `scanLimit`, and with a `formatStore` in `from_pbio`. A column that only "
-        "some formats lack is null there, with one warning per query; `ignore` gives no warning.",
+        "type. The default is [an error for likely mistakes](../programs/matching.md#never-a-silent-null), else a "
+        "warning.",
     )
     filter: str | None = option(
         values.text,
@@ -632,10 +630,7 @@ class Options:
         values.one_of("pointer", "mask", "value", "refuse"),
         None,
         *ENCODES,
-        doc="How a column that may be null is written: `pointer`, as a pointer to its type, which readers in C "
-        "understand; `mask`, with a bit in a hidden field, which is smaller and faster; `value`, with `nullValue` "
-        "in place of nulls; or `refuse`, where a null is an error. By default, files have no masks until the first "
-        "null and `mask` from there on, a channel marks nulls as its type does, and `to_pbio` refuses them.",
+        doc="How a column that may be null [is written](types.md#nulls).",
     )
     null_value: NullValue | None = option(
         null_replacement,

@@ -15,6 +15,7 @@ from ecode.outcome import Keep, Outcome, Statics, initial_statics
 from ecode.passes import CHECKS, lowered
 from ecode.syntax.text_to_syntax import text_to_syntax
 from ecode.syntax_to_typed import syntax_to_typed
+from ecode.syntax_to_typed.record_types import qualify_struct
 from ecode.typed import TypedProgram
 from ecode.types import INT32, Basic, Record
 
@@ -87,6 +88,9 @@ class Program:
         param_names = {param.name for param in params}
         known = [r for r in (*records, *(p.type for p in params)) if isinstance(r, Record)]
         self.type_names = {struct.name for record in known for struct in record.structs} - param_names | {"attr_list"}
+        for param in params:
+            structs = param.type.structs if isinstance(param.type, Record) else ()
+            self.type_names |= {qualify_struct(param.name, struct.name) for struct in structs}
         tree = text_to_syntax(source, self.type_names, self.limits)
         vocabulary = Vocabulary(
             (*library.functions(tree.includes), *functions),

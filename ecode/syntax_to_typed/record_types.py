@@ -26,11 +26,17 @@ def add_record(context: Context, param: str, record: Record) -> Ref:
     for struct in record.structs:
         fields = tuple(Field(f.name, _rename(f.type, renamed), f.notes) for f in struct.fields)
         context.structs[renamed[struct.name]] = Struct(renamed[struct.name], fields)
+        context.scopes[0].types[qualify_struct(param, struct.name)] = Ref(renamed[struct.name])
     for name in innermost_first:
         _check_parts(param, renamed[name], context)
     top = Ref(renamed[record.name])
     _check_size(param, top, context, context.limits)
     return top
+
+
+def qualify_struct(param: str, struct: str) -> str:
+    """The type name of a parameter's structure that no namesake in another parameter hides."""
+    return f"__{param}_{struct}"
 
 
 def _place(context: Context, struct: Struct, record: Record, param: str) -> str:

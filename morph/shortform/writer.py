@@ -1,6 +1,7 @@
 """`ProgramDraft`: what fills each field of a record -> the E-code that does it, with loops, counts and nulls.
 
->>> from ecode.types import FLOAT64, INT32, Field, record
+>>> from ecode.syntax_to_typed.record_types import qualify_struct
+from ecode.types import FLOAT64, INT32, Field, record
 >>> old = record("r", [Field("n", INT32), Field("v", Array(FLOAT64, ("n",)))])
 >>> new = record("r", [Field("count", INT32), Field("w", Array(FLOAT64, ("count",)))])
 >>> print(ProgramDraft(new, old, {("v",): Take(("w",))}).render())
@@ -19,6 +20,7 @@ from itertools import count
 from typing import TypeAlias
 
 from ecode import Program
+from ecode.syntax_to_typed.record_types import qualify_struct
 from ecode.types import CHAR, STRING, Array, Basic, Field, Kind, Pointer, Record, Ref, Struct, references
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Effect, Linear, effect_at, programs_to_effects
@@ -97,6 +99,7 @@ class ProgramDraft:
         self.fills, self._handwritten, self._by_name, self._strict = fills, handwritten, by_name, strict
         self._above = {path[:depth] for path in (*fills, *handwritten) for depth in range(1, len(path))}
         self._type_names = {struct.name for struct in (*source.structs, *target.structs)}
+        self._target_name = names[1]
         # No kernel has `present` for a record into which the program keeps pointers.
         for self._may_share, by_bits in ((True, False), (False, False), (True, True)):
             self._source = Spot(source, names[0], Ref(source.name), by_bits=by_bits)
@@ -361,9 +364,11 @@ class ProgramDraft:
         if not isinstance(target.type, Pointer):
             return self._fill_struct(target, source, scope)
         name = target.struct.name
-        if not is_identifier(name) or name in hidden_structs(self._source.record, target.record):
-            hint = "give the structure another name in one of the versions"
+        if not is_identifier(name):
+            hint = "give the structure a name that is an identifier"
             raise NotExpressibleError(f"E-code cannot declare its structure {name!r}", hint)
+        if name in hidden_structs(self._source.record, target.record):
+            name = qualify_struct(self._target_name, name)
         variable = self._declare_target(name, scope)
         lines = self._fill_struct(replace(target, text=variable, type=target.core, by_bits=True), source, scope)
         return [*lines, f"{target.text} = &{variable};"] if lines else []
@@ -447,8 +452,8 @@ def _loses_null(effect: Effect) -> bool:
 
 
 def hidden_structs(source: Record, target: Record) -> frozenset[str]:
-    """The structures that pointers of `target` lead to, and that a program cannot declare, because their names mean
-    other structures of `source`."""
+    """The structures that pointers of `target` lead to, and whose names in a program mean other
+    structures of `source`."""
     names = {struct.name for struct in source.structs[1:]}
     pointers = (f.type for struct in target.structs for f in struct.fields if isinstance(f.type, Pointer))
     shared = {name for type_ in pointers for name in references(type_) if name in names}

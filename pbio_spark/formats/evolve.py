@@ -20,6 +20,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from ecode.syntax.lexer import INCLUDE
+from ecode.syntax_to_typed.record_types import qualify_struct
 from morph import MorphError, compile_transform
 from morph.evolution.complete import complete_transform
 from morph.namesakes import means_same
@@ -142,7 +143,8 @@ def _is_beyond_1_1(form: Format, step: FormatTransform, ancestors: Sequence[Form
             fills = parse_fills(dict(step.upgrade), "upgrade", old, form.record)
             if draft_upgrade(old, form.record, fills)[0].reshaped:
                 return True
-    return any("text.h" in names for names in INCLUDE.findall(step.ecode))
+    is_qualified = any(f"{qualify_struct('old', struct.name)} " in step.ecode for struct in form.record.structs)
+    return is_qualified or any("text.h" in names for names in INCLUDE.findall(step.ecode))
 
 
 def _rename_structs(new: Format, old: Format) -> Format:

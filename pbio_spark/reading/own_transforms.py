@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from typing import NamedTuple
@@ -12,7 +12,9 @@ from ecode.types import Record
 from morph import MorphError, Transform, compile_transform
 from morph.evolution.complete import complete_transform
 from morph.evolution.links import link_types
+from morph.shortform.expressions import text_to_path
 from morph.transforms import record_to_meaning
+from morph.units import Path, field_at
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import formats_to_history
@@ -49,6 +51,7 @@ def bind_transforms(
     wanted = [record_to_known(record, known) for record in targets]
     transforms: dict[object, Transform] = {}
     named: dict[Format, None] = {}
+    redefined: dict[Path, Format] = {}
     for text in (text for text in request.transforms if text.target):
         for new, old in _find_ends(text, catalogue, formats, wanted, is_stream=request.is_stream):
             ends = _identify(new, known), _identify(old, known)
@@ -60,10 +63,30 @@ def bind_transforms(
                 reason = f"option 'transforms' has two programs from {text.source!r} to {text.target!r}"
                 raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
             named |= dict.fromkeys((new, old))
+            computed = (name for name, change in (text.changes or {}).items() if change not in (None, name))
+            redefined |= {path: new for name in computed if (path := text_to_path(name, new.record))}
     own = OwnTransforms(tuple(transforms.values()), tuple(named))
     if entries := [text for text in request.transforms if not text.target]:
-        return _link(entries, own, catalogue, [*formats, *wanted])
+        own = _link(entries, own, catalogue, [*formats, *wanted])
+    if redefined:
+        _warn_of_unlinked(redefined, own, catalogue, formats)
     return own
+
+
+def _warn_of_unlinked(
+    redefined: Mapping[Path, Format], own: OwnTransforms, catalogue: Catalogue, formats: Sequence[Format]
+) -> None:
+    """Nothing says which meaning a redefined field has in a type that no entry names."""
+    by_id = {form.id: form for form in (*catalogue.with_stored(), *formats, *own.formats)}
+    history = formats_to_history(tuple(by_id.values()), own.transforms)
+    for path, new in redefined.items():
+        family = history.find_family([history.version_of(new.id.hex())])
+        for form in (form for form in formats if form.name == new.name and field_at(form.record, path)):
+            if history.version_of(form.id.hex()) not in family:
+                catalogue.warnings[f"unlinked {new.name}"] = (
+                    f"the option transforms changes the meaning of {'.'.join(path)!r}, but has no entry for the format "
+                    f"{form.id.hex()}, whose values are not converted; add one"
+                )
 
 
 def list_linked_names(transforms: Iterable[TransformText], formats: Iterable[Format]) -> Iterator[set[str]]:

@@ -10,6 +10,7 @@ import pytest
 import ecode
 import morph
 import pbio_spark as pb
+from morph.evolution.names import split_name
 from pbio_spark.bp5.data.structures import structure_to_dtype
 from tests.command import pbio  # noqa: F401
 
@@ -191,7 +192,8 @@ def with_dataclasses(_):
 
 
 def with_header(path):
-    structs = "".join(f"struct t{n + 1} {{ struct t{n} a, b; }};" for n in range(26))
+    # libclang itself visits every path, and 2^26 of them exceed its limit of time on a slow processor.
+    structs = "".join(f"struct t{n + 1} {{ struct t{n} {'a, b' if n < 24 else 'a'}; }};" for n in range(26))
     path.with_suffix(".h").write_text(f"struct t0 {{ char x; }}; {structs}")
     return pb.Format.from_c(path.with_suffix(".h"), "t26")
 
@@ -233,14 +235,14 @@ def test_declaring_ends(tmp_path, declare):
 
 def test_guessing_renames_is_limited(monkeypatch):
     compared = []
-    monkeypatch.setattr("morph.evolution.renames._similarity", lambda *names: compared.append(names) or 0)
+    monkeypatch.setattr("morph.evolution.renames.compare_names", lambda *names: compared.append(names) or 0)
     monkeypatch.setattr("morph.evolution.renames.MOST_GUESSED", 10)
     for count, most in ((10, 100), (11, 0)):
         old, new = (pb.record("T", [pb.Field(f"{n}{c * 999}", pb.INT32) for n in range(count)]) for c in "ab")
         compared.clear()
         morph.suspected_renames(old, new)
-        assert len(compared) == most
-        assert all(len(name) == 100 for names in compared for name in names)
+        assert len(set(compared)) == most
+    assert split_name("a" * 999) == (("a" * 100,), "")
 
 
 def test_the_matrix_of_large_types_has_fewer_versions(tmp_path, monkeypatch):

@@ -193,6 +193,8 @@ class _Gate:
             entry = findings_to_entry(old.record, new.record, findings)
         for finding in findings:
             yield printable(f"// {'.'.join(finding.path)}, {finding.kind}: {finding.evidence}")
+        if findings and not has_loss:
+            yield "// the verdict and the exit code ignore these findings"
         if has_loss or findings:
             yield changes_to_json(entry)
 

@@ -35,7 +35,8 @@ def test_nine_of_ten_planted_changes_are_found_and_at_most_one_of_ten_findings_i
         planted |= {(seed, *change) for change in write_history(tmp_path / str(seed), seed)}
         for row in pb.describe(tmp_path / str(seed)).findings:
             ((name, text),) = json.loads(row["suggestion"] or "{}").get("changes", {row["field"]: "marker"}).items()
-            reported.add((seed, row["new"], name, text))
+            scaled = text.rpartition(" == -9999.0 ? -9999.0 : ")[2]  # a planted marker rightly stays as it is
+            reported.add((seed, row["new"], name, scaled))
     print(len(planted), "planted,", len(planted & reported), "found,", len(reported - planted), "false")
     assert len(planted & reported) >= 0.9 * len(planted), str(sorted(planted - reported))
     assert len(reported - planted) <= 0.1 * len(reported), sorted(reported - planted)
@@ -46,6 +47,7 @@ def test_nine_of_ten_planted_changes_are_found_and_at_most_one_of_ten_findings_i
     [
         ("temp_c", "temperature_f", lambda x: x * 1.8 + 32),
         ("alt_ft", "alt_m", lambda x: x * 0.3048),
+        ("dist_km", "dist_ft", lambda x: x / 0.0003048),
         ("price", "price_cents", lambda x: (x * 100).round().astype(int)),
         ("fare", "what it costs", lambda x: x),
     ],
@@ -118,3 +120,52 @@ def test_a_version_that_begins_late_in_a_file_is_sampled(tmp_path):
         with pb.open_writer(tmp_path / "a.ffs", {"r": {name: "double"}}, append=True) as writer:
             writer.write(pa.table({name: values}))
     assert pb.describe(tmp_path).suggest_transforms() == [{"changes": {"t_s": "t_ms / 1000.0"}}]
+
+
+def in_unit(name, values, unit):
+    return pa.table([values], pa.schema([pa.field(name, pa.array(values).type, metadata={"units": unit})]))
+
+
+@pytest.mark.parametrize("name", ["volt", "volt_mv", "battery"])
+@pytest.mark.parametrize(("kind", "marker"), [(float, -999), (int, -1), (int, None)])
+def test_declared_units_are_converted_around_markers(tmp_path, name, kind, marker):
+    is_missing = (NOISE > 1) & (marker is not None)
+    old, new = np.where(is_missing, -999, PRICES), np.where(is_missing, marker, (PRICES * 1000).round()).astype(kind)
+    write(tmp_path, in_unit("volt", old, "V"), in_unit(name, new, "mV"))
+    assert read(tmp_path)["volt"] == pytest.approx(np.tile(old, 2))
+    assert read(tmp_path, readerFormat="latest")[name] == pytest.approx(np.tile(new, 2))
+
+
+def test_a_name_that_returns_in_another_scale(tmp_path):
+    write(tmp_path, {"fare": PRICES}, {"fare_cents": PRICES * 100}, {"fare": PRICES * 100, "more": NOISE})
+    assert read(tmp_path)["fare"] == pytest.approx(np.tile(PRICES, 3))
+
+
+def test_a_later_step_does_not_scale_a_marker(tmp_path):
+    marked = np.where(NOISE > 1, -999, PRICES)
+    write(tmp_path, {"fare": marked}, {"fare": PRICES, "more": NOISE}, {"fare_cents": PRICES * 100, "more": NOISE})
+    assert read(tmp_path)["fare_cents"][:300] == pytest.approx(np.where(NOISE > 1, -999, PRICES * 100))
+
+
+def test_a_decimal_becomes_its_cents(tmp_path):
+    dollars, cents = pa.array(PRICES).cast(pa.decimal128(10, 2)), (PRICES * 100).round().astype(int)
+    write(tmp_path, {"fare": dollars}, {"fare_cents": cents})
+    assert read(tmp_path) == {"fare": dollars.to_pylist() * 2, "fare_cents": [*cents] * 2}
+
+
+def test_a_rename_inside_a_nullable_structure(tmp_path):
+    old = [None, *({"dist_km": float(x), "n": 1} for x in (PRICES * 4).round())]
+    new = [gps and {"dist_m": gps["dist_km"] * 1000, "n": 1} for gps in old]
+    write(tmp_path, {"gps": old}, {"gps": new})
+    assert read(tmp_path, readerFormat="oldest")["gps"] == old * 2
+    assert read(tmp_path, readerFormat="latest")["gps"] == new * 2
+    assert read(tmp_path)["gps"] == [a and a | b for a, b in zip(old, new, strict=True)] * 2
+
+
+def test_saved_suggestions_warn_of_a_version_that_they_do_not_name(tmp_path, caplog):
+    transforms = write(tmp_path, {"p": PRICES}, {"p": PRICES * 100, "a": NOISE}).suggest_transforms()
+    pb.read_arrow(tmp_path, transforms=transforms)
+    assert not caplog.text
+    pb.write(pa.table({"p": PRICES * 100, "b": NOISE}), tmp_path / "2.ffs", formatName="r")
+    pb.read_arrow(tmp_path, transforms=transforms)
+    assert f"no entry for the format {pb.read_formats(tmp_path / '2.ffs')[0].id.hex()}" in caplog.text

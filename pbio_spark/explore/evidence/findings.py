@@ -12,8 +12,8 @@ from statistics import median_low
 from morph.evolution.changes import is_alike
 from morph.evolution.names import ABBREVIATED, compare_names
 from morph.units import Path
-from pbio_spark.explore.evidence.profiles import VARIED, Profile, Profiles
-from pbio_spark.explore.evidence.scales import Rescaling, compose_scales, find_scales, measure_shift
+from pbio_spark.explore.evidence.profiles import VARIED, Profile, Profiles, compare_quantiles
+from pbio_spark.explore.evidence.scales import Rescaling, compose_scales, find_scales, measure_shift, units_to_rescaling
 
 CLOSE, APART = 0.25, 1.0
 """The distances of values that agree, and of those that disagree."""
@@ -82,9 +82,11 @@ def find_remaining_jumps(old: Profiles, transformed: Profiles) -> Iterator[Findi
 
 def _find_jumps(old: Profiles, new: Profiles, kind: FindingKind, drift: float) -> Iterator[Finding]:
     """Of fields that keep their name."""
-    for path in (path for path in old if path in new and not _declares_units(old[path], new[path])):
-        if scales := find_scales(old[path], new[path], drift):
-            yield Finding(kind, path, old[path], new[path], _describe_jump(old[path], new[path], scales), scales[0])
+    for path, before, after in ((path, old[path], new[path]) for path in old if path in new):
+        if scale := find_declared_scale(before, after):
+            yield Finding(kind, path, before, after, _describe_units(before, after), scale)
+        elif not _declares_units(before, after) and (scales := find_scales(before, after, drift)):
+            yield Finding(kind, path, before, after, _describe_jump(before, after, scales), scales[0])
 
 
 def _measure_drift(old: Profiles, new: Profiles) -> float:
@@ -95,8 +97,11 @@ def _measure_drift(old: Profiles, new: Profiles) -> float:
     return median_low(shifts[len(shifts) // 2 :] or [0.0])
 
 
+def find_declared_scale(old: Profile, new: Profile) -> Rescaling | None:
+    return units_to_rescaling(old.field.notes.units, new.field.notes.units)
+
+
 def _declares_units(old: Profile, new: Profile) -> bool:
-    """Readers convert those by themselves."""
     units = old.field.notes.units, new.field.notes.units
     return all(units) and units[0] != units[1]
 
@@ -119,6 +124,8 @@ def _find_renames(old: Profiles, new: Profiles, drift: float) -> Iterator[Findin
 def _weigh_rename(path: Path, new_path: Path, old: Profiles, new: Profiles, drift: float) -> tuple[int, Finding] | None:
     before, after = old[path], new[new_path]
     likeness, unit = compare_names(path[-1], new_path[-1]), before.field.notes.units
+    if scale := find_declared_scale(before, after):
+        return _weigh_conversion(path, before, after, scale)
     shares_unit = bool(unit) and unit == after.field.notes.units
     reasons = ["similar names"] * bool(likeness) + [f"both in {unit}"] * shares_unit
     has_values = before.is_evidence and after.is_evidence and not _declares_units(before, after)
@@ -137,6 +144,23 @@ def _weigh_rename(path: Path, new_path: Path, old: Profiles, new: Profiles, drif
         reasons.append(f"but {'other' if has_values else 'too few'} values, so check the unit")
     finding = Finding(FindingKind.RENAMED, path, before, after, "; ".join(reasons), next(iter(scales), None))
     return 2 * likeness + shares_unit + (bool(scales) or distance < CLOSE), finding
+
+
+def _weigh_conversion(path: Path, old: Profile, new: Profile, scale: Rescaling) -> tuple[int, Finding] | None:
+    """A rename of a field whose declared unit changes too."""
+    likeness, (first, second) = (
+        compare_names(old.field.name, new.field.name),
+        (new, old) if scale.is_reversed else (old, new),
+    )
+    is_close = old.is_measurement and new.is_measurement
+    is_close = is_close and compare_quantiles(first.quantiles * scale.factor + scale.offset, second.quantiles) < CLOSE
+    reasons = ["similar names"] * bool(likeness) + ["similar values"] * is_close + [_describe_units(old, new)]
+    finding = Finding(FindingKind.RENAMED, path, old, new, "; ".join(reasons), scale)
+    return (2 * likeness + 1 + is_close, finding) if is_close or likeness >= ABBREVIATED else None
+
+
+def _describe_units(old: Profile, new: Profile) -> str:
+    return f"the unit was {old.field.notes.units}, and is {new.field.notes.units}"
 
 
 def _is_unique(before: Profile, after: Profile, old: Profiles, new: Profiles) -> bool:

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from contextlib import suppress
 from fractions import Fraction
+from functools import lru_cache
 from typing import NamedTuple
 
 import numpy as np
 
 from morph.evolution.names import split_name
+from morph.shortform.expressions import NotExpressibleError
+from morph.shortform.factors import SAME, units_to_scale
 from pbio_spark.explore.evidence.profiles import Profile, compare_quantiles
 
 
@@ -70,6 +74,17 @@ def compose_scales(scales: Sequence[Rescaling]) -> Rescaling | None:
     return None if factor == 1 and not offset else Rescaling(float(factor), offset=float(offset))
 
 
+@lru_cache(1 << 10)
+def units_to_rescaling(old: str | None, new: str | None) -> Rescaling | None:
+    """None unless they are different units of one dimension."""
+    with suppress(NotExpressibleError):
+        if old and new and old != new and (scale := units_to_scale(old, new)) != SAME:
+            is_reversed = scale.factor < 1
+            (factor, offset), (first, second) = (scale.invert(), (new, old)) if is_reversed else (scale, (old, new))
+            return Rescaling(float(factor), first, second, float(offset), is_reversed)
+    return None
+
+
 def measure_shift(old: Profile, new: Profile) -> float:
     """The logarithm of the factor between two measurements, without its sign."""
     return abs(float((new.magnitudes - old.magnitudes)[1:].mean()))
@@ -90,7 +105,7 @@ def find_scales(old: Profile, new: Profile, drift: float) -> list[Rescaling]:
         large = (scale for scale in _SCALES if scale.factor in (10**power for power in powers))
         is_smaller = new.magnitudes[2] < old.magnitudes[2]
         return [s for s in large if s.is_reversed == is_smaller and abs(shift - math.log(s.factor)) < 0.1]
-    for scale in _SCALES if shift > 0.3 else ():
+    for scale in _list_candidates(old, new) if shift > 0.3 else ():
         first, second = (new, old) if scale.is_reversed else (old, new)
         sides = (first, scale.first), (second, scale.second)
         is_named = any(split_name(side.field.name)[1] in unit.split() for side, unit in sides)
@@ -98,6 +113,14 @@ def find_scales(old: Profile, new: Profile, drift: float) -> list[Rescaling]:
         if (misfit := _measure_misfit(scale, first, second)) < 1 + is_named and (is_named or shift > 4 * drift):
             ranked.append((not is_named, bool(scale.first), misfit, scale))
     return [scale for is_unnamed, _, _, scale in sorted(ranked) if is_unnamed == min(ranked)[0]]
+
+
+def _list_candidates(old: Profile, new: Profile) -> list[Rescaling]:
+    """The common scales, and that of the units in the names."""
+    named = units_to_rescaling(split_name(old.field.name)[1], split_name(new.field.name)[1])
+    if named is None or any(math.isclose(abs(math.log(s.factor)), math.log(named.factor)) for s in _SCALES):
+        return _SCALES
+    return [*_SCALES, named]
 
 
 def _measure_misfit(scale: Rescaling, first: Profile, second: Profile) -> float:

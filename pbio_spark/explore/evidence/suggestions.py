@@ -15,9 +15,11 @@ from morph.evolution.lineages import Relative
 from morph.evolution.renames import Renames
 from morph.evolution.suggest import suggest_changes
 from morph.shortform.expressions import path_to_text
+from morph.shortform.numbers import count_decimals
 from morph.units import Path, record_to_paths
-from pbio_spark.explore.evidence.findings import Finding, FindingKind, compose_findings
+from pbio_spark.explore.evidence.findings import APART, Finding, FindingKind, compose_findings, find_declared_scale
 from pbio_spark.explore.evidence.profiles import Profile, Profiles
+from pbio_spark.explore.evidence.scales import Rescaling, compose_scales
 from pbio_spark.explore.steps import VersionStep
 
 
@@ -38,39 +40,75 @@ def findings_to_entry(old: Record, new: Record, findings: Sequence[Finding]) -> 
             return False
         return True
 
-    scales = {finding.path: finding.scale for finding in findings if finding.scale}
+    scaled = {finding.path: finding for finding in findings if finding.scale}
     for finding in findings:
-        name, new_name, scale = ".".join(finding.path), ".".join(finding.new_path), scales.get(finding.path)
+        name, new_name = ".".join(finding.path), ".".join(finding.new_path)
         before, after = path_to_text(finding.path, "old"), path_to_text(finding.new_path, "new")
+        down, up = _to_expressions(scaled.get(finding.path, finding))
+        downs, ups = list[str](), list[str]()
         if finding.scale:
-            text = _rounded(finding.scale.to_expression(after), finding.old)
-            changes[name] = text if compiles({name: text}, {}) else None
-            back = _rounded(inverse := finding.scale.to_expression(before, is_upgrade=True), finding.new)
-            if back != inverse and changes[name] and compiles({}, {new_name: back}):  # no reader rounds by itself
-                upgrade[new_name] = back
-        elif finding.kind is FindingKind.MARKER and (scale or finding.old.marker != finding.new.marker):
-            if finding.new.marker is not None and (scale or finding.old.marker is not None or finding.old.nulls):
-                text = (
-                    f"{after} == {_to_marker(finding.new)} ? {_to_marker(finding.old)} : {changes.get(name) or after}"
-                )
-                changes |= {name: text} if compiles({name: text}, {}) else {}
-            text = _rounded(scale.to_expression(before, is_upgrade=True), finding.new) if scale else before
-            if finding.old.marker is not None:
-                text = f"{before} == {_to_marker(finding.old)} ? {_to_marker(finding.new)} : {text}"
-            if (text != before or name in changes) and compiles({}, {new_name: text}):
-                upgrade[new_name] = text
+            if not find_declared_scale(finding.old, finding.new):  # which a copy converts
+                changes[name], downs = None, [down]
+            ups = [up] if up.startswith("round(") else []  # no reader rounds by itself
+        elif finding.kind is FindingKind.MARKER and (
+            finding.path in scaled or finding.old.marker != finding.new.marker
+        ):
+            if finding.path in scaled or finding.old.marker is not None or finding.old.nulls:
+                downs = _guard_marker(after, down, finding.new, finding.old)
+            ups = _guard_marker(before, up, finding.old, finding.new) or [up] * bool(downs)
+        changes |= next(({name: text} for text in downs if compiles({name: text}, {})), {})
+        if changes.get(name, after) is not None and (name in changes or ups != [before]):
+            upgrade |= next(({new_name: text} for text in ups if compiles({}, {new_name: text})), {})
     return {"changes": changes} | ({"upgrade": upgrade} if upgrade else {})
+
+
+def _to_expressions(finding: Finding) -> tuple[str, str]:
+    """For the old field and for the new one. They see the digits of a decimal without its point."""
+    before, after = path_to_text(finding.path, "old"), path_to_text(finding.new_path, "new")
+    scale, (old_one, new_one) = finding.scale or Rescaling(1), map(_to_stored_one, (finding.old, finding.new))
+    if (old_one, new_one) != (1, 1):
+        scale = compose_scales([Rescaling(old_one, is_reversed=True), scale, Rescaling(new_one)]) or Rescaling(1)
+    elif finding.scale is None:
+        return after, before
+    down, up = scale.to_expression(after), scale.to_expression(before, is_upgrade=True)
+    return _rounded(down, finding.old), _rounded(up, finding.new)
+
+
+def _to_stored_one(profile: Profile) -> int:
+    return int(10 ** count_decimals(profile.field.notes))
 
 
 def _rounded(text: str, target: Profile) -> str:
     is_whole = getattr(shape(target.field.type).core, "kind", None) in (Kind.INTEGER, Kind.UNSIGNED)
-    return f"round({text})" if is_whole and not target.field.notes.logical else text
+    return f"round({text})" if is_whole else text
+
+
+def _guard_marker(name: str, text: str, source: Profile, target: Profile) -> list[str]:
+    """Expressions that pass the source's marker on: as the target's marker or null, or else without scaling it."""
+    if source.marker is None:
+        return []
+    marker = _to_marker(source)
+    return [f"{name} == {marker} ? {result} : {text}" for result in [_to_marker(target)] + [marker] * (text != name)]
 
 
 def _to_marker(profile: Profile) -> str:
     if profile.marker is None:
         return "NULL"
-    return repr(next(value for value in profile.frequencies if float(value) == profile.marker))
+    return repr(
+        _to_stored_one(profile) * next(value for value in profile.frequencies if float(value) == profile.marker)
+    )
+
+
+def _with_markers(findings: Sequence[Finding], steps: Sequence[VersionStep]) -> list[Finding]:
+    """The marker of another version passes through this step too, and must not be scaled."""
+    markers = (finding for step in steps for finding in step.findings if finding.kind is FindingKind.MARKER)
+    sides = (side for finding in markers for side in ((finding.path, finding.old), (finding.new_path, finding.new)))
+    marked = {path: profile for path, profile in sides if profile.marker is not None}
+    return [*findings] + [
+        Finding(FindingKind.MARKER, f.path, marked.get(f.path, f.old), marked.get(f.new_path, f.new), "")
+        for f in findings
+        if f.scale and f.old.marker is f.new.marker is None and marked.keys() & {f.path, f.new_path}
+    ]
 
 
 def suggest_entries(steps: Sequence[VersionStep], profile: Callable[[Relative], Profiles]) -> Iterator[dict[str, Any]]:
@@ -79,18 +117,32 @@ def suggest_entries(steps: Sequence[VersionStep], profile: Callable[[Relative], 
     Renames need no types, and so also serve later versions. If a name changes its meaning, every step names its types,
     so that each version is on one side of that change.
     """
-    entries = [(step, findings_to_entry(*step.records, step.findings)) for step in steps if step.findings]
-    loose, order = dict[frozenset[Path], dict[str, Any]](), TopologicalSorter[str]()
+    entries = [
+        (step, findings_to_entry(*step.records, _with_markers(step.findings, steps))) for step in steps if step.findings
+    ]
+    loose, order = dict[frozenset[Path], tuple[Finding, dict[str, Any]]](), TopologicalSorter[Path]()
     findings = [(finding, entry) for step, entry in entries for finding in step.findings]
     for finding, entry in sorted(findings, key=lambda pair: pair[0].scale is None):
-        names = frozenset((finding.path, finding.new_path))  # files out of order show a rename both ways
-        if (own := select_entry(entry, finding)) and loose.setdefault(names, own) is own:
-            order.add(".".join(finding.new_path), ".".join(finding.path))
+        if (own := select_entry(entry, finding)) or finding.scale:
+            first, _ = loose.setdefault(frozenset((finding.path, finding.new_path)), (finding, own))
+            order.add(first.new_path, first.path)
+            if _contradicts(finding, first):
+                order.add(first.path, first.new_path)
     try:
         order.prepare()
     except CycleError:  # a name stays, or comes back
         return _name_types(steps, profile)
-    return iter(loose.values())
+    return (entry for _, entry in loose.values())
+
+
+def _contradicts(finding: Finding, first: Finding) -> bool:
+    """Whether the same two names, which files out of order show both ways, have another scale between them."""
+    if finding.kind is not FindingKind.RENAMED or first.scale is None:
+        return False
+    if finding.scale is None:
+        return finding.old.is_measurement and finding.old.measure_distance(finding.new) < APART
+    back = finding.scale._replace(is_reversed=finding.scale.is_reversed != (finding.path == first.path))
+    return compose_scales([first.scale, back]) is not None
 
 
 def _name_types(steps: Sequence[VersionStep], profile: Callable[[Relative], Profiles]) -> Iterator[dict[str, Any]]:
@@ -104,7 +156,7 @@ def _name_types(steps: Sequence[VersionStep], profile: Callable[[Relative], Prof
             lost |= {finding.new_path for finding in step.findings if finding.path in lost}
             if step is first or not lost.isdisjoint(profile(reached)):
                 findings = list(compose_findings(profile(first.old), profile(reached), between))
-                entry = findings_to_entry(first.records[0], step.records[1], findings)
+                entry = findings_to_entry(first.records[0], step.records[1], _with_markers(findings, steps))
                 yield {"from": reached.key, "to": first.old.key, **entry}
             lost |= {change.path for change in step.changes if change.kind is ChangeKind.REMOVED}
 

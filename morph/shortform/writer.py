@@ -1,7 +1,6 @@
 """`ProgramDraft`: what fills each field of a record -> the E-code that does it, with loops, counts and nulls.
 
->>> from ecode.syntax_to_typed.record_types import qualify_struct
-from ecode.types import FLOAT64, INT32, Field, record
+>>> from ecode.types import FLOAT64, INT32, Field, record
 >>> old = record("r", [Field("n", INT32), Field("v", Array(FLOAT64, ("n",)))])
 >>> new = record("r", [Field("count", INT32), Field("w", Array(FLOAT64, ("count",)))])
 >>> print(ProgramDraft(new, old, {("v",): Take(("w",))}).render())

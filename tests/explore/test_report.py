@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import pyarrow as pa
 import pytest
 from playwright.sync_api import Browser, Page
 
+import pbio_spark as pb
 from pbio_spark import Format, describe, evolve, parse_record
 from tests.command import Ran
 from tests.explore.browser import open_browser
@@ -100,6 +102,16 @@ def test_sixty_versions_fit_a_phone(show: Callable[[Path], None], page: Page, tm
     assert fits(page, 400)
     page.locator("select").last.select_option("Telemetry@7")
     assert why(page).startswith("Telemetry@41 read as Telemetry@7 rejected")
+
+
+@pytest.mark.slow
+def test_many_changes_of_a_step_stay_in_their_column(show, page, tmp_path):
+    for count in (1, 30):
+        pb.write(pa.table({f"f{number}": [1] for number in range(count)}), tmp_path / f"{count}.ffs")
+    show(tmp_path)
+    assert (
+        page.get_by_text("No transform").first.bounding_box()["x"] > page.locator(".changes").last.bounding_box()["x"]
+    )
 
 
 @pytest.mark.slow

@@ -55,4 +55,4 @@ def folded(items: list[Markup], shown: int, noun: str, box: str) -> Markup:
     if len(items) <= shown + 2:
         return tag(box, items)
     fold = tag("details.fold", tag("summary", counted(len(items) - shown, f"more {noun}")), tag(box, items[:-shown]))
-    return joined([fold, tag(box, items[-shown:])])
+    return tag("div", fold, tag(box, items[-shown:]))

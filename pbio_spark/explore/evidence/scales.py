@@ -31,6 +31,11 @@ class Rescaling(NamedTuple):
     offset: float = 0
     is_reversed: bool = False
 
+    @property
+    def is_whole(self) -> bool:
+        """Whether a whole old value gives a whole new one."""
+        return not (self.is_reversed or self.offset or self.factor % 1)
+
     def to_expression(self, name: str, *, is_upgrade: bool = False) -> str:
         """E-code for the old value from the new one, or the other way."""
         factor = "" if self.factor == 1 else repr(float(self.factor))

@@ -47,9 +47,10 @@ def findings_to_entry(old: Record, new: Record, findings: Sequence[Finding]) -> 
         down, up = _to_expressions(scaled.get(finding.path, finding))
         downs, ups = list[str](), list[str]()
         if finding.scale:
-            if not find_declared_scale(finding.old, finding.new):  # which a copy converts
+            if not (is_copied := find_declared_scale(finding.old, finding.new)):  # a copy converts declared units
                 changes[name], downs = None, [down]
-            ups = [up] if up.startswith("round(") else []  # no reader rounds by itself
+            is_exact = is_copied and _is_whole(finding.old) and finding.scale.is_whole
+            ups = [up] if _is_whole(finding.new) and not is_exact else []  # no reader rounds by itself
         elif finding.kind is FindingKind.MARKER and (
             finding.path in scaled or finding.old.marker != finding.new.marker
         ):
@@ -79,8 +80,11 @@ def _to_stored_one(profile: Profile) -> int:
 
 
 def _rounded(text: str, target: Profile) -> str:
-    is_whole = getattr(shape(target.field.type).core, "kind", None) in (Kind.INTEGER, Kind.UNSIGNED)
-    return f"round({text})" if is_whole else text
+    return f"round({text})" if _is_whole(target) else text
+
+
+def _is_whole(profile: Profile) -> bool:
+    return getattr(shape(profile.field.type).core, "kind", None) in (Kind.INTEGER, Kind.UNSIGNED)
 
 
 def _guard_marker(name: str, text: str, source: Profile, target: Profile) -> list[str]:

@@ -34,6 +34,13 @@ def as_rows(given: Any, format_of: FormatOf) -> Any:
     return given if batches is None else batches.read_all()
 
 
+def count_bytes(rows: pa.RecordBatch | pa.Table) -> int:
+    try:
+        return int(rows.nbytes)
+    except pa.ArrowTypeError:  # older versions of pyarrow cannot measure views of strings, which Polars gives
+        return int(rows.get_total_buffer_size())
+
+
 def as_batches(given: Any, format_of: FormatOf) -> pa.RecordBatchReader | None:
     """The columns of a pandas frame, a structured array, or anything with `__arrow_c_stream__`; None for others.
 

@@ -10,13 +10,13 @@ from typing import Any, TypeAlias
 
 import pyarrow as pa
 from pyspark import TaskContext
-from pyspark.sql.pandas.types import from_arrow_schema
 
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.spark.channel_writer import ChannelStreamWriter, ChannelWriter, TaskEvents
 from pbio_spark.spark.stream_writer import FolderStreamWriter
 from pbio_spark.spark.writer import PbioWriter
 from tests.spark.local import source
+from tests.spark.schemas import convert_with_metadata
 
 Writer: TypeAlias = "ChannelWriter | ChannelStreamWriter | PbioWriter"
 Where: TypeAlias = "ChannelSpace | Path | str"
@@ -42,13 +42,13 @@ class Context:
 
 
 def writer(where: Where, schema: pa.Schema, overwrite: bool = False, **options: Any) -> ChannelWriter:
-    made = source(_root(where), **options).writer(from_arrow_schema(schema), overwrite)
+    made = source(_root(where), **options).writer(convert_with_metadata(schema), overwrite)
     assert isinstance(made, ChannelWriter)
     return made
 
 
 def stream_writer(where: Where, schema: pa.Schema, overwrite: bool = False, **options: Any) -> ChannelStreamWriter:
-    return source(_root(where), **options).streamWriter(from_arrow_schema(schema), overwrite)
+    return source(_root(where), **options).streamWriter(convert_with_metadata(schema), overwrite)
 
 
 def run_task(made: Writer, partition: int, *batches: pa.RecordBatch) -> TaskEvents:
@@ -110,7 +110,7 @@ def save(
     Args:
         conf: of the session.
     """
-    made = source(folder, **options).writer(from_arrow_schema(partitions[0].schema), overwrite)
+    made = source(folder, **options).writer(convert_with_metadata(partitions[0].schema), overwrite)
     try:
         messages = [task(made, number, [rows], conf or {}) for number, rows in enumerate(partitions)]
         pickle.loads(pickle.dumps(made)).commit(messages)

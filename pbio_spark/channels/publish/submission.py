@@ -16,7 +16,7 @@ from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
 from pbio_spark.keywords import suggesting_class
-from pbio_spark.values.frames import as_rows
+from pbio_spark.values.frames import as_rows, count_bytes
 
 SEQUENCES = range(2**62)
 """The numbers that a producer may give its events."""
@@ -104,7 +104,7 @@ def in_pieces(
         piece.append(submission)
         events = getattr(submission, "events", None)
         if isinstance(submissions, Iterator) and isinstance(events, pa.RecordBatch | pa.Table):
-            size += events.nbytes + head * events.num_rows
+            size += count_bytes(events) + head * events.num_rows
     yield piece
 
 

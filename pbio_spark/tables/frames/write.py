@@ -26,7 +26,7 @@ from pbio_spark.tables.frames.lazy import LazyTable
 from pbio_spark.tables.write.job import TaskOutput, WriteJob
 from pbio_spark.tables.write.overwrite import SUFFIXES
 from pbio_spark.tables.write.record_writer import write_file
-from pbio_spark.values.frames import as_batches
+from pbio_spark.values.frames import as_batches, count_bytes
 from pbio_spark.values.rows import rows_to_batch
 
 MODES = ("errorifexists", "error", "append", "overwrite", "ignore")
@@ -108,7 +108,7 @@ def _frame_to_batches(frame: Any) -> pa.RecordBatchReader:
 
 def _cut(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
     for batch in batches:
-        rows = max(batch.num_rows * _BATCH // max(batch.nbytes, 1), 1)
+        rows = max(batch.num_rows * _BATCH // max(count_bytes(batch), 1), 1)
         for start in range(0, batch.num_rows, rows):
             yield rows_to_batch(batch.slice(start, rows), None)
 

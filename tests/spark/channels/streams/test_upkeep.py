@@ -27,6 +27,7 @@ def interleave(space: ChannelSpace, numbers: range) -> None:
         publish(space, -n, channel="brief")
 
 
+@pytest.mark.triggers
 def test_running_and_restarted_streams_cross_a_cut(space: ChannelSpace) -> None:
     interleave(space, range(3))
     running = Query(space, channel="counts", maxRecordsPerTrigger=2, **EARLIEST)

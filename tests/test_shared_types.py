@@ -241,7 +241,7 @@ def test_guessing_renames_is_limited(monkeypatch):
         old, new = (pb.record("T", [pb.Field(f"{n}{c * 999}", pb.INT32) for n in range(count)]) for c in "ab")
         compared.clear()
         morph.suspected_renames(old, new)
-        assert len(set(compared)) == most
+        assert len(compared) == most
     assert split_name("a" * 999) == (("a" * 100,), "")
 
 

@@ -14,7 +14,6 @@ from __future__ import annotations
 
 from bisect import bisect
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from functools import partial
 from typing import TypeAlias
 
 from ecode.types import Field, Record, Struct
@@ -80,9 +79,9 @@ def renamed_fields(
     for number, want in missing.items() if is_guessed else ():
         first = max(min(bisect(places, number) - NEAREST // 2, len(places) - NEAREST), 0)
         fitting = {free[place].name: place for place in places[first : first + NEAREST] if fits(free[place], want)}
-        likely = max(fitting, key=partial(compare_names, want.name), default="")
-        if compare_names(want.name, likely):
-            pairs[want.name] = likely
+        likeness = {name: compare_names(want.name, name) for name in fitting}
+        if any(likeness.values()):
+            likely = pairs[want.name] = max(likeness, key=likeness.__getitem__)
             places.remove(fitting[likely])
     return pairs
 

@@ -21,7 +21,7 @@ from dataclasses import replace
 from fractions import Fraction
 
 import ecode
-from ecode.types import CHAR, STRING, Array, Basic, Field, Kind, Record, Struct, references, referring_to
+from ecode.types import CHAR, STRING, Array, Basic, Field, Kind, Record, Struct, references
 from morph.analysis.assignments import program_to_writes
 from morph.comparison.convertible import shape
 from morph.effects import (
@@ -41,7 +41,7 @@ from morph.linear import narrowest
 from morph.shortform.expressions import Mention, parse_formula, path_to_text, struct_of
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.fills import Changes, parse_fills
-from morph.shortform.writer import NO_SOURCE, ElementList, Fill, ProgramDraft, Take, fill_to_mentions, hidden_structs
+from morph.shortform.writer import NO_SOURCE, ElementList, Fill, ProgramDraft, Take, fill_to_mentions
 from morph.twins import is_nullable
 from morph.units import Path, field_at
 
@@ -81,23 +81,18 @@ def draft_upgrade(
 ) -> tuple[ProgramDraft, Record]:
     """The draft of a program that fills only some fields of `new`, and the type as which it sees `old`.
 
-    No such program is stored, so it may see the old record as suits it: text in place as a string, and structures by
-    names that do not hide those of `new`.
+    No such program is stored, so it may see the old record as suits it: text in place as a string.
     """
     texts = set[tuple[str, str]]()
     for path, fill in fills.items():
         if isinstance(fill, Take) and find_field(new, path).type == STRING and _is_text(find_field(old, fill.path)):
             holder = next(references(find_field(old, fill.path[:-1]).type)) if fill.path[:-1] else old.name
             texts.add((holder, fill.path[-1]))
-    names = {name: f"old {name}" for name in hidden_structs(old, new)}
 
     def see(struct: Struct, field: Field) -> Field:
-        if (struct.name, field.name) in texts:
-            return replace(field, type=STRING)
-        inner = next(references(field.type), None)
-        return replace(field, type=referring_to(field.type, names[inner])) if inner in names else field
+        return replace(field, type=STRING) if (struct.name, field.name) in texts else field
 
-    source = Record(tuple(Struct(names.get(s.name, s.name), tuple(see(s, f) for f in s.fields)) for s in old.structs))
+    source = Record(tuple(Struct(s.name, tuple(see(s, f) for f in s.fields)) for s in old.structs))
     return ProgramDraft(source, new, fills, by_name=False, names=_NAMES, strict=strict), source
 
 

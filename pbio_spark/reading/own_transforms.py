@@ -12,6 +12,7 @@ from ecode.types import Record
 from morph import MorphError, Transform, compile_transform
 from morph.evolution.complete import complete_transform
 from morph.evolution.links import link_types
+from morph.history import History
 from morph.shortform.expressions import text_to_path
 from morph.transforms import record_to_meaning
 from morph.units import Path, field_at
@@ -73,12 +74,19 @@ def bind_transforms(
     return own
 
 
+def _build_history(
+    own: OwnTransforms, catalogue: Catalogue, formats: Sequence[Format]
+) -> tuple[History, dict[str, Format]]:
+    """With the reader's steps; and its formats by their keys."""
+    by_key = {form.id.hex(): form for form in (*catalogue.with_stored(), *formats, *own.formats)}
+    return formats_to_history(tuple(by_key.values()), own.transforms), by_key
+
+
 def _warn_of_unlinked(
     redefined: Mapping[Path, Format], own: OwnTransforms, catalogue: Catalogue, formats: Sequence[Format]
 ) -> None:
     """Nothing says which meaning a redefined field has in a type that no entry names."""
-    by_id = {form.id: form for form in (*catalogue.with_stored(), *formats, *own.formats)}
-    history = formats_to_history(tuple(by_id.values()), own.transforms)
+    history, _ = _build_history(own, catalogue, formats)
     for path, new in redefined.items():
         family = history.find_family([history.version_of(new.id.hex())])
         for form in (form for form in formats if form.name == new.name and field_at(form.record, path)):
@@ -149,8 +157,7 @@ def _link(
 ) -> OwnTransforms:
     """With the steps of the entries that name no types."""
     names = {form.name for form in formats}
-    by_key = {form.id.hex(): form for form in (*catalogue.with_stored(), *formats, *own.formats)}
-    history = formats_to_history(tuple(by_key.values()), own.transforms)
+    history, by_key = _build_history(own, catalogue, formats)
     try:
         steps, unused = link_types(history, [(text.changes or {}, text.upgrade or {}) for text in entries], names)
     except MorphError as error:

@@ -307,7 +307,7 @@ def compile_framing(
     if has_length:
         length = find_constant(frame, expressions["cLength"])
         sizes = set() if length is None else {min(max(length, 1), LONGEST)}
-    if has_sync and not asks_for_equality(frame, expressions["cSync"]) and len(sizes) == 1:
+    if has_sync and len(sizes) == 1 and not asks_for_equality(frame, expressions["cSync"]):
         source = f"{functions}@within\ndef is_sound(at, size, scratch):\n    return True\n\n{_COMMON}{_BY_PROOF}"
         kernel = _compile(source, FRAME=frame.size, STEP=min(sizes), PROOF=CERTAIN, UNCHECKED=0)
         return Framing(frame.size, kernel, True, min(sizes))

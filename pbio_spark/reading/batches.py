@@ -123,7 +123,7 @@ class BatchMaker:
         kept = self._keep(chunk, first + np.flatnonzero(wanted[first:stop]), bad)
         data = pa.concat_batches(batches) if batches else self._nulls()
         taken = row_of[kept]
-        if len(taken) != rows or (np.diff(taken) != 1).any() or (taken[:1] != 0).any():
+        if len(taken) != data.num_rows or (np.diff(taken) != 1).any() or (taken[:1] != 0).any():
             data = data.take(pa.array(taken, mask=taken < 0))
         return self._finish(data, chunk, kept, bad), stop
 
@@ -326,8 +326,7 @@ class BatchMaker:
     ) -> pa.RecordBatch:
         """Add the special columns to those of the records."""
         selection = self.plan.selection
-        # A batch without columns, and one without a record, may have another number of rows.
-        if data.num_rows == len(kept) and data.num_columns and data.schema == selection.schema:
+        if data.num_columns and data.schema == selection.schema:  # without columns, Arrow loses the number of rows
             return data
         columns: dict[str, Any] = dict(zip(data.schema.names, data.columns, strict=True))
         for name, value in zip(selection.partition_columns, self.part.partition, strict=True):

@@ -38,6 +38,9 @@ def _convert(node: Any, schema: pa.Schema) -> Predicate:
             return _compare(schema.field(name), _OPERATORS[op].translate(_MIRRORED), constant)
         case {"Function": {"input": [{"Column": name}, *constants], "function": function}}:
             return _convert_call(schema.field(name), function, constants)
+        case {"Function": {"input": [{"Cast": {"expr": {"Column": name}, "dtype": dtype}}, members], "function": call}}:
+            if dtype == {"Literal": "Int64"} and pa.types.is_signed_integer(schema.field(name).type):  # loses nothing
+                return _convert_call(schema.field(name), call, [members])
     return TRUE
 
 

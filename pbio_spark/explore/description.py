@@ -110,9 +110,7 @@ class FormatDescription:
 
     def suggest_transforms(self) -> list[dict[str, Any]]:
         """The suggestions of `findings` as a value for the option `transforms`, to be checked and edited."""
-        steps = [step for step in self._survey.steps if self._survey.transform_of(step) is None]
-        families = ([step for step in steps if step.new in family] for family in self._survey.families)
-        return [entry for family in families for entry in suggest_entries(family, self._survey.profile)]
+        return [entry for family in self._survey.undeclared for entry in suggest_entries(family, self._survey.profile)]
 
     @cached_property
     def versions(self) -> DescriptionPart:

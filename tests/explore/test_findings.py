@@ -9,6 +9,7 @@ import pytest
 import pbio_spark as pb
 from tests.explore.histories import write_history
 from tests.selection import LONG
+from tests.spark.channels.query import Query
 
 NOISE = np.random.default_rng(0).normal(size=300)
 PRICES = (20 + 3 * NOISE).round(2)
@@ -145,6 +146,9 @@ def test_a_later_step_does_not_scale_a_marker(tmp_path):
     marked = np.where(NOISE > 1, -999, PRICES)
     write(tmp_path, {"fare": marked}, {"fare": PRICES, "more": NOISE}, {"fare_cents": PRICES * 100, "more": NOISE})
     assert read(tmp_path)["fare_cents"][:300] == pytest.approx(np.where(NOISE > 1, -999, PRICES * 100))
+    description = pb.describe(tmp_path)
+    assert "-999" in (suggestion := next(iter(description.findings))["suggestion"])
+    assert any(json.loads(suggestion).items() <= entry.items() for entry in description.suggest_transforms())
 
 
 def test_a_decimal_becomes_its_cents(tmp_path):
@@ -160,6 +164,17 @@ def test_a_rename_inside_a_nullable_structure(tmp_path):
     assert read(tmp_path, readerFormat="oldest")["gps"] == old * 2
     assert read(tmp_path, readerFormat="latest")["gps"] == new * 2
     assert read(tmp_path)["gps"] == [a and a | b for a, b in zip(old, new, strict=True)] * 2
+
+
+@pytest.mark.parametrize("name", ["fare", "fare_cents"])
+def test_a_stream_restarts_with_the_suggestions_for_a_new_version(tmp_path, name):
+    write(tmp_path, {"fare": PRICES})
+    query = Query(tmp_path, schemaInference=True)
+    rows = query.batch()
+    pb.write(pa.table({name: PRICES * 100, "more": NOISE}), tmp_path / "1.ffs", formatName="r")
+    transforms = json.dumps(pb.describe(tmp_path).suggest_transforms())
+    rows += Query(tmp_path, query.offset, schemaInference=True, transforms=transforms, readerFormat="oldest").batch()
+    assert [row["fare"] for row in rows] == pytest.approx(np.tile(PRICES, 2))
 
 
 def test_saved_suggestions_warn_of_a_version_that_they_do_not_name(tmp_path, caplog):

@@ -29,38 +29,52 @@ def findings_to_renames(old: Record, findings: Iterable[Finding]) -> Renames:
     return dict.fromkeys(record_to_paths(old)) | {rename.path: rename.new.field.name for rename in renames}
 
 
-def findings_to_entry(old: Record, new: Record, findings: Sequence[Finding]) -> dict[str, Any]:
+def findings_to_entry(
+    old: Record, new: Record, findings: Sequence[Finding], family: Sequence[VersionStep] = ()
+) -> dict[str, Any]:
     """`changes` and `upgrade`. What they cannot say is left out, and a field whose scale they cannot say is None."""
     changes, upgrade = suggest_changes(old, new, findings_to_renames(old, findings)), dict[str, str | None]()
 
-    def compiles(more_changes: dict[str, str], more_upgrade: dict[str, str]) -> bool:
+    def compiles(more_changes: dict[str, str | None], more_upgrade: dict[str, str]) -> bool:
         try:
             complete_transform(old, new, changes | more_changes, None, upgrade | more_upgrade, lambda _: None)
         except MorphError:
             return False
         return True
 
-    scaled = {finding.path: finding for finding in findings if finding.scale}
-    for finding in findings:
+    scaled, marked = {finding.path: finding for finding in findings if finding.scale}, _find_marked(family)
+    for finding in ({finding.path: finding for finding in findings} | scaled).values():
         name, new_name = ".".join(finding.path), ".".join(finding.new_path)
-        before, after = path_to_text(finding.path, "old"), path_to_text(finding.new_path, "new")
-        down, up = _to_expressions(scaled.get(finding.path, finding))
-        downs, ups = list[str](), list[str]()
-        if finding.scale:
-            if not (is_copied := find_declared_scale(finding.old, finding.new)):  # a copy converts declared units
-                changes[name], downs = None, [down]
-            is_exact = is_copied and _is_whole(finding.old) and finding.scale.is_whole
-            ups = [up] if _is_whole(finding.new) and not is_exact else []  # no reader rounds by itself
-        elif finding.kind is FindingKind.MARKER and (
-            finding.path in scaled or finding.old.marker != finding.new.marker
-        ):
-            if finding.path in scaled or finding.old.marker is not None or finding.old.nulls:
-                downs = _guard_marker(after, down, finding.new, finding.old)
-            ups = _guard_marker(before, up, finding.old, finding.new) or [up] * bool(downs)
-        changes |= next(({name: text} for text in downs if compiles({name: text}, {})), {})
-        if changes.get(name, after) is not None and (name in changes or ups != [before]):
+        downs, ups = _list_candidates(finding, marked)
+        changes |= next(({name: text} for text in downs if text is None or compiles({name: text}, {})), {})
+        is_copy = name not in changes and ups == [path_to_text(finding.path, "old")]
+        if changes.get(name, name) is not None and not is_copy:
             upgrade |= next(({new_name: text} for text in ups if compiles({}, {new_name: text})), {})
     return {"changes": changes} | ({"upgrade": upgrade} if upgrade else {})
+
+
+def _find_marked(family: Sequence[VersionStep]) -> Profiles:
+    findings = (finding for step in family for finding in step.findings)
+    sides = (side for finding in findings for side in ((finding.path, finding.old), (finding.new_path, finding.new)))
+    return {path: profile for path, profile in sides if profile.marker is not None}
+
+
+def _list_candidates(finding: Finding, marked: Profiles) -> tuple[Sequence[str | None], list[str]]:
+    """Expressions for the old field and for the new one, the best first."""
+    old, new, scale, (down, up) = finding.old, finding.new, finding.scale, _to_expressions(finding)
+    if scale is None and old.marker == new.marker:
+        return [], []
+    if old.marker is new.marker is None:  # that of another version passes through this step, and must not be scaled
+        old, new = marked.get(finding.path, old), marked.get(finding.new_path, new)
+    needs_guard = scale or old.marker is not None or old.nulls
+    downs = _guard_marker(path_to_text(finding.new_path, "new"), down, new, old) if needs_guard else []
+    ups = _guard_marker(path_to_text(finding.path, "old"), up, old, new) or [up] * bool(downs)
+    if scale is None:
+        return downs, ups
+    is_copied = find_declared_scale(finding.old, finding.new)  # a copy converts declared units
+    is_exact = is_copied and _is_whole(finding.old) and scale.is_whole
+    needs_rounding = _is_whole(finding.new) and not is_exact  # which no reader does by itself
+    return downs if is_copied else [*downs, down, None], ups + [up] * needs_rounding
 
 
 def _to_expressions(finding: Finding) -> tuple[str, str]:
@@ -103,16 +117,8 @@ def _to_marker(profile: Profile) -> str:
     )
 
 
-def _with_markers(findings: Sequence[Finding], steps: Sequence[VersionStep]) -> list[Finding]:
-    """The marker of another version passes through this step too, and must not be scaled."""
-    markers = (finding for step in steps for finding in step.findings if finding.kind is FindingKind.MARKER)
-    sides = (side for finding in markers for side in ((finding.path, finding.old), (finding.new_path, finding.new)))
-    marked = {path: profile for path, profile in sides if profile.marker is not None}
-    return [*findings] + [
-        Finding(FindingKind.MARKER, f.path, marked.get(f.path, f.old), marked.get(f.new_path, f.new), "")
-        for f in findings
-        if f.scale and f.old.marker is f.new.marker is None and marked.keys() & {f.path, f.new_path}
-    ]
+def steps_to_entries(family: Sequence[VersionStep]) -> list[tuple[VersionStep, dict[str, Any]]]:
+    return [(step, findings_to_entry(*step.records, step.findings, family)) for step in family if step.findings]
 
 
 def suggest_entries(steps: Sequence[VersionStep], profile: Callable[[Relative], Profiles]) -> Iterator[dict[str, Any]]:
@@ -121,11 +127,8 @@ def suggest_entries(steps: Sequence[VersionStep], profile: Callable[[Relative], 
     Renames need no types, and so also serve later versions. If a name changes its meaning, every step names its types,
     so that each version is on one side of that change.
     """
-    entries = [
-        (step, findings_to_entry(*step.records, _with_markers(step.findings, steps))) for step in steps if step.findings
-    ]
     loose, order = dict[frozenset[Path], tuple[Finding, dict[str, Any]]](), TopologicalSorter[Path]()
-    findings = [(finding, entry) for step, entry in entries for finding in step.findings]
+    findings = [(finding, entry) for step, entry in steps_to_entries(steps) for finding in step.findings]
     for finding, entry in sorted(findings, key=lambda pair: pair[0].scale is None):
         if (own := select_entry(entry, finding)) or finding.scale:
             first, _ = loose.setdefault(frozenset((finding.path, finding.new_path)), (finding, own))
@@ -160,7 +163,7 @@ def _name_types(steps: Sequence[VersionStep], profile: Callable[[Relative], Prof
             lost |= {finding.new_path for finding in step.findings if finding.path in lost}
             if step is first or not lost.isdisjoint(profile(reached)):
                 findings = list(compose_findings(profile(first.old), profile(reached), between))
-                entry = findings_to_entry(first.records[0], step.records[1], _with_markers(findings, steps))
+                entry = findings_to_entry(first.records[0], step.records[1], findings, steps)
                 yield {"from": reached.key, "to": first.old.key, **entry}
             lost |= {change.path for change in step.changes if change.kind is ChangeKind.REMOVED}
 

@@ -41,9 +41,10 @@ ifeq ($(VENV),.venv)
 test-oldest:  ## Run the tests with the oldest dependencies that pyproject.toml allows; ONLY=tests/cli picks some
 	@PYTHON=python3.11 $(MAKE) test-oldest VENV=build/oldest LOCK=conf/requirements-oldest.txt
 else
-# Old libraries use what their own dependencies have deprecated since, and Spark 4.0 leaves sockets open.
+# Old libraries use what their own dependencies have deprecated since; Spark 4.0 and s3fs leave sockets open.
 test-oldest: $(READY)
-	@$(SPARK) $(PYTEST) -W ignore::DeprecationWarning -W ignore::ResourceWarning $(ONLY)
+	@$(SPARK) $(PYTEST) -W ignore::DeprecationWarning -W ignore::ResourceWarning \
+		-W "ignore:coroutine 'ClientCreatorContext.__aexit__' was never awaited" $(ONLY)
 endif
 
 test-sparks: $(READY)  ## Run the main Spark tests on each minor version of Spark; ONLY=4.1.4 picks some

@@ -127,6 +127,13 @@ def test_records_of_one_size_keep_their_places_in_flash(read, caplog):
     assert "ends with records of only 0xFF" in caplog.text
 
 
+@pytest.mark.parametrize("sync", ["mark == 0xA55A", "!(mark != 0xA55A)"])
+def test_records_with_a_sync_word_are_found_at_any_offset(read, sync):
+    records = b"".join(struct.pack("<HH", 0xA55A, n) for n in range(9))
+    options = {"cHeader": "struct r { uint16_t mark, time; };", "cSync": sync, "mode": "DROPMALFORMED"}
+    assert read(b"?" + records, **options) == list(range(9))
+
+
 def test_a_struct_without_its_frame_gets_a_warning(read, caplog):
     read(record(1), **FRAMED)
     assert not caplog.text

@@ -252,6 +252,17 @@ def test_only_a_return_with_another_meaning_has_notes_of_version_2(v2):
     assert VERSIONED_NOTES not in pbio.evolve(wider, V1, changes={"n": None}).body
 
 
+def test_a_second_step_fills_a_structure_whose_name_the_first_may_use(tmp_path):
+    old = {"r": {"gps": "*at"}, "at": {"km": "double"}}
+    new = {"r": {"gps": "*at", "n": "int32"}, "at": {"m": "double"}}
+    new = pbio.evolve({"r": {"count": "int32"}}, new, changes={"count": "n"})
+    new = pbio.evolve(old, new, changes={"gps.km": "gps.m / 1000"})
+    assert VERSIONED_NOTES in new.body
+    with pbio.open_writer(tmp_path / "a.ffs", new) as writer:
+        writer.write([{"gps": {"m": 1500}, "n": 1}, {"gps": None, "n": 2}])
+    assert pbio.read_arrow(tmp_path, readerFormat=old)["gps"].to_pylist() == [{"km": 1.5}, None]
+
+
 @pytest.mark.parametrize(
     ("name", "scale", "options"),
     [

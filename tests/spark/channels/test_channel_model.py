@@ -99,6 +99,7 @@ class Channel(RuleBasedStateMachine):
             "sensors": Stream(self.root, channel="sensors", startingOffsets="earliest", subscriber="stream"),
             "even": Stream(self.root, channel="even", startingOffsets="latest"),
         }
+        self.streams["sensors"].query.end()  # Spark triggers a query as it starts, which registers its name
         self.handled, self.subscription = [], None
         self.restart_subscriber()
 

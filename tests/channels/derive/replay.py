@@ -128,11 +128,16 @@ class Replay:
 
     Attributes:
         events: of each derived channel that is still there, by commit and producer.
+        version: of the last commit that it replays; timers may commit more meanwhile.
         states: of each ordered channel and producer, as the log has it.
     """
 
     def __init__(self, space: ChannelSpace, functions: Sequence[ecode.Function] = ()) -> None:
         self.space, self.functions = space, functions
+        with space.history.lock:
+            state = space.history.catch_up()
+            self.version = state.version
+            self.states = {number: dict(held) for number, held in state.derived.states.items()}
         self.events: dict[Key, list[MadeEvent]] = {}
         self.channels: dict[int, Known] = {}
         self.blocks: dict[int, ParameterBlock] = {}
@@ -143,7 +148,7 @@ class Replay:
                 for event in everything(space.channel(info.name)):
                     key = info.id, event.position.version
                     self.published.setdefault(key, []).append((event.producer or "", event.values))
-        for version in range(1, space.history.catch_up().version + 1):
+        for version in range(1, self.version + 1):
             entry = space.history.entry(version)
             assert entry is not None
             entry = space.history.filled(entry)
@@ -289,13 +294,12 @@ def check(space: ChannelSpace, functions: Sequence[ecode.Function] = ()) -> Repl
                 there.setdefault(key, []).append((event.derivation, event.values))
     names = {info.name for info in space.channels()}
     expected = {key: made for key, made in replay.events.items() if key[0] in names}
-    assert there.keys() == expected.keys()
+    assert {key for key in there if key[1] <= replay.version} == expected.keys()
     for key, made in expected.items():
         assert same(there[key], made), (key, there[key], made)
-    state = space.history.catch_up().derived
     for number, known in replay.channels.items():
-        for producer, held in state.states.get(number, {}).items():
-            replay.check_held(space.history.state.version, known, producer, held)
+        for producer, held in replay.states.get(number, {}).items():
+            replay.check_held(replay.version, known, producer, held)
     return replay
 
 

@@ -52,6 +52,8 @@ class RandomFolder:
         self.attic.mkdir()
         self.files: dict[Path, Model] = {}
         self.removed: dict[Path, Model] = {}
+        self.summed: dict[Path, bytes] = {}
+        """The bytes whose checksums the sidecar of a name has."""
         self.number, self.clock = 0, NOW
 
     # what happens to files
@@ -172,9 +174,15 @@ class RandomFolder:
             found = path.stat()
             with path.open("rb") as source:
                 file_index, _ = index_file(ListedFile(str(path), FileVersion.of_stat(found)), source, ranged=True)
-                write_sidecar(
-                    *locate(str(path)), file_index.with_sums(source) if self.random.random() < 0.3 else file_index
-                )
+                self.summed.pop(path, None)
+                if self.random.random() < 0.3:
+                    file_index, self.summed[path] = file_index.with_sums(source), path.read_bytes()
+                write_sidecar(*locate(str(path)), file_index)
+
+    def fails_checksums(self, path: Path) -> bool:
+        """Checksums hold for any file of their name and size, since a copy has another time."""
+        content, summed = path.read_bytes(), self.summed.get(path, b"")
+        return len(content) == len(summed) and content != summed
 
 
 def ends(path: Path) -> list[int]:

@@ -100,6 +100,8 @@ class World(RandomFolder):
             found.rows[None] += 1
         if model.tail == "text" and not options.get("ignoreCorruptFiles"):
             found.codes.add("PBIO_NOT_FFS")
+        if self.fails_checksums(path) and not options.get("ignoreCorruptFiles"):
+            found.codes.add("PBIO_CHECKSUM")
         return found
 
     def expected(self, options: Mapping[str, Any]) -> Expected:
@@ -187,6 +189,8 @@ class World(RandomFolder):
             return
         if isinstance(found, str):
             known = {"PBIO_ROWS_GONE", "PBIO_TRUNCATED", "PBIO_BAD_ITEM", "PBIO_NOT_FFS", "PBIO_CHECKSUM"}
+            if act == self.replace:
+                known.add("PBIO_FILE_CHANGED")
             assert found in known | expected.codes, (found, options, act)
             return
         # a file may be left out whose outline says that none of its records passes the filter

@@ -336,7 +336,7 @@ class LiveNode:
             self._news.tell()
         return True
 
-    def _take(self, process: str, data: memoryview | None) -> None:
+    def _take(self, process: str, data: bytes | None) -> None:
         try:
             message = decode(b"" if data is None else data)
         except (MsgspecError, ValueError, RecursionError) as error:

@@ -27,7 +27,7 @@ SILENCE = 10.0
 _QUEUED = 128
 """How many messages ZeroMQ holds for a connection at its end, and at its start if no grants limit the bytes."""
 _QUEUED_GRANTED = 1 << 18
-_NOW, _IN = int(zmq.NOBLOCK), int(zmq.POLLIN)
+_NOW, _IN, _MORE = int(zmq.NOBLOCK), int(zmq.POLLIN), zmq.RCVMORE
 _send: Any = zmq.backend.Socket.send
 """Without the checks of `zmq.Socket.send`, which double its time."""
 _REFUSED = zmq.EVENT_HANDSHAKE_FAILED_AUTH | zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL
@@ -71,7 +71,7 @@ class Receiver:
         """Whether a peer with a public key may connect; ZeroMQ's authenticator asks."""
         return self._keys is not None and key in self._keys.trusted
 
-    def receive(self, seconds: float) -> tuple[str, Any] | None:
+    def receive(self, seconds: float) -> tuple[str, bytes | None] | None:
         """The ID of a process and its message, which is None if it has several frames; None if nothing comes in time.
 
         The ID is empty if the bell has rung.
@@ -80,17 +80,21 @@ class Receiver:
         if patience != self._patience:
             socket.rcvtimeo = self._patience = patience
         try:
-            sender = socket.recv()
-            last = frame = socket.recv(0, False)
-            while last.more:
-                last = socket.recv(0, False)
+            sender, data = socket.recv(), socket.recv()  # copies, since freeing a `zmq.Frame` swallows a Ctrl-C
+            return sender[:-1].decode("latin-1"), None if self._drop_rest() else data
         except zmq.Again:
             return None
         except BaseException:  # after Ctrl-C, the rest of a message must not be taken for the start of one
-            while socket.get(zmq.RCVMORE):
-                socket.recv()
+            self._drop_rest()
             raise
-        return sender[:-1].decode("latin-1"), frame.buffer if last is frame else None
+
+    def _drop_rest(self) -> bool:
+        """Whether the current message had more frames."""
+        had_more = False
+        while self._socket.get(_MORE):
+            self._socket.recv()
+            had_more = True
+        return had_more
 
     def ring(self) -> None:
         """Make `receive` return."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import threading
 import time
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from pbio_spark.channels.live.counts import BELL, Counts
@@ -188,14 +189,17 @@ class Outlet:
                 rung, self._rung = self._bell[0], None  # other threads wait for this one
                 self._node.note_alert()
                 self._heard.clear()
-                self._node.ping(self.survey())
+                self._node.ping(self._ask(self._node.listed("sink")))  # also one whose old wish has just come
                 self._node.epoch += 1
                 self._rung = rung
 
     def survey(self) -> list[Link]:
+        return self._ask(set(self._node.listed("sink")) - self._heard)
+
+    def _ask(self, sinks: Iterable[str]) -> list[Link]:
         node, links = self._node, []
         unheard: dict[str, frozenset[int] | None] = {}
-        for sink in set(node.listed("sink")) - self._heard:
+        for sink in sinks:
             node.directory.share_counts(node.id, sink)
             if (link := node.link(sink)) is not None:
                 self.meet(link)

@@ -390,15 +390,29 @@ def test_a_source_that_starts_and_ends_while_its_subscriber_is_stopped_is_counte
     assert sink("mine.lost") == 6
 
 
-def test_a_source_that_was_stopped_during_subscribe_sends_its_next_events(live, peer, monkeypatch):
+STALE_WISH = """
+import time
+from pbio_spark.channels.live.outlet import Outlet
+def delay(method, seconds):
+    return lambda *arguments: time.sleep(seconds) or method(*arguments)
+Outlet.receive, node.LiveNode.listed = delay(Outlet.receive, 0.5), delay(node.LiveNode.listed, 0.6)
+"""
+"""The sink's first message, which wants nothing yet, arrives while the source lists the sinks."""
+
+
+@pytest.mark.parametrize("schedule", ["pass", STALE_WISH], ids=["any", "stale wish"])
+def test_a_source_that_was_stopped_during_subscribe_sends_its_next_events(live, peer, monkeypatch, schedule):
     source = peer()
     source("live.submit(sample(0))")
+    source(schedule)
     os.kill(source.process.pid, signal.SIGSTOP)
     monkeypatch.setattr(node, "PATIENCE", 0.1)
     with live.subscribe(modulator=Modulator(filter="{ return input.n % 2; }")) as mine:
         source.start("[live.submit(sample(n)).events for n in range(10)]")
         os.kill(source.process.pid, signal.SIGCONT)
-        assert take(mine, 5) == [1, 3, 5, 7, 9]
+        assert source.result() == [1] * 10
+        assert source.end() == 0
+        assert numbers(mine.events(0)) == [1, 3, 5, 7, 9]
 
 
 def test_sync_fails_for_a_subscriber_that_cannot_be_reached(live, peer, runtime):

@@ -61,8 +61,8 @@ class History:
 
     def is_return(self, version: Version) -> bool:
         """Whether a rollback has led to a version. A step that only makes room for nulls is none."""
-        is_twin = any(parent in self._equals[version] for parent in version.parents)
-        return not is_twin and not version.ancestors.isdisjoint(self._equals[version])
+        equals = self._equals[version]
+        return any(parent not in equals and not parent.ancestors.isdisjoint(equals) for parent in version.parents)
 
     @property
     def has_returns(self) -> bool:

@@ -159,7 +159,8 @@ class History:
             rule = Rule((first.quantity,), "{} + 1000", lambda value: value + 1000, None, lambda value: value - 1000)
             self._formulas.append((old.quantity, rule))
         elif old.is_integer:
-            self._formulas.append((old.quantity, Rule((first.quantity,), "{} / 4", lambda value: value / 4, None)))
+            rule = Rule((first.quantity,), "{} / 4", lambda value: value / 4, None, truncating_factor=0.25)
+            self._formulas.append((old.quantity, rule))
         else:
             self._formulas += [(old.quantity, scale(first.quantity, 4.0)), (first.quantity, scale(old.quantity, 0.25))]
 

@@ -58,6 +58,12 @@ class Rule:
     compute: Callable | None = None
     factor: float | None = 1
     invert: Callable | None = None
+    truncating_factor: float | None = None
+
+    @property
+    def slope(self):
+        """The change of scale, also of a division that cannot be undone."""
+        return self.factor or self.truncating_factor
 
     def __str__(self):
         return self.text.format(*self.inputs)
@@ -224,10 +230,10 @@ def comes_back(path, route):
     for source, target in pairwise(route):
         if target in source.steps:
             changes = source.steps[target].changes.items()
-            links = {rule.inputs[0]: (old, rule.factor) for old, rule in changes if rule.factor}
+            links = {rule.inputs[0]: (old, rule.slope) for old, rule in changes if rule.slope}
         else:
             changes = target.steps[source].changes.items()
-            links = {old: (rule.inputs[0], 1 / rule.factor) for old, rule in changes if rule.factor}
+            links = {old: (rule.inputs[0], 1 / rule.slope) for old, rule in changes if rule.slope}
         if name not in links:
             return False
         name, factor = links[name][0], factor * links[name][1]

@@ -9,9 +9,11 @@ from tests.selection import LONG
 
 QUICK_SEEDS = range(12)
 """These take every kind of read; the others draw a few, since most reads compile a kernel."""
+RARE_SEEDS = (1210, 1223)
+"""A rollback that also has a parent of its own type; two branches with the same division of integers."""
 
 
-@pytest.mark.parametrize("seed", range(2000) if LONG else QUICK_SEEDS)
+@pytest.mark.parametrize("seed", range(2000) if LONG else [*QUICK_SEEDS, *RARE_SEEDS])
 def test_reads_agree_with_the_model(tmp_path, caplog, seed):
     caplog.set_level("ERROR", "pbio_spark")  # warnings would bury the report
     report = []

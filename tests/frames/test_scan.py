@@ -48,6 +48,7 @@ def draw_filter(chance, depth=2):
             *(compare(column, first), compare(pl.lit(first), column), compare(pl.col("n"), 0.5)),
             *(column.is_null(), column.is_between(pl.lit(first), pl.lit(second), "left"), column.is_in(members)),
             pl.col("s").str.starts_with("a"),
+            compare(pl.col("n").cast(pl.Int64), chance.choice([0, 2**40, -(2**40)])),
         ]
     )
 
@@ -67,7 +68,8 @@ def test_polars_pushes_filters_and_limits_down(days):
     table = pbio.scan(days, maxPartitionBytes=1)
     frame, day = table.to_polars(), pl.col("day")
     next(days.glob("day=3/*.ffs")).unlink()
-    for test in (day == 1, day.is_in([1, 7]), day.is_between(1, 1), (pl.lit(2) > day) & (pl.col("n") // 10 == 1)):
+    simple = day == 1, day.cast(pl.Int64) == 1, day.is_in([1, 7]), day.is_between(1, 1)
+    for test in (*simple, (pl.lit(2) > day) & (pl.col("n") // 10 == 1)):
         assert frame.filter(test).select(pl.col("n").sum()).collect().item() == sum(range(10, 20))
     assert frame.head(2).collect()["n"].to_list() == table.head(2)["n"].to_pylist() == [0, 1]
     assert frame.filter(day > 9).collect().schema == frame.collect_schema()

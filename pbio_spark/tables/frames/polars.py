@@ -32,16 +32,26 @@ def _convert(node: Any, schema: pa.Schema) -> Predicate:
     match node:
         case {"BinaryExpr": {"left": left, "op": "And" | "LogicalAnd" | "Or" | "LogicalOr" as op, "right": right}}:
             return (all_of if op.endswith("And") else any_of)(_convert(side, schema) for side in (left, right))
-        case {"BinaryExpr": {"left": {"Column": name}, "op": op, "right": constant}} if op in _OPERATORS:
-            return _compare(schema.field(name), _OPERATORS[op], constant)
-        case {"BinaryExpr": {"left": constant, "op": op, "right": {"Column": name}}} if op in _OPERATORS:
-            return _compare(schema.field(name), _OPERATORS[op].translate(_MIRRORED), constant)
-        case {"Function": {"input": [{"Column": name}, *constants], "function": function}}:
-            return _convert_call(schema.field(name), function, constants)
-        case {"Function": {"input": [{"Cast": {"expr": {"Column": name}, "dtype": dtype}}, members], "function": call}}:
-            if dtype == {"Literal": "Int64"} and pa.types.is_signed_integer(schema.field(name).type):  # loses nothing
-                return _convert_call(schema.field(name), call, [members])
+        case {"BinaryExpr": {"left": left, "op": op, "right": right}} if op in _OPERATORS:
+            if column := _find_column(left, schema):
+                return _compare(column, _OPERATORS[op], right)
+            if column := _find_column(right, schema):
+                return _compare(column, _OPERATORS[op].translate(_MIRRORED), left)
+        case {"Function": {"input": [first, *constants], "function": function}}:
+            if column := _find_column(first, schema):
+                return _convert_call(column, function, constants)
     return TRUE
+
+
+def _find_column(node: Any, schema: pa.Schema) -> pa.Field | None:
+    """The column whose values a node has, also behind a cast that loses nothing."""
+    match node:
+        case {"Column": name}:
+            return schema.field(name)
+        case {"Cast": {"expr": inner, "dtype": {"Literal": "Int64"}}}:
+            if (column := _find_column(inner, schema)) and pa.types.is_signed_integer(column.type):
+                return column
+    return None
 
 
 def _convert_call(column: pa.Field, function: Any, constants: list[Any]) -> Predicate:

@@ -18,7 +18,7 @@ from morph.units import count_paths
 from pbio_spark.explore.evidence.findings import Finding, FindingKind, find_remaining_jumps, find_undeclared
 from pbio_spark.explore.evidence.profiles import ENOUGH, Profiles
 from pbio_spark.explore.evidence.samples import Profiler
-from pbio_spark.explore.evidence.suggestions import findings_to_renames, select_entry, steps_to_entries
+from pbio_spark.explore.evidence.suggestions import StepEntries, findings_to_renames, select_entry, steps_to_entries
 from pbio_spark.explore.inventory import Advance, Inventory
 from pbio_spark.explore.readings import Reading, readings_by
 from pbio_spark.explore.steps import VersionStep, families_of, steps_of
@@ -76,11 +76,10 @@ class FormatSurvey:
         steps = sorted(steps_of(self.lineage), key=lambda step: order[step.new.key])
         return [step if self.transform_of(step) else self._with_evidence(step) for step in steps]
 
-    @property
-    def undeclared(self) -> list[list[VersionStep]]:
-        """The steps without a transform, by family."""
+    @cached_property
+    def undeclared(self) -> list[StepEntries]:
         steps = [step for step in self.steps if self.transform_of(step) is None]
-        return [[step for step in steps if step.new in family] for family in self.families]
+        return [steps_to_entries([step for step in steps if step.new in family]) for family in self.families]
 
     def profile(self, version: Relative, reader: Relative | None = None) -> Profiles:
         """The fields of a version, or those that a reader gets of its records."""
@@ -109,7 +108,7 @@ class FormatSurvey:
             jumps = find_remaining_jumps(self.profile(step.old), self.profile(step.new, step.old))
             findings += ((step, jump, None) for jump in jumps)
         markers = set()
-        for step, entry in reversed([pair for family in self.undeclared for pair in steps_to_entries(family)]):
+        for step, entry in reversed([pair for family in self.undeclared for pair in family]):
             for finding in step.findings:
                 own = select_entry(entry, finding)
                 if finding.kind is FindingKind.MARKER:

@@ -22,6 +22,9 @@ from pbio_spark.explore.evidence.profiles import Profile, Profiles
 from pbio_spark.explore.evidence.scales import Rescaling, compose_scales
 from pbio_spark.explore.steps import VersionStep
 
+StepEntries = list[tuple[VersionStep, dict[str, Any]]]
+"""The steps without a transform of one family, each with the entry for its findings."""
+
 
 def findings_to_renames(old: Record, findings: Iterable[Finding]) -> Renames:
     """For every field, so that none is guessed."""
@@ -30,7 +33,7 @@ def findings_to_renames(old: Record, findings: Iterable[Finding]) -> Renames:
 
 
 def findings_to_entry(
-    old: Record, new: Record, findings: Sequence[Finding], family: Sequence[VersionStep] = ()
+    old: Record, new: Record, findings: Sequence[Finding], marked: Profiles | None = None
 ) -> dict[str, Any]:
     """`changes` and `upgrade`. What they cannot say is left out, and a field whose scale they cannot say is None."""
     changes, upgrade = suggest_changes(old, new, findings_to_renames(old, findings)), dict[str, str | None]()
@@ -42,10 +45,10 @@ def findings_to_entry(
             return False
         return True
 
-    scaled, marked = {finding.path: finding for finding in findings if finding.scale}, _find_marked(family)
+    scaled = {finding.path: finding for finding in findings if finding.scale}
     for finding in ({finding.path: finding for finding in findings} | scaled).values():
         name, new_name = ".".join(finding.path), ".".join(finding.new_path)
-        downs, ups = _list_candidates(finding, marked)
+        downs, ups = _list_candidates(finding, marked or {})
         changes |= next(({name: text} for text in downs if text is None or compiles({name: text}, {})), {})
         is_copy = name not in changes and ups == [path_to_text(finding.path, "old")]
         if changes.get(name, name) is not None and not is_copy:
@@ -117,18 +120,19 @@ def _to_marker(profile: Profile) -> str:
     )
 
 
-def steps_to_entries(family: Sequence[VersionStep]) -> list[tuple[VersionStep, dict[str, Any]]]:
-    return [(step, findings_to_entry(*step.records, step.findings, family)) for step in family if step.findings]
+def steps_to_entries(family: Sequence[VersionStep]) -> StepEntries:
+    marked = _find_marked(family)
+    return [(step, findings_to_entry(*step.records, step.findings, marked) if step.findings else {}) for step in family]
 
 
-def suggest_entries(steps: Sequence[VersionStep], profile: Callable[[Relative], Profiles]) -> Iterator[dict[str, Any]]:
-    """For the steps without a transform of one family.
+def suggest_entries(family: StepEntries, profile: Callable[[Relative], Profiles]) -> Iterator[dict[str, Any]]:
+    """The entries that a reader of the family needs.
 
     Renames need no types, and so also serve later versions. If a name changes its meaning, every step names its types,
     so that each version is on one side of that change.
     """
     loose, order = dict[frozenset[Path], tuple[Finding, dict[str, Any]]](), TopologicalSorter[Path]()
-    findings = [(finding, entry) for step, entry in steps_to_entries(steps) for finding in step.findings]
+    findings = [(finding, entry) for step, entry in family for finding in step.findings]
     for finding, entry in sorted(findings, key=lambda pair: pair[0].scale is None):
         if (own := select_entry(entry, finding)) or finding.scale:
             first, _ = loose.setdefault(frozenset((finding.path, finding.new_path)), (finding, own))
@@ -138,7 +142,7 @@ def suggest_entries(steps: Sequence[VersionStep], profile: Callable[[Relative], 
     try:
         order.prepare()
     except CycleError:  # a name stays, or comes back
-        return _name_types(steps, profile)
+        return _name_types([step for step, _ in family], profile)
     return (entry for _, entry in loose.values())
 
 
@@ -154,6 +158,7 @@ def _contradicts(finding: Finding, first: Finding) -> bool:
 
 def _name_types(steps: Sequence[VersionStep], profile: Callable[[Relative], Profiles]) -> Iterator[dict[str, Any]]:
     """Each step; and a direct one around the versions that lack a field, which would be lost in them."""
+    marked = _find_marked(steps)
     for place, first in enumerate(steps):
         reached, between, lost = first.old, list[Finding](), set[Path]()
         for step in steps[place:]:
@@ -163,7 +168,7 @@ def _name_types(steps: Sequence[VersionStep], profile: Callable[[Relative], Prof
             lost |= {finding.new_path for finding in step.findings if finding.path in lost}
             if step is first or not lost.isdisjoint(profile(reached)):
                 findings = list(compose_findings(profile(first.old), profile(reached), between))
-                entry = findings_to_entry(first.records[0], step.records[1], findings, steps)
+                entry = findings_to_entry(first.records[0], step.records[1], findings, marked)
                 yield {"from": reached.key, "to": first.old.key, **entry}
             lost |= {change.path for change in step.changes if change.kind is ChangeKind.REMOVED}
 

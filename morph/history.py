@@ -60,9 +60,10 @@ class History:
         return self._equals[version]
 
     def is_return(self, version: Version) -> bool:
-        """Whether a rollback has led to a version. A step that only makes room for nulls is none."""
+        """Whether a rollback has led to a version. A direct step from its own type, as for nulls, is none."""
         equals = self._equals[version]
-        return any(parent not in equals and not parent.ancestors.isdisjoint(equals) for parent in version.parents)
+        earlier = [equal for equal in equals if equal not in version.parents]
+        return any(parent not in equals and not parent.ancestors.isdisjoint(earlier) for parent in version.parents)
 
     @property
     def has_returns(self) -> bool:

@@ -74,6 +74,19 @@ def test_a_marker_becomes_null(tmp_path, name, factor):
     assert read(tmp_path, readerFormat="latest")[name] == pytest.approx(new.to_pylist() * 2)
 
 
+@pytest.mark.parametrize("name", ["rain", "rainfall"])
+@pytest.mark.parametrize("factor", [1, 10])
+@pytest.mark.parametrize("kind", [float, int])
+def test_a_later_marker_is_null_in_the_table(tmp_path, name, factor, kind):
+    values, is_missing = (PRICES * 100).astype(kind), NOISE > 1
+    old, new = pa.array(values, mask=is_missing), np.where(is_missing, -999, values * factor)
+    write(tmp_path, {"rain": old}, {name: new, "ok": NOISE > 0}, {name: new, "ok": NOISE > 0, "more": NOISE})
+    for options in ({}, {"readerFormat": "oldest"}):
+        assert read(tmp_path, **options)["rain"] == pytest.approx(old.to_pylist() * 3)
+    latest = [-999 if value is None else value for value in read(tmp_path, readerFormat="latest")[name]]
+    assert latest == pytest.approx(np.tile(new, 3))
+
+
 @pytest.mark.parametrize(("change", "expected"), [("mm / 100", [("m", "still jumps")]), ("mm / 1000", [])])
 def test_a_declared_transform_is_checked_in_a_channel(tmp_path, change, expected):
     space, old = pb.ChannelSpace.create(tmp_path), {"r": {"m": "double"}}

@@ -73,6 +73,8 @@ def _list_candidates(finding: Finding, marked: Profiles) -> tuple[Sequence[str |
     downs = _guard_marker(path_to_text(finding.new_path, "new"), down, new, old) if needs_guard else []
     ups = _guard_marker(path_to_text(finding.path, "old"), up, old, new) or [up] * bool(downs)
     if scale is None:
+        if ups == [path_to_text(finding.new_path, "old")]:  # a copy to itself would keep the marker in the table
+            ups = [f"present({up}) ? {up} : {_to_marker(new)}", up]
         return downs, ups
     is_copied = find_declared_scale(finding.old, finding.new)  # a copy converts declared units
     is_exact = is_copied and _is_whole(finding.old) and scale.is_whole

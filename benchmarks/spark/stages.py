@@ -54,7 +54,7 @@ WATCHED = {
     "derive": ["pbio_spark.channels.derive.deriver:Deriver.derive"],
     "file": [
         "pbio_spark.tables.write.file:OutputFile.__init__",
-        "pbio_spark.tables.write.file:OutputFile._write",
+        "pbio_spark.wire.writer:ItemWriter._write",
         "pbio_spark.tables.write.file:OutputFile.close",
     ],
     "outline": ["pbio_spark.tables.write.staging:write_sidecar"],

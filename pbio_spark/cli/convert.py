@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from enum import StrEnum
 from typing import TYPE_CHECKING, Annotated
 
@@ -17,11 +17,9 @@ from pbio_spark.cli.query import SkipBad, TableFlags, flags_of, query_files, sca
 from pbio_spark.cli.tables import FileKind, table_writer, target_of
 from pbio_spark.cli.to_records import parquet_to_records, rewrite_records
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.codecs import codec_of_name, without_codec_suffix
-from pbio_spark.storage.compressed import Compressing
+from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.locations import is_local, locate
-from pbio_spark.wire import MAGIC
-from pbio_spark.wire.writer import format_to_items
+from pbio_spark.wire.writer import open_items
 
 if TYPE_CHECKING:
     from pbio_spark.formats import Format
@@ -117,9 +115,8 @@ def convert(
         raise typer.BadParameter("--type, --like, --nulls and --null-value need JSON lines")
     options = {"formatName": name and [name], "recursiveFieldMaxDepth": depth, "maxBatchBytes": 2 << 20}
     if source is FileKind.JSONL:
-        with _whole(target := _local_file(output)) as partial:
-            form = _record_type(paths, target, type_, like, nulls)
-            rows = _to_records(paths, partial, form, null_value, is_inferred=type_ is None and like is None)
+        form = _record_type(paths, target := _local_file(output), type_, like, nulls)
+        rows = _to_records(paths, target, form, null_value, is_inferred=type_ is None and like is None)
         what = form.name
     elif source is FileKind.PARQUET:
         rows, what = parquet_to_records(files, output, name), name or "record"
@@ -197,7 +194,7 @@ def _write(scan: Scan, partial: str, kind: FileKind, guards: bool) -> int:
     return rows
 
 
-def _to_records(paths: Sequence[str], partial: str, form: Format, null_value: str | None, *, is_inferred: bool) -> int:
+def _to_records(paths: Sequence[str], target: str, form: Format, null_value: str | None, *, is_inferred: bool) -> int:
     """Write JSON lines as records. Returns their number."""
     from pbio_spark.cli.from_json import lines_of, lines_to_records
     from pbio_spark.columns import null_replacement
@@ -206,12 +203,13 @@ def _to_records(paths: Sequence[str], partial: str, form: Format, null_value: st
         value = None if null_value is None else null_replacement(null_value)
     except ValueError:
         raise typer.BadParameter(f"--null-value is {null_replacement.__doc__}") from None
-    rows, codec = 0, codec_of_name(partial.removesuffix(".partial"))
+    rows = 0
     try:
-        with open(partial, "wb") as stored, closing(Compressing(stored, codec) if codec else stored) as file:
-            file.write(MAGIC + format_to_items(form))
+        with open_items(target, is_hidden=True) as file:
+            file.describe(form)
             for batch, items in lines_to_records(lines_of(paths), form, value):
-                file.write(items.buffer)
+                file.check_room()
+                file.add(form, memoryview(items.buffer))
                 rows += batch.num_rows
         return rows
     except PbioError as error:

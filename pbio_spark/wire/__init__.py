@@ -11,7 +11,7 @@ Reading goes down this list, writing goes up:
     images      the values of a format in memory
     decode      record bytes -> values
     encode      values -> record bytes
-    writer      `FileWriter`
+    writer      `FileWriter`, and `ItemWriter` beneath all writers of files
     foreign     what bytes may be that are not a record
     jsonl       items as lines of JSON
 """

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from bisect import bisect_left
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import nullcontext
 from itertools import pairwise
 from types import TracebackType
@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, BinaryIO, Self, cast
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.storage.codecs import CODECS, Codec, codec_of_frame, codec_of_name
-from pbio_spark.storage.compressed import FRAME, Compressing, decompressed
+from pbio_spark.storage.compressed import FRAME, Compressing, FrameIndex, decompressed
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import abandon, is_upload, open_to_write, opened_as_stored
 from pbio_spark.storage.growing import GrowingFile
@@ -30,21 +30,31 @@ if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
 
-def _opened(file: str | os.PathLike[str] | BinaryIO, *, append: bool) -> tuple[BinaryIO, bool]:
-    """The file to write to, and whether it was opened here."""
-    if hasattr(file, "write"):
-        return cast("BinaryIO", file), False
+def _check_local(file: str | os.PathLike[str], *, append: bool) -> None:
     fs, path = locate(file)
     if not is_local(fs):
         hint = "pass fsspec.open(...).open(), or use pbio_spark.open_writer"
         raise PbioError("PBIO_BAD_PATH", "the path is not on the local disk", file=os.fsdecode(file), hint=hint)
     if append and not os.path.exists(path) and os.path.isdir(os.path.dirname(path)):
         raise PbioError("PBIO_PATH_NOT_FOUND", "the file does not exist", file=path, hint="append=False creates it")
-    return open_output(fs, path, append=append), True
 
 
-def open_output(fs: AbstractFileSystem, path: str, *, append: bool, is_hidden: bool = False) -> BinaryIO:
-    """A file for a `FileWriter`; see `GrowingFile`. Raises PBIO_CANNOT_APPEND, and what the file system refuses."""
+def open_items(
+    path: str | os.PathLike[str],
+    compression: str | None = None,
+    *,
+    append: bool = False,
+    indexed: bool = False,
+    is_hidden: bool = False,
+) -> ItemWriter:
+    """The writer of a file on any file system; see `GrowingFile`. Raises what `FileWriter` raises."""
+    fs, target = locate(path)
+    codec = None if append else codec_to_write(compression, target, indexed=indexed)  # before a file is replaced
+    file = _open_output(fs, target, append=append, is_hidden=is_hidden)
+    return ItemWriter(file, codec.name if codec else compression, append=append, indexed=indexed)
+
+
+def _open_output(fs: AbstractFileSystem, path: str, *, append: bool, is_hidden: bool) -> BinaryIO:
     where = full_path(fs, path)
     try:
         with translated(path, fs):
@@ -111,28 +121,11 @@ class FileWriter:
         owned: bool = False,
         compression: str | None = None,
     ) -> None:
-        name = os.fsdecode(file) if isinstance(file, str | os.PathLike) else ""
-        name = file.name if isinstance(file, GrowingFile) else name
-        codec = None if append else codec_to_write(compression, name, indexed=indexed)  # before a file is replaced
-        self._file, is_own = _opened(file, append=append)
-        self._owned, self._stored, self._has_records = owned or is_own, self._file, False
-        self._on_disk = self._file if isinstance(self._file, GrowingFile) else None
-        self._formats: dict[bytes, Format] = {}
-        self._index = IndexWriter(self._file) if indexed else None
-        try:
-            is_begun = append and self._file.seek(0, os.SEEK_END) > 0
-            if is_begun:
-                with opened_as_stored(name) if self._on_disk else nullcontext(self._file) as stored:
-                    codec = self._go_on(stored, compression)
-            elif append:
-                codec = codec_to_write(compression, name, indexed=indexed)
-            if codec is not None:
-                self._file = cast("BinaryIO", Compressing(self._file, codec))
-            if not is_begun:
-                self._file.write(MAGIC)
-        except BaseException:
-            self._abandon()
-            raise
+        if not hasattr(file, "write"):
+            _check_local(file, append=append)
+            self._items = open_items(file, compression, append=append, indexed=indexed)
+        else:
+            self._items = ItemWriter(cast(BinaryIO, file), compression, append=append, indexed=indexed, owned=owned)
 
     def comment(self, text: str | bytes) -> None:
         """Writes a comment.
@@ -141,27 +134,7 @@ class FileWriter:
             PbioError: PBIO_BAD_VALUE if it contains a NUL or is longer than 2**24 - 2 bytes; PBIO_BAD_INDEX as for
                 `data`.
         """
-        if not isinstance(text, str | bytes):
-            raise PbioError(
-                "PBIO_BAD_VALUE",
-                f"a comment is text or bytes, not {type(text).__name__}",
-                hint="convert it: str(value)",
-            )
-        try:
-            data = text.encode() if isinstance(text, str) else text
-        except UnicodeEncodeError as error:
-            hint = "give bytes, or leave out the characters that UTF-8 lacks"
-            raise PbioError("PBIO_BAD_VALUE", f"the comment is not text: {error.reason}", hint=hint) from None
-        if 0 in data or len(data) + 1 >> 24:
-            raise PbioError(
-                "PBIO_BAD_VALUE",
-                f"the comment of {len(data)} bytes is too long or contains a NUL",
-                hint="comments hold up to 16 MB of text without NUL",
-            )
-        if self._index is not None:
-            self._index.check_end(len(data))
-        self._check_room()
-        self._file.write((ItemKind.COMMENT << 24 | len(data) + 1).to_bytes(4) + data + b"\0")
+        self._items.comment(text)
 
     def data(
         self,
@@ -190,60 +163,31 @@ class FileWriter:
         else:
             check_header(format, record)
         listed = b"" if attributes is None else attributes_to_bytes(attributes, format.byte_order)
-        if listed and self._index is None:
+        if listed and not self._items.is_indexed:
             raise PbioError(
                 "PBIO_BAD_ATTRIBUTES",
                 "the index holds attributes, and this file has no index",
                 hint="open the writer with indexed=True",
             )
-        if self._index is not None:
+        if self._items.is_indexed:
             check_room(format.id, listed)
-        self._check_room()
-        self._add(format, record_to_item(record), listed)
+        self._items.check_room()
+        self._items.add(format, record_to_item(record), listed)
 
-    def _add(self, form: Format, item: bytes | memoryview, attributes: bytes = b"") -> None:
-        """Write the item of a record; without an index, of any number of them."""
-        if self._index is not None:
-            self._index.check_end(len(item) - ITEM_HEAD + sum(len(own.body) for own in (form, *form.history)))
-        self.describe(form)
-        if self._index is not None:
-            self._index.data_at_end(form.id, attributes)
-        self._file.write(item)
-        self._has_records = True
+    def describe(self, format: Format) -> None:  # noqa: A002
+        """Writes the items of a format and of its `history`, if the file lacks them; `data` does so before a record.
 
-    def _add_items(self, form: Format, items: memoryview, offsets: Sequence[int]) -> None:
-        """Write the items that an encoder has made, in pieces after which a frame may end."""
-        if self._index is None:
-            firsts = {bisect_left(offsets, offset) for offset in (*range(0, offsets[-1], FRAME // 8), offsets[-1])}
-            offsets = [offsets[first] for first in sorted(firsts)]
-        for start, end in pairwise(offsets):
-            self._add(form, items[start:end])
-
-    def _check_room(self) -> None:
-        if self._on_disk is not None:
-            self._on_disk.check()
+        Raises PBIO_FORMAT_CONFLICT.
+        """
+        self._items.describe(format)
 
     def flush(self) -> None:
         """Passes the written data to the file system; an incomplete index block waits, a compressed frame ends."""
-        self._file.flush()
+        self._items.flush()
 
     def close(self) -> None:
         """Completes the index, and closes the file if this writer opened it."""
-        try:
-            if self._index is not None:
-                self._index.flush()
-            self._file.flush()
-        except BaseException:
-            self._abandon()
-            raise
-        if self._owned:
-            self._file.close()
-
-    def _close_after_error(self) -> None:
-        """A disk keeps the records so far, as a log needs. Without any, and in a bucket, the earlier file stays."""
-        disk = self._on_disk
-        is_given_up = is_upload(self._stored) if disk is None else disk.is_hidden and not self._has_records
-        self._abandon() if is_given_up else self.close()
+        self._items.close()
 
     def __enter__(self) -> Self:
         return self
@@ -251,13 +195,133 @@ class FileWriter:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        self.close() if error is None else self._close_after_error()
+        self.close() if error is None else self._items.close_after_error()
+
+
+def to_item_writer(file: FileWriter | ItemWriter) -> ItemWriter:
+    return file._items if isinstance(file, FileWriter) else file
+
+
+class ItemWriter:
+    """Encoded items -> a file, with its formats, index and compression. As a context, it abandons the file on an error.
+
+    Takes and raises what `FileWriter` does. `collect` sees each piece before it is compressed, apart from index blocks.
+    """
+
+    def __init__(
+        self,
+        file: BinaryIO,
+        compression: str | None = None,
+        *,
+        append: bool = False,
+        indexed: bool = False,
+        owned: bool = True,
+        collect: Callable[[bytes | memoryview], None] | None = None,
+    ) -> None:
+        self._file = self._stored = file
+        self.is_indexed, self.is_upload = indexed, is_upload(file)
+        self._owned, self._collect, self._has_records = owned, collect, False
+        self._on_disk = file if isinstance(file, GrowingFile) else None
+        name = "" if self._on_disk is None else self._on_disk.name
+        self._formats: dict[bytes, Format] = {}
+        self._index = IndexWriter(self._file) if indexed else None
+        try:
+            is_begun = append and self._file.seek(0, os.SEEK_END) > 0
+            if is_begun:
+                with opened_as_stored(name) if self._on_disk else nullcontext(self._file) as stored:
+                    codec = self._go_on(stored, compression)
+            else:
+                codec = codec_to_write(compression, name, indexed=indexed)
+            if codec is not None:
+                self._file = cast("BinaryIO", Compressing(self._file, codec))
+            if not is_begun:
+                self._write(MAGIC)
+        except BaseException:
+            self.abandon()
+            raise
+
+    @property
+    def is_hidden(self) -> bool:
+        """Whether the file appears only at the first flush."""
+        return self._on_disk is not None and self._on_disk.is_hidden
+
+    @property
+    def frames(self) -> FrameIndex | None:
+        return self._file.frames if isinstance(self._file, Compressing) else None
+
+    def comment(self, text: str | bytes) -> None:
+        if not isinstance(text, str | bytes):
+            raise PbioError(
+                "PBIO_BAD_VALUE",
+                f"a comment is text or bytes, not {type(text).__name__}",
+                hint="convert it: str(value)",
+            )
+        try:
+            data = text.encode() if isinstance(text, str) else text
+        except UnicodeEncodeError as error:
+            hint = "give bytes, or leave out the characters that UTF-8 lacks"
+            raise PbioError("PBIO_BAD_VALUE", f"the comment is not text: {error.reason}", hint=hint) from None
+        if 0 in data or len(data) + 1 >> 24:
+            raise PbioError(
+                "PBIO_BAD_VALUE",
+                f"the comment of {len(data)} bytes is too long or contains a NUL",
+                hint="comments hold up to 16 MB of text without NUL",
+            )
+        if self._index is not None:
+            self._index.check_end(len(data))
+        self.check_room()
+        self._write((ItemKind.COMMENT << 24 | len(data) + 1).to_bytes(4) + data + b"\0")
+
+    def add(self, form: Format, item: bytes | memoryview, attributes: bytes = b"") -> None:
+        """Write the item of a record; without an index, of any number of them."""
+        if self._index is not None:
+            self._index.check_end(len(item) - ITEM_HEAD + sum(len(own.body) for own in (form, *form.history)))
+        self.describe(form)
+        if self._index is not None:
+            self._index.data_at_end(form.id, attributes)
+        self._write(item)
+        self._has_records = True
+
+    def add_items(self, form: Format, items: memoryview, offsets: Sequence[int]) -> None:
+        """Write the items that an encoder has made, in pieces after which a frame may end."""
+        if self._index is None:
+            firsts = {bisect_left(offsets, offset) for offset in (*range(0, offsets[-1], FRAME // 8), offsets[-1])}
+            offsets = [offsets[first] for first in sorted(firsts)]
+        for start, end in pairwise(offsets):
+            self.add(form, items[start:end])
+
+    def check_room(self) -> None:
+        if self._on_disk is not None:
+            self._on_disk.check()
+
+    def flush(self) -> None:
+        self._file.flush()
+
+    def close(self) -> None:
+        try:
+            if self._index is not None:
+                self._index.flush()
+            self._file.flush()
+        except BaseException:
+            self.abandon()
+            raise
+        if self._owned:
+            self._file.close()
+
+    def close_after_error(self) -> None:
+        """A disk keeps the records so far, as a log needs. Without any, and in a bucket, the earlier file stays."""
+        is_given_up = self.is_upload or (self.is_hidden and not self._has_records)
+        self.abandon() if is_given_up else self.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        self.close() if error is None else self.abandon()
 
     def describe(self, format: Format) -> None:  # noqa: A002
-        """Writes the items of a format and of its `history`, if the file lacks them; `data` does so before a record.
-
-        Raises PBIO_FORMAT_CONFLICT.
-        """
         if self._formats.get(format.id) is format:
             return
         formats = (format, *format.history)
@@ -269,13 +333,20 @@ class FileWriter:
                     format=form.id.hex(),
                     hint="one of the two bodies is corrupt; write to another file",
                 )
-        for form in formats:
-            if form.id not in self._formats:
-                if self._index is not None:
-                    self._index.format_at_end(form.id)
-                self._file.write(format_to_item(form))
-                self._formats[form.id] = form
+        new = {form.id: form for form in formats if form.id not in self._formats}
+        if self._index is not None:
+            for form in new.values():
+                self._index.format_at_end(form.id)
+                self._write(format_to_item(form))
+        elif new:  # as one piece, so that a split point after it starts a frame
+            self._write(b"".join(map(format_to_item, new.values())))
+        self._formats |= new
         self._formats[format.id] = format
+
+    def _write(self, piece: bytes | memoryview) -> None:
+        self._file.write(piece)
+        if self._collect is not None:
+            self._collect(piece)
 
     def _go_on(self, stored: BinaryIO, compression: str | None) -> Codec | None:
         """Prepare to continue the file, and return its codec."""
@@ -308,7 +379,7 @@ class FileWriter:
         self._file.seek(0, os.SEEK_END)
         return codec
 
-    def _abandon(self) -> None:
+    def abandon(self) -> None:
         if self._owned:
             abandon(self._stored)
 

@@ -9,5 +9,6 @@ placement     the version that the columns are, in the history of the target
 parents       the version that `to` names
 folders       columns -> `k=v` folders
 file          one file
+masks         the encoder that switches to masks at the first null
 overwrite     what an overwrite replaces
 """

@@ -19,13 +19,13 @@ from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
-from pbio_spark.columns import Encoder, RecordBuffer, format_to_encoder
+from pbio_spark.columns import Encoded, Encoder, format_to_encoder
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.claims import list_claims
 from pbio_spark.options.options import Options, machine_of, nulls_of
 from pbio_spark.pushdown.predicates import TRUE, Predicate, required
-from pbio_spark.reading.ranges import RangeMaker, limited, ranges_kernel
+from pbio_spark.reading.ranges import ranges_kernel
 from pbio_spark.reading.request import BatchLimits
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.errors import into_what_is_there, translated
@@ -39,8 +39,9 @@ from pbio_spark.tables.files.splits import gather
 from pbio_spark.tables.files.unfinished import read_write
 from pbio_spark.tables.query.schema import formats_with_records
 from pbio_spark.tables.write.commit import commit_files
-from pbio_spark.tables.write.file import OutputFile, WrittenFile
+from pbio_spark.tables.write.file import OutputFile
 from pbio_spark.tables.write.folders import FolderColumns
+from pbio_spark.tables.write.masks import MaskingEncoder
 from pbio_spark.tables.write.meanings import check_meanings
 from pbio_spark.tables.write.overwrite import (
     matching_folders,
@@ -61,8 +62,6 @@ from pbio_spark.tables.write.write_format import (
     refuse_other_types,
     several_there,
 )
-from pbio_spark.wire.hints.ranges import Ranges
-from pbio_spark.wire.hints.sidecar import FileIndex
 from pbio_spark.wire.writer import codec_to_write
 
 if TYPE_CHECKING:
@@ -211,15 +210,21 @@ class WriteJob:
             form,
             self.folders.rest,
             null_value=self.options.null_value,
-            wrap=self.options.index != "ffs",
+            wrap=True,
             is_complete=self.options.write_format is not None,
         ).checked()
 
-    def masked_encoder(self) -> Encoder | None:
-        """The encoder with which a task continues after a null; None if the options say what becomes of nulls."""
-        if self._placement is None or (self.options.nulls, self.options.null_value) != (None, None):
-            return None
-        return self._encoder(self._placement.to_format("mask", machine_of(self.options)))
+    def start_encoder(self) -> MaskingEncoder:
+        """The encoder of one task, which compiles only after a null."""
+
+        def make_twin() -> Format:
+            assert self._placement is not None
+            return self._placement.to_format("mask", machine_of(self.options))
+
+        def encoder_of(form: Format) -> Encoder:
+            return self.encoder if form is self.format else self._encoder(form)
+
+        return MaskingEncoder(self.format, self.options, make_twin, encoder_of)
 
     def write(self, batches: Iterable[pa.RecordBatch], partition: int, attempt: int) -> tuple[StagedFile, ...]:
         """Write the rows of one attempt of a task to the staging folder."""
@@ -310,27 +315,12 @@ class WriteJob:
 
     def finish(self, output: OutputFile) -> StagedFile:
         """Close a file of this job."""
-        file = output.close()
-        staged = StagedFile(file.path, file.records, file.format != self.format)
-        if self.options.index != "sidecar":
-            return staged
-        formats, counts = (file.format, *file.format.history), (file.records, *(0 for _ in file.format.history))
-        index = FileIndex(
-            file.size, 0, formats, counts, file.points, True, file.samples, file.sums, self._ranges(file), file.frames
-        )
-        return replace(staged, index=index)
-
-    def _ranges(self, file: WrittenFile) -> tuple[Ranges, ...]:
-        """The ranges for the file index of a file, empty for formats without records."""
-        if file.ranges is None:
-            return ()
-        blocks = len(file.points) + 1
-        return limited([file.ranges, *(RangeMaker(form).made(blocks) for form in file.format.history)])
+        return StagedFile(output.path, output.records, output.format != self.format, output.close())
 
     def output(self, fs: AbstractFileSystem, folder: str, path: str, form: Format) -> OutputFile:
         """A new file for records of a format; it also describes the targets of its transforms."""
         indexed, summed = self.options.index == "ffs", self.options.checksums
-        return OutputFile(fs, folder, path, (form, *form.history), indexed=indexed, summed=summed, ranged=self.ranges)
+        return OutputFile(fs, folder, path, form, indexed=indexed, summed=summed, ranged=self.ranges)
 
 
 class _Task:
@@ -338,11 +328,10 @@ class _Task:
 
     def __init__(self, job: WriteJob, partition: int, attempt: int) -> None:
         self._job = job
-        self._encoder = job.encoder
+        self._encoder = job.start_encoder()
         self._partition = partition
         self._name = f"{job.prefix}-{partition:05}-{job.id[:8]}-{attempt}"
         self._rows = 0
-        self._room = RecordBuffer()
         self._fs, root = locate(job.path)
         self._staging = f"{root}/{job.staging}"
         self._open: dict[str, OutputFile] = {}
@@ -383,27 +372,19 @@ class _Task:
         while start < rows.num_rows:
             records = self._open[folder].records if folder in self._open else 0
             part = rows.slice(start, None if most is None else min(most - records, rows.num_rows))
-            self._encode(part)
+            encoded = self._encode(part)
             file = self._file(folder)
-            file.add(self._room.encoded())
+            file.add(encoded)
             start += part.num_rows
             if file.records == most:
                 self._finish(self._open.pop(folder))
 
-    def _encode(self, rows: pa.RecordBatch) -> None:
-        """Fill the buffer. From the first batch with a null on, rows go to new files, in the format with masks."""
-        self._room.clear()
-        try:
-            self._encoder.encode_into(rows, self._room)
-        except PbioError as error:
-            is_first = error.code == "PBIO_CANNOT_BE_NULL" and self._encoder is self._job.encoder
-            masked = self._job.masked_encoder() if is_first else None
-            if masked is None:
-                raise
-            self._encoder = masked
-            while self._open:
-                self._finish(self._open.popitem()[1])
-            self._encode(rows)
+    def _encode(self, rows: pa.RecordBatch) -> Encoded:
+        """From the first batch with a null on, rows go to new files, in the format with masks."""
+        before, encoded = self._encoder.format, self._encoder.encode(rows)
+        while self._open and self._encoder.format is not before:
+            self._finish(self._open.popitem()[1])
+        return encoded
 
     def _file(self, folder: str) -> OutputFile:
         """The open file of a folder; the most recently used one is last."""
@@ -412,7 +393,7 @@ class _Task:
             if len(self._open) == OPEN_FILES:
                 self._finish(self._open.pop(next(iter(self._open))))
             path = f"{folder}{self._name}-{self._made:04}{self._job.suffix}"
-            file = self._job.output(self._fs, self._staging, path, self._encoder.plan.format)
+            file = self._job.output(self._fs, self._staging, path, self._encoder.format)
             self._made += 1
         self._open[folder] = file
         return file

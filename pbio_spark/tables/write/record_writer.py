@@ -7,6 +7,7 @@ import os
 from collections.abc import Iterable, Mapping, Sized
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from itertools import accumulate
 from types import TracebackType
 from typing import Any, Self, TypeAlias
@@ -14,9 +15,12 @@ from typing import Any, Self, TypeAlias
 import numpy as np
 import pyarrow as pa
 
+from morph import units
 from pbio_spark.columns import Encoded, RowWriter, check_rows, with_row
+from pbio_spark.columns.encoders import Encoders
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.format import check_format
 from pbio_spark.formats.python_types import is_python_type
 from pbio_spark.formats.spellings import RecordType, type_to_format
@@ -24,20 +28,20 @@ from pbio_spark.options.from_python import options_of, options_to_strings
 from pbio_spark.options.options import Options, Scope, machine_of, name_of, option_name
 from pbio_spark.options.parse import locations_of
 from pbio_spark.storage.errors import into_what_is_there
-from pbio_spark.storage.files import is_upload
 from pbio_spark.storage.listing import find_file
 from pbio_spark.storage.locations import locate
 from pbio_spark.tables.files.indexing import indexes_to_formats
 from pbio_spark.tables.query.request import store_of
 from pbio_spark.tables.query.schema import formats_with_records
 from pbio_spark.tables.write.job import warn_of_masks
+from pbio_spark.tables.write.masks import MaskingEncoder
 from pbio_spark.tables.write.placement import names_version
 from pbio_spark.tables.write.write_format import files_there, format_to_write, index_target, name_replaced
 from pbio_spark.values.frames import as_batches
 from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.hints.sidecar import drop_sidecar
-from pbio_spark.wire.writer import codec_to_write, open_output
+from pbio_spark.wire.writer import ItemWriter, open_items, to_item_writer
 
 log = logging.getLogger("pbio_spark")
 
@@ -96,15 +100,15 @@ def open_writer(
     formats = list(beside) if isinstance(beside, Iterable) else [beside]
     for one in formats:
         check_format(one)
-    file = _open(path, parsed.compression, append=append, indexed=indexed)
+    file = open_items(path, parsed.compression, append=append, indexed=indexed)
     try:
         for one in (form, *formats):
             file.describe(one)
-        if file._on_disk is None or not file._on_disk.is_hidden:
+        if not file.is_hidden:
             file.flush()
         return RecordWriter(path, form, file, parsed)
     except BaseException:
-        file._abandon()
+        file.abandon()
         raise
 
 
@@ -113,27 +117,25 @@ def write_file(
 ) -> int:
     """Write one file, whole or not at all, with masks from the first null on. Returns the number of rows."""
     _check_options(given, path)
-    encoder, rows = RowWriter(_columns_to_format(schema, options, path), options.null_value), 0
-    may_mask = (options.nulls, options.null_value, options.write_format) == (None, None, None)
-    file = _open(path, options.compression, is_hidden=True)
+    form, rows, written_units = _columns_to_format(schema, options, path), 0, dict[units.Path, str]()
+    make_twin = partial(_columns_to_format, schema, replace(options, nulls="mask"), path)
+    encoder_of = partial(Encoders().find, schema=schema, null_value=options.null_value)
+    encoder = MaskingEncoder(form, options, make_twin, encoder_of)
+    file = open_items(path, options.compression, is_hidden=True)
     try:
         for batch in batches:
-            try:
-                encoded = encoder.items(batch)
-            except PbioError as error:
-                if error.code != "PBIO_CANNOT_BE_NULL" or not may_mask:
-                    raise
-                warn_of_masks(path)
-                encoder = RowWriter(_columns_to_format(schema, replace(options, nulls="mask"), path))
-                encoded = encoder.items(batch)
-            file._check_room()
-            file._add_items(encoder.format, memoryview(encoded.buffer), encoded.offsets.data)
+            check_written_units(batch.schema, form.record, written_units)
+            encoded = encoder.encode(batch)
+            file.check_room()
+            file.add_items(encoder.format, memoryview(encoded.buffer), encoded.offsets.data)
             rows += batch.num_rows
         file.describe(encoder.format)
     except BaseException:
-        file._abandon()
+        file.abandon()
         raise
     RecordWriter(path, encoder.format, file, options).close()
+    if encoder.format is not form:
+        warn_of_masks(path)
     return rows
 
 
@@ -152,10 +154,10 @@ class RecordWriter:
         format: of its records.
     """
 
-    def __init__(self, path: Path, format: Format, file: FileWriter, options: Options) -> None:  # noqa: A002
+    def __init__(self, path: Path, format: Format, file: FileWriter | ItemWriter, options: Options) -> None:  # noqa: A002
         self.format = format
         self._path = os.fsdecode(path)
-        self._file = file
+        self._file = to_item_writer(file)
         self._writer = RowWriter(format, options.null_value)
         self._pending: list[Any] = []
         self._items: list[bytearray] = []
@@ -175,7 +177,7 @@ class RecordWriter:
         opened. They may come from `flush` or `close`, since some hundreds of rows are collected and encoded together.
         After PBIO_NO_ROOM, the rows of earlier calls wait for the next one.
         """
-        self._file._check_room()
+        self._file.check_room()
         if type(rows) is dict:
             self._take(rows)
             return
@@ -198,7 +200,7 @@ class RecordWriter:
         may_not_end = not isinstance(given, Sized)
         for row in map(as_mapping, given):
             if may_not_end:
-                self._file._check_room()
+                self._file.check_room()
             self._take(row)
 
     def _take(self, row: Any) -> None:
@@ -234,8 +236,8 @@ class RecordWriter:
                 has_failed = True
                 raise
             finally:
-                self._file._close_after_error() if has_failed else self._file.close()
-        if is_upload(self._file._stored) and not has_failed:
+                self._file.close_after_error() if has_failed else self._file.close()
+        if self._file.is_upload and not has_failed:
             drop_sidecar(*locate(self._path))
 
     def __del__(self) -> None:
@@ -244,7 +246,7 @@ class RecordWriter:
         ):  # none are left after closing
             log.warning("%s: the writer was never closed: %d rows are lost; use `with`, or close()", self._path, count)
             with suppress(Exception):
-                self._file._close_after_error()
+                self._file.close_after_error()
 
     def __enter__(self) -> Self:
         return self
@@ -257,7 +259,7 @@ class RecordWriter:
     def _encode_pending(self) -> None:
         items, self._items = self._items, []
         self._before += len(items)
-        self._file._add_items(self.format, memoryview(b"".join(items)), [0, *accumulate(map(len, items))])
+        self._file.add_items(self.format, memoryview(b"".join(items)), [0, *accumulate(map(len, items))])
         rows, self._pending, before = self._pending, [], self._before
         if not rows:
             return
@@ -278,7 +280,7 @@ class RecordWriter:
         self._add(encoded)
 
     def _add(self, encoded: Encoded) -> None:
-        self._file._add_items(self.format, memoryview(encoded.buffer), encoded.offsets.data)
+        self._file.add_items(self.format, memoryview(encoded.buffer), encoded.offsets.data)
 
 
 def _copied(value: Any) -> Any:
@@ -319,14 +321,3 @@ def _format_of(type_: RecordType, options: Options, given: Mapping[str, str]) ->
             raise PbioError("PBIO_BAD_OPTION", reason, hint=hint)
     is_native = is_python_type(type_) and not {"machine", "byteorder", "pointersize"} & {name.lower() for name in given}
     return type_to_format(type_, "native" if is_native else machine_of(options), name=name_of(options))
-
-
-def _open(
-    path: Path, compression: str | None, *, append: bool = False, indexed: bool = False, is_hidden: bool = False
-) -> FileWriter:
-    fs, target = locate(path)
-    codec = None if append else codec_to_write(compression, target, indexed=indexed)
-    file = open_output(fs, target, append=append, is_hidden=is_hidden)
-    return FileWriter(
-        file, indexed=indexed, append=append, owned=True, compression=codec.name if codec else compression
-    )

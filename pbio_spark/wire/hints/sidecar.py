@@ -212,6 +212,9 @@ class Sampler:
         self._tail = (self._tail + view[-END_SAMPLE:])[-END_SAMPLE:]
         return self._file.write(view)
 
+    def flush(self) -> None:
+        self._file.flush()
+
     def close(self) -> None:
         self._file.close()
 

@@ -15,8 +15,8 @@ from pbio_spark.columns.row_encoder import FEW_ROWS, RowEncoder, format_to_row_e
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.values.objects import as_mapping
 from pbio_spark.values.rows import Rows, check_rows, columns_to_batch, rows_to_batch, with_row
+from pbio_spark.values.units import record_to_mapper
 from pbio_spark.wire import ITEM_HEAD
 
 __all__ = ["RowWriter", "Rows", "check_rows", "columns_to_batch", "rows_to_batch", "with_row"]
@@ -29,6 +29,7 @@ class RowWriter:
     def __init__(self, form: Format, null_value: NullValue | None = None) -> None:
         self.format, self._null_value, self._encoders = form, null_value, Encoders()
         self._units: dict[Path, str] = {}
+        self.to_mapping = record_to_mapper(form.record)
 
     def items(self, rows: Rows) -> Encoded:
         """Rows as the data items of a file. Raises what `rows_to_batch`, `Encoders.find` and `Encoder.encode` raise."""
@@ -43,10 +44,11 @@ class RowWriter:
 
     def item(self, row: Any) -> bytes | bytearray:
         """One row as a data item. Raises what `items` raises."""
-        return self.quick_item(self._complete(as_mapping(row))) or bytes(self.items([row]).buffer)
+        return self.quick_item(self._complete(row)) or bytes(self.items([row]).buffer)
 
     def _complete(self, row: Any) -> Any:
         """A row with None for the fields that it leaves out."""
+        row = row if type(row) is dict else self.to_mapping(row)
         return self._blank | row if type(row) is dict and len(row) < len(self._blank) else row
 
     @cached_property

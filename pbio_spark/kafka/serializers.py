@@ -36,9 +36,9 @@ from pbio_spark.reading.binary import ValueReader
 from pbio_spark.reading.catalogue import Catalogue, resolve_label
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.request import ReadRequest
-from pbio_spark.values.objects import as_mapping
 from pbio_spark.values.python_rows import sound_rows
 from pbio_spark.values.record_to_row import Shown
+from pbio_spark.values.units import record_to_mapper
 from pbio_spark.wire import decode, encode
 from pbio_spark.wire.container import legible_id
 
@@ -89,9 +89,8 @@ class PbioSerializer:
         """
         if value is None:
             return None
-        value = as_mapping(value)
         if self._writer is None:
-            return encode(self.format, dict(value))
+            return encode(self.format, dict(record_to_mapper(self.format.record)(value)))
         try:
             return self._writer.records([value])[0]
         except PbioError as error:

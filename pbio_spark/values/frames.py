@@ -28,8 +28,8 @@ def as_rows(given: Any, format_of: FormatOf) -> Any:
         return given
     if isinstance(given, ctypes.Array):
         return list(given)
-    if isinstance(row := as_mapping(given), Mapping):
-        return [row]
+    if isinstance(as_mapping(given), Mapping):
+        return [given]
     batches = as_batches(given, format_of)
     return given if batches is None else batches.read_all()
 

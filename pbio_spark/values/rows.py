@@ -18,6 +18,7 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.written import plain_column, plain_schema
 from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.values.rules import values_to_array
+from pbio_spark.values.units import record_to_mapper
 
 Rows: TypeAlias = "pa.RecordBatch | pa.Table | Sequence[Mapping[str, Any]]"
 """Rows as mappings of names to values or as instances of Python types, or as columns."""
@@ -40,7 +41,7 @@ def rows_to_batch(given: Rows, form: Format | None, *, is_json: bool = False) ->
         return _plain(_distinct(given))
     check_rows(given)
     assert form is not None
-    rows = list(map(as_mapping, given))
+    rows = list(map(record_to_mapper(form.record), given))
     try:
         return _mappings_to_batch(rows, form, is_json)
     except PbioError:

@@ -258,7 +258,7 @@ def _take(type_: pa.DataType, is_json: bool, skips_plain: bool) -> Take:
 
     def take(value: Any) -> Any:
         if value is not None and type(value) not in _OF_PYTHON:
-            value = _of_python(_of_enum(value, type_) if isinstance(value, Enum) else value)
+            value = of_python(_of_enum(value, type_) if isinstance(value, Enum) else value)
         return value if value is None or type(value) is plain else own(value)
 
     return take
@@ -269,7 +269,7 @@ def _of_enum(member: Enum, type_: pa.DataType) -> Any:
     return member.name if pa.types.is_string(type_) and not isinstance(member.value, str) else member.value
 
 
-def _of_python(value: Any) -> Any:
+def of_python(value: Any) -> Any:
     """A value of numpy, Arrow, pandas or ctypes, or an instance of a dataclass, as one of Python's."""
     value = of_ctypes(as_mapping(value))
     if isinstance(value, np.timedelta64):

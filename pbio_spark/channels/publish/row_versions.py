@@ -25,6 +25,7 @@ from pbio_spark.formats.arrow.metadata import schema_key, schema_to_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.reading.column_paths import schema_to_paths
 from pbio_spark.values.objects import as_mapping, of_ctypes
+from pbio_spark.values.units import class_to_units
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +78,7 @@ class RowVersions:
         """The version of a row, and its data item. Raises PBIO_REJECTED, and what `RowWriter.item` raises."""
         if (quick := self._quick_item(row)) is not None:
             return self.own, quick
-        versions, is_doubtful = self._choose(self.list_keys(row))
+        versions, is_doubtful = self._choose_for(row)
         items, errors = {}, []
         for version in versions:
             try:
@@ -96,7 +97,7 @@ class RowVersions:
         """Each run of rows of one version. Raises what `encode` raises."""
         if len(self._versions.formats) == 1:
             return [(self.own, self._writer_of(self.own).items(rows))]
-        choices = set(map(self._choose, map(self.list_keys, rows)))
+        choices = set(map(self._choose_for, rows))
         best, *others = {choice.versions[0] for choice in choices}
         if not others and not any(choice.is_doubtful for choice in choices):
             with suppress(PbioError):  # another version may hold the value
@@ -147,8 +148,17 @@ class RowVersions:
         hint = "give all columns of the version that you mean, or name it with format="
         raise ambiguity_to_error(self._channel, self._versions, (meant, version), redefined, hint)
 
-    def _rank(self, keys: tuple[Any, ...]) -> _Choice:
-        """A version fits if it has all keys. Those after the first are for values that it cannot hold."""
+    def _choose_for(self, row: Any) -> _Choice:
+        if type(row) is dict and not self._structures:
+            return self._choose(tuple(row))
+        fields = dict(self._walk(row, ()))
+        return self._choose(tuple(fields), frozenset((path, unit) for path, unit in fields.items() if unit))
+
+    def _rank(self, keys: tuple[Any, ...], units: frozenset[tuple[Path, str]] = frozenset()) -> _Choice:
+        """A version fits if it has all keys. Those after the first are for values that it cannot hold.
+
+        A row that states units means a version with these units, if there is one; otherwise its writer converts it.
+        """
         if len(self._versions.formats) == 1:
             return _Choice((self.own,))
         paths = _keys_to_paths(keys) & self._paths  # the writer judges the others
@@ -156,6 +166,8 @@ class RowVersions:
         if not fitting:
             return _Choice((self.own,))
         complete = [version for version in fitting if _list_required(version) <= paths]
+        if units and (stated := [version for version in complete if units <= _list_units(version).items()]):
+            fitting = complete = stated
         likely = self._prefer_known(fitting)
         likely = [version for version in likely if version in complete] or likely
         if not self._filled <= paths:  # only a row of a version without such a field gets its value
@@ -206,12 +218,14 @@ class RowVersions:
         """The names of a row's fields; their paths if any version has structures."""
         if type(row) is dict and not self._structures:
             return tuple(row)
-        return tuple(dict.fromkeys(self._walk(row, ())))
+        return tuple(dict(self._walk(row, ())))
 
-    def _walk(self, value: Any, above: Path) -> Iterator[Path]:
+    def _walk(self, value: Any, above: Path) -> Iterator[tuple[Path, str | None]]:
+        """The path of each field, with the unit that its dataclass states."""
+        units = class_to_units(value.__class__)
         if isinstance(value := as_mapping(of_ctypes(value)), Mapping):
             for name, part in value.items():
-                yield (path := (*above, name))
+                yield (path := (*above, name)), units.get(name)
                 if path in self._structures:
                     yield from self._walk(part, path)
         elif isinstance(value, list | tuple) or (isinstance(value, np.ndarray) and value.ndim):

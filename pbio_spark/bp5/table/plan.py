@@ -29,7 +29,7 @@ from pbio_spark.bp5.table.series import check_records, series_fields, series_kin
 from pbio_spark.errors import PbioError
 from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.tables.base import PARTITION_BYTES
-from pbio_spark.tables.files.partitions import partition_schema, partition_values, with_tested_folders
+from pbio_spark.tables.files.partitions import infer_partition_columns, partition_values, with_tested_folders
 from pbio_spark.tables.query.request import check_special, options_to_pushdown
 from pbio_spark.tables.query.schema import check_names
 from pbio_spark.tables.task_sizes import pack_in_order
@@ -101,7 +101,7 @@ def _element(dataset: Dataset, variable: Variable, _: int, options: Bp5Options) 
 def with_special_columns(fields: Sequence[pa.Field], scan: DatasetScan) -> pa.Schema:
     """The schema of the columns, the `k=v` folders, and the columns that options request."""
     options = scan.options
-    fields = [*fields, *partition_schema(scan.files, scan.options.partition_type_inference)]
+    fields = [*fields, *infer_partition_columns(scan.files, scan.options.partition_type_inference)]
     if options.mode == "PERMISSIVE":
         fields.append(pa.field(options.column_name_of_corrupt_record, CORRUPT_TYPE))
     if options.metadata_column is not None:

@@ -7,10 +7,12 @@ a value that does not fit it is an error.
 
 from __future__ import annotations
 
+import logging
 import math
 import re
 from collections.abc import Iterable, Sequence
 from datetime import date
+from decimal import Decimal
 
 import numpy as np
 import pyarrow as pa
@@ -24,6 +26,8 @@ from pbio_spark.tables.files.listing import ListedFile
 _INTEGER = re.compile(r"[+-]?\d{1,38}", re.ASCII)
 _NUMBER = re.compile(r"[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?", re.ASCII)
 _DATE = re.compile(r"\d{4}-\d{2}-\d{2}")
+
+log = logging.getLogger("pbio_spark.source")
 
 
 def folder_names(files: Sequence[ListedFile]) -> list[str]:
@@ -43,6 +47,24 @@ def partition_schema(files: Sequence[ListedFile], infers_types: bool = True) -> 
             for name, _ in files[0].partition
         ]
     )
+
+
+def infer_partition_columns(files: Sequence[ListedFile], infers_types: bool) -> pa.Schema:
+    """`partition_schema` for a query, with a warning where two spellings become one value."""
+    schema = partition_schema(files, infers_types)
+    for depth, column in enumerate(schema):
+        texts = {file.partition[depth][1] for file in files} if _is_number(column.type) else set()
+        spellings: dict[Decimal, str] = {}
+        for text in sorted(filter(None, texts)):
+            if (other := spellings.setdefault(Decimal(text), text)) != text:
+                log.warning(
+                    "the folders %s and %s are read as one number; to keep them apart, give a schema in which the "
+                    "column is a string, or set the option partitionTypeInference to false",
+                    f"{column.name}={other}",
+                    f"{column.name}={text}",
+                )
+                break
+    return schema
 
 
 def may_have_rows(files: Iterable[ListedFile], predicate: Predicate, schema: pa.Schema) -> list[bool]:

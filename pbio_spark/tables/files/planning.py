@@ -22,7 +22,7 @@ from pbio_spark.storage.pickling import pickled_as_call
 from pbio_spark.tables.base import IN_THREADS, PARTITION_BYTES
 from pbio_spark.tables.files.indexing import cuts, index_files, indexes_to_formats
 from pbio_spark.tables.files.listing import ListedFile, refuse_folder_of_spaces
-from pbio_spark.tables.files.partitions import may_have_rows, partition_schema, with_tested_folders
+from pbio_spark.tables.files.partitions import infer_partition_columns, may_have_rows, with_tested_folders
 from pbio_spark.tables.files.raw import check_lengths, list_with_layouts
 from pbio_spark.tables.files.skipping import Pruner, Skip, counted_rows, joined, log_skips, with_skips
 from pbio_spark.tables.query.request import options_to_pushdown
@@ -253,5 +253,5 @@ def scan_to_schema(scan: FileScan) -> pa.Schema:
     """
     options, described = scan.options, scan.described
     fields = claim_version(infer_schema(scan.formats, options, described), scan.formats, options, described)
-    columns = [*fields, *partition_schema(scan.files, scan.options.partition_type_inference)]
+    columns = [*fields, *infer_partition_columns(scan.files, scan.options.partition_type_inference)]
     return with_special_columns(columns, options, METADATA_TYPE)

@@ -14,6 +14,7 @@ from pbio_spark.pushdown.predicates import Predicate
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.overwrite_guard import files_read
+from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.write.job import TaskOutput, WriteJob
 
 OVERWRITES = "spark.sql.sources.partitionOverwriteMode"
@@ -29,9 +30,16 @@ class PbioWriter(DataSourceArrowWriter):
     """Created on the driver; a copy writes in each task. Raises what `WriteJob` raises."""
 
     def __init__(
-        self, path: str, options: Options, schema: pa.Schema, overwrite: bool, replaced: Predicate | None = None
+        self,
+        path: str,
+        options: Options,
+        schema: pa.Schema,
+        overwrite: bool,
+        replaced: Predicate | None = None,
+        *,
+        reads: Sequence[ReadListing] = (),
     ) -> None:
-        self.job = WriteJob(path, options, schema, overwrite, replaced)
+        self.job = WriteJob(path, options, schema, overwrite, replaced, reads=reads)
         self._schema = schema
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> TaskMessage:

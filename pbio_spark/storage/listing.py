@@ -147,6 +147,9 @@ class FolderTree:
             return find_entry(self.fs, path)
         return _object_or_folder(self._bucket, path, lambda path: self._listed(path) is not None)
 
+    def has_listed(self, folder: str) -> bool:
+        return folder in self._folders
+
     def lacks(self, folder: str, name: str) -> bool:
         """Whether a listing has shown that a name is not in a folder."""
         return folder in self._folders and name not in self._folders[folder]

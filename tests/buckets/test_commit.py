@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import socket
 import time
 from contextlib import contextmanager, suppress
@@ -222,18 +223,49 @@ def test_a_write_of_another_machine_is_cancelled_after_an_hour(tmp_path, monkeyp
     assert (list(tmp_path.glob("other=*/*")), folder.read()) == ([], [*OLD, 30, 31])
 
 
-def test_a_later_file_with_a_name_that_goes_stays(tmp_path):
-    folder = Folder(tmp_path)
-    (old,), run = tmp_path.glob("k=0/*.ffs"), folder.stage(NEW, "static")
+def kill_after_receipt(folder, *, has_digests=True):
+    run = folder.stage(NEW, "static")
     with at_step(1, kill, ["remove"]), pytest.raises(Killed):
         run()
+    if not has_digests:  # as in 1.2.0
+        (receipt,) = Path(folder.root).glob("*/_receipt.json")
+        stored = json.loads(receipt.read_bytes())
+        del stored["digests"]
+        receipt.write_text(json.dumps(stored), encoding="utf-8")
+
+
+@pytest.mark.parametrize(("has_digests", "age"), [(True, -60), (True, 60), (False, -60)])
+def test_a_new_file_with_the_name_and_size_of_one_that_goes_stays(tmp_path, has_digests, age):
+    kill_after_receipt(folder := Folder(tmp_path), has_digests=has_digests)
     assert folder.read() == NEW
-    with pbio.open_writer(old, {"record": {"n": "int64"}}) as writer:
+    (old,) = tmp_path.glob("k=0/*.ffs")
+    size = old.stat().st_size
+    with pbio.open_writer(old, pbio.read_formats(old)[0]) as writer:
         writer.write({"n": 40})
-    os.utime(old, (time.time() + 1,) * 2)
+    os.utime(old, (time.time() - age,) * 2)
+    assert old.stat().st_size == size
     assert folder.read() == [*NEW, 40]
     folder.write([99])
     folder.check_plain([*NEW, 40, 99])
+
+
+def test_a_copy_without_times_has_the_same_rows(tmp_path):
+    kill_after_receipt(folder := Folder(tmp_path / "original"))
+    folder.root = str(copy := shutil.copytree(folder.root, tmp_path / "copy"))
+    for file in copy.glob("k=*/*"):
+        os.utime(file, (time.time() + 60,) * 2)
+    assert folder.read() == NEW
+    folder.write([99])
+    folder.check_plain([*NEW, 99])
+    assert not list(copy.glob("k=0/*"))
+
+
+def test_a_receipt_in_a_partition_counts_for_all_paths_through_it(tmp_path):
+    kill_after_receipt(folder := Folder(tmp_path / "day=1"))
+    folder.root = str(tmp_path)
+    for below in ("", "/*", "/*/*", "/*/*/*.ffs", "/day=1/k=*"):
+        assert folder.read(below) == NEW
+    assert folder.read("/day=1/k=1") == folder.read("/day=1/k=1/*.ffs") == [21]
 
 
 def test_new_files_are_durable_before_old_ones_go(tmp_path, monkeypatch):

@@ -157,10 +157,9 @@ def _list_once(
     is_busy = False
     for fs in dict.fromkeys(lister.fs for lister in listers if mark is None and "http" not in protocols(lister.fs)):
         seen = {folder: marks for lister in listers if lister.fs == fs for folder, marks in lister.marks.items()}
-        hidden, has_writes = find_writes(fs, seen)
-        for path, latest in hidden.items():
-            if (file := files.get(full_path(fs, path))) and file.modified <= latest:
-                del files[file.path]
+        hidden, has_writes = find_writes(fs, seen, files)
+        for path in hidden:
+            del files[full_path(fs, path)]
         is_busy |= has_writes
     return files, is_busy
 
@@ -220,6 +219,7 @@ class _Lister:
         self.tree = FolderTree(self.fs)
         self.marks: dict[str, Marks | None] = {}
         """Of the folders whose writes may have met the listing; None for one that was not listed."""
+        self._watched: set[str] = set()
         root = self.tree.entry(self.path)
         if root is not None and root.kind == "file" and path.endswith("/") and bucket_of(self.fs) is not None:
             with suppress(FileNotFoundError):  # a folder may have the same name
@@ -273,7 +273,7 @@ class _Lister:
     def _root(self, root: PathEntry) -> list[ListedFile]:
         folder = root.path.rpartition("/")[0]
         if (root.kind == "folder" and "=" in root.name) or (root.kind == "file" and root.path != self.path):
-            self.marks.setdefault(_strip_partitions(folder), None)  # a part of this table is read
+            self._watch(folder)
         if root.kind == "folder":
             return list(self._folder(root, (), (), self._summaries_above(root.path)))
         if root.kind == "other":
@@ -285,6 +285,16 @@ class _Lister:
         summaries = (*own, *self._summaries_above(folder)) if len(self.roots) > 1 else ()
         file = self._file(root, (), find_sidecar(self.fs, root.path, self.tree.file), summaries)
         return [] if file is None else [file]
+
+    def _watch(self, folder: str) -> None:
+        """A part of a table is read. The path of a write may be the table, or any `k=v` folder on the way."""
+        table = _strip_partitions(folder)
+        self.marks.setdefault(table, None)
+        while folder != table and folder not in self._watched:
+            self._watched.add(folder)
+            if not self.tree.has_listed(folder) or list_stagings(folder, self.tree.entries(folder)):
+                self.marks.setdefault(folder, None)
+            folder = folder.rpartition("/")[0]
 
     def _summaries_above(self, folder: str) -> tuple[str, ...]:
         """The folder of the table that a `k=v` folder is a part of."""

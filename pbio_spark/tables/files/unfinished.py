@@ -8,15 +8,17 @@ Until there is a receipt, the files that come are hidden; from then on, those th
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Container, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
+from itertools import compress
 from math import inf
-from typing import TYPE_CHECKING, Annotated, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Annotated, BinaryIO, TypeAlias, TypeVar
 
 import msgspec
 
@@ -28,6 +30,7 @@ from pbio_spark.storage.listing import PathEntry, find_file, folder_entries, map
 from pbio_spark.storage.locations import full_path, is_local
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.versions import WRITE
+from pbio_spark.wire.hints.sidecar import sidecar_path
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -38,6 +41,8 @@ STAGING = re.compile(r"_staging-[0-9a-f]{32}")
 INTENT, RECEIPT, SUCCESS = "_intent.json", "_receipt.json", "_SUCCESS"
 LISTINGS = 5
 """How often a folder is listed while it keeps changing."""
+BLOCK = 64 << 10
+"""The bytes at each end of a file that its digest covers."""
 
 _Below = Annotated[str, msgspec.Meta(pattern=r"^([^/]*=[^/]*/)*[^/]+\Z")]
 Marks: TypeAlias = Mapping[str, FileVersion | None]
@@ -59,17 +64,22 @@ class WriteIntent(msgspec.Struct, frozen=True):
 
 
 class WriteReceipt(msgspec.Struct, frozen=True):
-    """If a write is cancelled, nothing comes, and its own files go."""
+    """If a write is cancelled, nothing comes, and its own files go.
+
+    Attributes:
+        digests: the `digest_file` of the data files that go: one of that name with other bytes is a new file.
+    """
 
     come: tuple[_Below, ...]
     go: tuple[_Below, ...]
+    digests: dict[str, str] = {}
 
 
 @dataclass(frozen=True, slots=True)
 class UnfinishedWrite:
     """
     Attributes:
-        committed: the time of the receipt. A file that is written later under a name that goes is another one.
+        committed: the time of the receipt. Where it has no digest, as in 1.2.0, a later file of a name is a new one.
     """
 
     staging: str
@@ -82,9 +92,38 @@ class UnfinishedWrite:
         return self.receipt is not None and bool(self.receipt.come)
 
     @property
-    def hidden(self) -> list[str]:
+    def named(self) -> list[str]:
+        """The paths that it may hide."""
         root = self.staging.rpartition("/")[0]
         return [f"{root}/{path}" for path in (self.intent.come if self.receipt is None else self.receipt.go)]
+
+    def list_hidden(self, fs: AbstractFileSystem, is_wanted: Callable[[str], bool] = bool) -> list[str]:
+        """The paths that it hides, as far as they are wanted. Their files may be missing."""
+        root, receipt = self.staging.rpartition("/")[0], self.receipt
+        paths = list(filter(is_wanted, self.named))
+        if receipt is None or not self.is_committed:
+            return paths
+
+        def is_replaced(path: str) -> bool:
+            with suppress(FileNotFoundError), if_permitted():
+                if digest := receipt.digests.get(path[len(root) + 1 :]):
+                    with opened_in(fs, path, [range(BLOCK)]) as stored:
+                        return digest_file(stored) == digest
+                return (entry := find_file(fs, path)) is None or entry.version.modified <= self.committed
+            return True
+
+        replaced = set(compress(paths, map_requests(fs, is_replaced, paths)))
+        replaced |= set(map(sidecar_path, replaced))
+        return [path for path in paths if path in replaced]
+
+
+def digest_file(stored: BinaryIO) -> str:
+    """The size of a file and a hash of its first and last block, which a copy has too."""
+    size, digest = stored.seek(0, os.SEEK_END), hashlib.sha256()
+    for start in (0, max(size - BLOCK, 0)):
+        stored.seek(start)
+        digest.update(stored.read(min(BLOCK, size)))
+    return f"{size} {digest.hexdigest()[:32]}"
 
 
 def to_stored(part: WriteIntent | WriteReceipt) -> bytes:
@@ -148,22 +187,25 @@ def list_stagings(folder: str, names: Iterable[str]) -> list[str]:
     return [f"{folder}/{name}" for name in names if STAGING.fullmatch(name)]
 
 
-def find_hidden(fs: AbstractFileSystem, stagings: Iterable[str]) -> dict[str, float]:
-    """The paths of the files that writes hide, each with the latest time of such a file."""
+def find_hidden(fs: AbstractFileSystem, stagings: Iterable[str], is_wanted: Callable[[str], bool] = bool) -> set[str]:
+    """The paths of the files that writes hide, as far as they are wanted."""
 
     def read(staging: str) -> UnfinishedWrite | None:
         with if_permitted():
             return read_write(fs, staging)
         return None
 
-    return {path: write.committed for write in map_requests(fs, read, stagings) if write for path in write.hidden}
+    return {path for write in map_requests(fs, read, stagings) if write for path in write.list_hidden(fs, is_wanted)}
 
 
-def find_writes(fs: AbstractFileSystem, seen: Mapping[str, Marks | None]) -> tuple[dict[str, float], bool]:
+def find_writes(
+    fs: AbstractFileSystem, seen: Mapping[str, Marks | None], listed: Container[str]
+) -> tuple[set[str], bool]:
     """After a listing that has seen some marks of folders: `find_hidden`, and whether a write was under way."""
     now = dict(zip(seen, map_requests(fs, partial(list_marks, fs), seen), strict=True))
     stagings = [staging for folder, marks in now.items() for staging in list_stagings(folder, marks)]
-    return find_hidden(fs, stagings), bool(stagings) or any(seen[folder] not in (None, now[folder]) for folder in seen)
+    hidden = find_hidden(fs, stagings, lambda path: full_path(fs, path) in listed)
+    return hidden, bool(stagings) or any(seen[folder] not in (None, now[folder]) for folder in seen)
 
 
 def list_until_steady(list_once: Callable[[], tuple[dict[str, T], bool]]) -> dict[str, T]:

@@ -17,6 +17,7 @@ from pbio_spark.pushdown.predicates import TRUE
 from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.tables.api import Path, TableQuery, python_to_table, query_table
 from pbio_spark.tables.base import ScanTask
+from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.text import printable, table
 
 if TYPE_CHECKING:
@@ -112,6 +113,11 @@ class LazyTable:
     def _read(self, pushdown: Pushdown | None = None) -> pa.RecordBatchReader:
         with _planning:
             return self._query.scan(pushdown).to_reader(_show_progress)
+
+    def _read_with_listing(self) -> tuple[pa.RecordBatchReader, list[ReadListing]]:
+        with _planning:
+            planned = self._query.scan()
+        return planned.to_reader(_show_progress), []
 
 
 def _limit(batches: Iterator[pa.RecordBatch], rows: int) -> Iterator[pa.RecordBatch]:

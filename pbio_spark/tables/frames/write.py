@@ -22,6 +22,7 @@ from pbio_spark.storage.locations import locate
 from pbio_spark.tables.api import Path
 from pbio_spark.tables.files.partitions import folder_names
 from pbio_spark.tables.files.planning import FileScan
+from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.frames.lazy import LazyTable
 from pbio_spark.tables.write.job import TaskOutput, WriteJob
 from pbio_spark.tables.write.overwrite import SUFFIXES
@@ -48,7 +49,7 @@ def write(frame: Any, path: Path, *, mode: str = "errorifexists", **options: Any
 
     Raises:
         PbioError: PBIO_PATH_EXISTS, PBIO_CANNOT_APPEND, PBIO_BAD_VALUE, PBIO_BAD_OPTION, PBIO_UNSUPPORTED_TYPE,
-            PBIO_CONCURRENT_WRITE, and what the file system refuses.
+            PBIO_CONCURRENT_WRITE, PBIO_FILE_CHANGED, and what the file system refuses.
     """
     write_frame(frame, path, mode, options)
 
@@ -70,7 +71,7 @@ def write_frame(frame: Any, path: Path, mode: str, given: dict[str, Any]) -> int
     if entry is not None and mode.startswith("error"):
         hint = 'add rows with mode="append", or replace them with mode="overwrite"'
         raise PbioError("PBIO_PATH_EXISTS", "the path already exists", file=path, hint=hint)
-    reader = _frame_to_batches(frame)
+    reader, reads = _frame_to_batches(frame)
     schema, batches = plain_schema(reader.schema), _cut(reader)
     if isinstance(frame, LazyTable) and isinstance(source := frame._query.table.snapshot, FileScan):
         is_new = entry is None or mode == "overwrite"
@@ -82,8 +83,8 @@ def write_frame(frame: Any, path: Path, mode: str, given: dict[str, Any]) -> int
         if entry is not None and mode == "append":
             hint = "append to a folder, or with open_writer(append=True), which keeps the rows before a failure"
             raise PbioError("PBIO_CANNOT_APPEND", "a file cannot grow whole or not at all", file=path, hint=hint)
-        return write_file(path, options, options_to_strings(given), schema, batches)
-    job = WriteJob(path, options, schema, mode == "overwrite")
+        return write_file(path, options, options_to_strings(given), schema, batches, reads=reads)
+    job = WriteJob(path, options, schema, mode == "overwrite", reads=reads)
     try:
         files = job.write(batches, 0, 0)
         job.commit([TaskOutput(files)])
@@ -97,13 +98,15 @@ def names_file(path: str, entry: PathEntry | None) -> bool:
     return without_codec_suffix(path).lower().endswith(SUFFIXES) and (entry is None or entry.kind != "folder")
 
 
-def _frame_to_batches(frame: Any) -> pa.RecordBatchReader:
+def _frame_to_batches(frame: Any) -> tuple[pa.RecordBatchReader, list[ReadListing]]:
     """Errors of a scan keep their class, which Arrow's C interface would drop."""
-    batches = frame._read() if isinstance(frame, LazyTable) else as_batches(frame, lambda: None)
+    if isinstance(frame, LazyTable):
+        return frame._read_with_listing()
+    batches = as_batches(frame, lambda: None)
     if batches is None:
         hint = "give a frame of pandas, Polars or Arrow; collect a lazy frame first, and write rows with open_writer"
         raise PbioError("PBIO_BAD_VALUE", f"a {type(frame).__name__} is not a table", hint=hint)
-    return batches
+    return batches, []
 
 
 def _cut(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:

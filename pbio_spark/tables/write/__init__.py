@@ -11,4 +11,5 @@ folders       columns -> `k=v` folders
 file          one file
 masks         the encoder that switches to masks at the first null
 overwrite     what an overwrite replaces
+own_reads     what it keeps if it reads its own target
 """

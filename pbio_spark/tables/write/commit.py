@@ -13,7 +13,7 @@ import logging
 import os
 import socket
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import PurePosixPath
@@ -55,13 +55,13 @@ def commit_files(
     staging: str,
     files: Sequence[StagedFile],
     replaces: frozenset[str] | None,
-    list_replaced: Callable[[], Sequence[str]],
+    list_replaced: Callable[[], Mapping[str, str]],
 ) -> None:
     """Make staged files a part of the folder above them. Call it inside `translated`.
 
     Args:
         replaces: as in `WriteIntent`.
-        list_replaced: the paths of the files that go; it is called when no other overwrite can change them unnoticed.
+        list_replaced: as `replaced_files`; it is called when no other overwrite can change them unnoticed.
 
     Raises PBIO_CONCURRENT_WRITE, PBIO_OUTCOME_UNKNOWN, and what `list_replaced` raises.
     """
@@ -75,7 +75,8 @@ def commit_files(
             marks = list_marks(fs, root)
             for other in end_writes(fs, set(list_stagings(root, marks)) - {staging}):
                 _settle_conflict(fs, own, other)
-            receipt = WriteReceipt(come, tuple(path[len(root) + 1 :] for path in list_replaced()))
+            go = {path[len(root) + 1 :]: digest for path, digest in list_replaced().items()}
+            receipt = WriteReceipt(come, tuple(go), {path: digest for path, digest in go.items() if digest})
             if had_success := SUCCESS in marks:
                 remove_files(fs, [f"{root}/{SUCCESS}"])
             _sync(fs, root, [f"{staging}/{INTENT}"] if receipt.go else [])
@@ -198,9 +199,8 @@ def _undo(fs: AbstractFileSystem, staging: str, had_success: bool) -> None:
 def _end(fs: AbstractFileSystem, staging: str, write: UnfinishedWrite | None, *, is_gone: bool) -> None:
     """Remove what a write hides, if that is final, and then its folder, if its writer no longer needs it."""
     if write and (write.receipt or is_gone):
-        entries = map_requests(fs, partial(find_file, fs), write.hidden)
-        hidden = [entry.path for entry in entries if entry and entry.version.modified <= write.committed]
-        _remove(fs, staging.rpartition("/")[0], hidden)
+        present = {entry.path for entry in map_requests(fs, partial(find_file, fs), write.named) if entry}
+        _remove(fs, staging.rpartition("/")[0], write.list_hidden(fs, present.__contains__))
     if is_gone or (write and write.is_committed):
         _forget(fs, staging)
 

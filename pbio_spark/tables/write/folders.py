@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
 from typing import Self
 
 import numpy as np
@@ -12,8 +13,8 @@ import pyarrow.compute as pc
 
 from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError
-from pbio_spark.tables.files.listing import NULL_PARTITION, ListedFile
-from pbio_spark.tables.files.partitions import partition_schema
+from pbio_spark.tables.files.listing import NULL_PARTITION, ListedFile, unescape_name
+from pbio_spark.tables.files.partitions import partition_schema, partition_value
 from pbio_spark.values.python_rows import check_years
 
 _ESCAPED = {*map(chr, range(32)), *"\"#%'*/:=?\\\x7f{[]^"}
@@ -28,11 +29,13 @@ class FolderColumns:
         names: names of the folders, outermost first, as the user wrote them.
         columns: the columns with their values; names may differ in case.
         rest: the schema of the other columns.
+        spellings: the existing folders at each depth, such as `day=03`, by the name that their values would get.
     """
 
     names: tuple[str, ...]
     columns: tuple[pa.Field, ...]
     rest: pa.Schema
+    spellings: Mapping[str, Sequence[str]]
 
     @classmethod
     def of(cls, schema: pa.Schema, wanted: Sequence[str]) -> Self:
@@ -43,7 +46,36 @@ class FolderColumns:
         rest = pa.schema([field for field in schema if field not in columns])
         if wanted and not len(rest):
             raise _refusal(",".join(wanted), "the records would have no column left", "leave one out")
-        return cls(tuple(wanted), columns, rest)
+        return cls(tuple(wanted), columns, rest, {})
+
+    def with_spellings(self, files: Iterable[str]) -> Self:
+        """The same columns, whose rows go to the folders of some files if these have their values."""
+        spellings: dict[str, list[str]] = {}
+        paths = {tuple(file.split("/")[-1 - len(self.names) : -1]) for file in files}
+        for folder in sorted({"/".join(path[: depth + 1]) for path in paths for depth in range(len(path))}):
+            spellings.setdefault(self._normalize(folder), []).append(folder)
+        return replace(self, spellings=spellings)
+
+    def list_spellings(self, folder: str) -> Sequence[str]:
+        """All folders with the values of one, as `a=1/b=2`."""
+        return self.spellings.get(self._normalize(folder), [folder])
+
+    def _normalize(self, folder: str) -> str:
+        """A folder as its values name it, in the types of the columns."""
+        levels = []
+        for level, column in zip(folder.split("/"), self.columns, strict=False):
+            name, equals, text = map(unescape_name, level.partition("="))
+            with suppress(PbioError):  # a null, or no value of this type
+                text = partition_value(text, column, folder).cast(pa.string()).as_py()
+            levels.append(f"{_escape(name)}{equals}{_escape(text)}")
+        return "/".join(levels)
+
+    def _respell(self, folder: str) -> str:
+        """A folder as it exists, or else below a parent as that exists."""
+        if spellings := self.spellings.get(folder):
+            return folder if folder in spellings else spellings[0]
+        parent, _, name = folder.rpartition("/")
+        return f"{self._respell(parent)}/{name}" if parent else folder
 
     def refuse_other_types(self, files: Sequence[ListedFile], path: str) -> None:
         """Raise PBIO_BAD_PARTITIONS if a column is a number or a date, but the existing folders' values are not.
@@ -83,7 +115,7 @@ class FolderColumns:
         codes, rest = coded.indices.to_numpy(zero_copy_only=False), batch.select(self.rest.names)
         for code, folder in enumerate(coded.dictionary.to_pylist()):
             rows = np.nonzero(codes == code)[0]
-            yield folder, rest if len(rows) == batch.num_rows else rest.take(pa.array(rows))
+            yield f"{self._respell(folder[:-1])}/", rest if len(rows) == batch.num_rows else rest.take(pa.array(rows))
 
 
 def _column(schema: pa.Schema, name: str) -> pa.Field:

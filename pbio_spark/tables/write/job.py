@@ -35,6 +35,7 @@ from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.storage.pool import REQUESTS, submit
 from pbio_spark.tables.files.indexing import indexes_to_formats
 from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.files.splits import gather
 from pbio_spark.tables.files.unfinished import read_write
 from pbio_spark.tables.query.schema import formats_with_records
@@ -50,6 +51,7 @@ from pbio_spark.tables.write.overwrite import (
     refuse_row_condition,
     replaced_files,
 )
+from pbio_spark.tables.write.own_reads import OwnReads
 from pbio_spark.tables.write.placement import names_version, place_columns
 from pbio_spark.tables.write.staging import StagedFile
 from pbio_spark.tables.write.write_format import (
@@ -62,6 +64,7 @@ from pbio_spark.tables.write.write_format import (
     refuse_other_types,
     several_there,
 )
+from pbio_spark.wire.hints.sidecar import sidecar_path
 from pbio_spark.wire.writer import codec_to_write
 
 if TYPE_CHECKING:
@@ -127,12 +130,14 @@ class WriteJob:
         replaced: Predicate | None = None,
         *,
         earlier: Sequence[ListedFile] = (),
+        reads: Sequence[ReadListing] = (),
     ) -> None:
         """
         Args:
             replaced: on partition columns, selects the folders that an overwrite replaces, unless the option
                 `partitionOverwriteMode` is dynamic. With None, the session's setting counts too.
             earlier: files that the same write has added before, which stand in for a look at the folder.
+            reads: what the query of the rows has listed, as far as that is known.
 
         Raises:
             PbioError: PBIO_CHANNEL_SPACE; what `format_to_write`, `name_there` and both of `refuse_other_types` raise;
@@ -150,7 +155,11 @@ class WriteJob:
         self.replaced = replaced
         refuse_row_condition(replaced or TRUE, self.folders)
         self._is_new = False
-        file_indexes = index_target(earlier or self._check_folder(), options, self.folders.rest)
+        files, present = (earlier, ()) if earlier else self._check_folder()
+        self._own_reads = OwnReads(path, options, reads if overwrite else (), present)
+        if overwrite:
+            self.folders = self.folders.with_spellings(present)
+        file_indexes = index_target(files, options, self.folders.rest)
         held, self._placement = indexes_to_formats(file_indexes), None
         if options.write_format is not None:
             self.format = format_to_write(options, self.folders.rest, path, () if overwrite else held)
@@ -179,8 +188,8 @@ class WriteJob:
         name = name_replaced(self.options, there) if self._may_replace_all else name_there(self.path, there)
         return replace(self.options, format_name=(name,) if name else ())
 
-    def _check_folder(self) -> Sequence[ListedFile]:
-        """Refuse a folder that cannot take the files; returns those of its own that bear on their format."""
+    def _check_folder(self) -> tuple[Sequence[ListedFile], Sequence[str]]:
+        """Refuse a folder that cannot take the files; returns those that bear on their format, and the paths of all."""
         path, options = self.path, self.options
         fs, root = locate(path)
         refuse_spaces(fs, root)
@@ -193,17 +202,16 @@ class WriteJob:
             reason = "the path is a file, but must be a folder"
             raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=path, hint="choose another path, or remove the file")
         if place is None:
-            return ()
+            return (), ()
         if self._may_replace_all:
-            replaced_files(fs, root)
-            return (
-                files_there(path) if names_version(options, self.folders.rest) or list_claims(self.folders.rest) else ()
-            )
+            present = [full_path(fs, file) for file in replaced_files(fs, root)]
+            is_needed = names_version(options, self.folders.rest) or list_claims(self.folders.rest)
+            return files_there(path) if is_needed else (), present
         refuse_other_columns(fs, root, self.folders.names)
         files = files_there(path)
         if not self.overwrite:
             self.folders.refuse_other_types(files, path)
-        return files
+        return files, [file.path for file in files]
 
     def _encoder(self, form: Format) -> Encoder:
         return format_to_encoder(
@@ -251,11 +259,18 @@ class WriteJob:
         refuse_spaces(fs, root, written)
         written = written or [self.write_empty()]
         if not self.overwrite:
-            commit_files(fs, f"{root}/{self.staging}", written, frozenset(), tuple)
+            commit_files(fs, f"{root}/{self.staging}", written, frozenset(), dict)
             return
         folders = self._replaced_folders(outputs)
         replaces = None if folders is None else frozenset(folders | _list_folders(outputs))
         commit_files(fs, f"{root}/{self.staging}", written, replaces, partial(self._replaced, fs, root, outputs))
+        if merged := [names for names in map(self.folders.list_spellings, _list_folders(outputs)) if len(names) > 1]:
+            log.warning(
+                "%s: the folders %s have one value, so the overwrite has replaced them by one; to keep such folders "
+                "apart, read and write the column as a string",
+                self.path,
+                " and ".join(min(map(list, merged))),
+            )
 
     def abort(self) -> None:
         """Remove what tasks have written, unless a commit that could not end still needs it."""
@@ -267,19 +282,25 @@ class WriteJob:
             with suppress(OSError):  # it is not empty, or no task has created it
                 os.rmdir(root)
 
-    def _replaced(self, fs: AbstractFileSystem, root: str, outputs: Sequence[TaskOutput]) -> list[str]:
-        """The files that an overwrite removes: all data files, or those in some folders.
+    def _replaced(self, fs: AbstractFileSystem, root: str, outputs: Sequence[TaskOutput]) -> dict[str, str]:
+        """The files that an overwrite removes, as `replaced_files`, without those that arrived after its read.
 
         As in Spark, a query may read the partitions that it replaces, but not all that it replaces.
         """
         folders = self._replaced_folders(outputs)
+        if folders is not None:
+            refuse_other_columns(fs, root, self.folders.names)
+        replaced = replaced_files(fs, root, folders, with_digests=True)
+        paths = {full_path(fs, path): path for path in replaced}
         if folders is None:
-            replaced = replaced_files(fs, root)
-            read = [path for output in outputs for path in output.read]
-            refuse_read_files(self.path, (full_path(fs, path) for path in replaced), read)
-            return replaced
-        refuse_other_columns(fs, root, self.folders.names)
-        replaced = replaced_files(fs, root, folders)
+            refuse_read_files(self.path, paths, [path for output in outputs for path in output.read])
+        for path in (kept := self._own_reads.find_kept(paths)):
+            del replaced[paths[path]]
+            replaced.pop(sidecar_path(paths[path]), None)
+        if folders is None:
+            if not kept:
+                return replaced
+            refuse_other_columns(fs, root, self.folders.names, without=replaced)
         # Planning did not know which files remain.
         files = files_there(self.path, {full_path(fs, path) for path in replaced})
         self.folders.refuse_other_types(files, self.path)
@@ -299,7 +320,7 @@ class WriteJob:
             modes = {output.overwrites and output.overwrites.lower() for output in outputs}
         named = {test.path[0] for test in required(self.replaced or TRUE) if test.op in ("in", "is null")}
         if "dynamic" in modes and not named.issuperset(column.name for column in self.folders.columns):
-            return _list_folders(outputs)
+            return {name for folder in _list_folders(outputs) for name in self.folders.list_spellings(folder)}
         if self.replaced is None or self.replaced == TRUE:
             return None
         return matching_folders(self.path, self.replaced, self.folders)

@@ -19,14 +19,23 @@ from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
 from pbio_spark.pushdown.predicates import Predicate, conditions
 from pbio_spark.storage.codecs import without_codec_suffix
+from pbio_spark.storage.compressed import decompressed
 from pbio_spark.storage.errors import translated
-from pbio_spark.storage.files import opened
+from pbio_spark.storage.files import opened_in
 from pbio_spark.storage.globs import is_hidden
 from pbio_spark.storage.listing import SPACE, FolderTree, folder_entries, map_requests
 from pbio_spark.storage.locations import full_path, is_local, real_path
 from pbio_spark.tables.files.listing import list_files, refuse_folder_of_spaces, unescape_name
 from pbio_spark.tables.files.partitions import may_have_rows
-from pbio_spark.tables.files.unfinished import STAGING, find_hidden, list_marks, list_stagings, list_until_steady
+from pbio_spark.tables.files.unfinished import (
+    BLOCK,
+    STAGING,
+    digest_file,
+    find_hidden,
+    list_marks,
+    list_stagings,
+    list_until_steady,
+)
 from pbio_spark.tables.write.folders import FolderColumns
 from pbio_spark.wire import MAGIC
 from pbio_spark.wire.hints.sidecar import sidecar_path
@@ -41,11 +50,14 @@ NAMED = 5
 log = logging.getLogger("pbio_spark.source")
 
 
-def replaced_files(fs: AbstractFileSystem, root: str, folders: Collection[str] | None = None) -> list[str]:
-    """The files that an overwrite of a folder removes.
+def replaced_files(
+    fs: AbstractFileSystem, root: str, folders: Collection[str] | None = None, *, with_digests: bool = False
+) -> dict[str, str]:
+    """The files that an overwrite of a folder removes, each with an empty text or its digest.
 
     Args:
         folders: below the root, as `a=1/b=2`: only what lies in these is replaced, and the rest is not looked at.
+        with_digests: whether data files get their `digest_file`.
 
     Raises PBIO_CHANNEL_SPACE if a channel space is below the folder, PBIO_NOT_EMPTY, and PBIO_NO_PERMISSION for what
     cannot be looked at, since its records would stay.
@@ -66,10 +78,12 @@ def replaced_files(fs: AbstractFileSystem, root: str, folders: Collection[str] |
     linked = [path for path in read if is_local(fs) and "=" in path.rpartition("/")[2] and os.path.isdir(path)]
     if linked:
         raise _refusal(fs, root, "an overwrite does not follow links, and records would stay in", linked)
-    is_data = dict(zip(read, map_requests(fs, lambda path: _is_data(fs, path), read), strict=True))
-    data = [path for path in read if is_data[path] and without_codec_suffix(path).lower().endswith(SUFFIXES)]
+    digests = dict(zip(read, map_requests(fs, partial(_identify_data, fs, with_digests), read), strict=True))
+    data = [
+        path for path in read if digests[path] is not None and without_codec_suffix(path).lower().endswith(SUFFIXES)
+    ]
     others = sorted(set(shown) - set(data))
-    misnamed = [path for path in others if is_data.get(path)]
+    misnamed = [path for path in others if digests.get(path) is not None]
     if misnamed:
         raise _refusal(
             fs, root, "an overwrite removes files named *.ffs or *.pbio, and records would stay in", misnamed
@@ -81,7 +95,7 @@ def replaced_files(fs: AbstractFileSystem, root: str, folders: Collection[str] |
             "an overwrite of %s leaves files that are not data files: %s", full_path(fs, root), _some(root, others)
         )
     here = set(found)
-    return [path for one in data for path in (one, sidecar_path(one)) if path in here]
+    return {path: digests.get(path) or "" for file in data for path in (file, sidecar_path(file)) if path in here}
 
 
 def _list_committed(fs: AbstractFileSystem, root: str, folders: Collection[str] | None) -> tuple[dict[str, None], bool]:
@@ -94,8 +108,8 @@ def _list_committed(fs: AbstractFileSystem, root: str, folders: Collection[str] 
     )
     staged = {path: path[: match.end()] for path in below if (match := STAGING.search(path, len(root)))}
     stagings = {*staged.values(), *list_stagings(root, list_marks(fs, root))}
-    hidden = {*find_hidden(fs, stagings), *staged}
-    inside = (path for path in below if not _is_beside(path[len(root) :].strip("/"), folders))
+    inside = dict.fromkeys(path for path in below if not _is_beside(path[len(root) :].strip("/"), folders))
+    hidden = {*find_hidden(fs, stagings, inside.__contains__), *staged}
     return dict.fromkeys(path for path in inside if path not in hidden), bool(stagings)
 
 
@@ -133,9 +147,11 @@ def refuse_read_files(root: str, replaced: Iterable[str], read: Iterable[str]) -
         )
 
 
-def refuse_other_columns(fs: AbstractFileSystem, root: str, names: Sequence[str]) -> None:
-    """Raise PBIO_BAD_PARTITIONS if a folder is partitioned by other columns than the new files."""
-    there = folder_columns(fs, root)
+def refuse_other_columns(
+    fs: AbstractFileSystem, root: str, names: Sequence[str], without: Collection[str] = ()
+) -> None:
+    """Raise PBIO_BAD_PARTITIONS if a folder, without some files, is partitioned by other columns than the new ones."""
+    there = folder_columns(fs, root, without)
     if there is None or there == tuple(names):
         return
     refuse_folder_of_spaces([full_path(fs, root)])
@@ -186,16 +202,20 @@ def _files_below(root: str, folders: Collection[str] | None) -> list[str]:
     return sorted(found)
 
 
-def _is_data(fs: AbstractFileSystem, path: str) -> bool:
+def _identify_data(fs: AbstractFileSystem, with_digest: bool, path: str) -> str | None:
+    """The digest of a data file, or an empty text if none is wanted; None for another file."""
     try:
-        with opened(full_path(fs, path), spans=[range(len(MAGIC))]) as source:
-            return source.read(len(MAGIC)) == MAGIC
+        with opened_in(fs, path, [range(BLOCK if with_digest else len(MAGIC))]) as stored:
+            source = decompressed(stored, full_path(fs, path))
+            if source.read(len(MAGIC)) != MAGIC:
+                return None
+            return digest_file(stored) if with_digest else ""
     except FileNotFoundError:  # a broken link
-        return False
+        return None
     except PbioError as error:
         if error.code not in ("PBIO_NOT_FFS", "PBIO_PATH_NOT_FOUND", "PBIO_BAD_COMPRESSION"):
             raise
-        return False  # a pipe, or a link to a folder or to itself
+        return None  # a pipe, or a link to a folder or to itself
 
 
 def _refusal(fs: AbstractFileSystem, root: str, reason: str, files: Sequence[str]) -> PbioError:

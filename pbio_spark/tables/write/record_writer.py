@@ -31,10 +31,12 @@ from pbio_spark.storage.errors import into_what_is_there
 from pbio_spark.storage.listing import find_file
 from pbio_spark.storage.locations import locate
 from pbio_spark.tables.files.indexing import indexes_to_formats
+from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.query.request import store_of
 from pbio_spark.tables.query.schema import formats_with_records
 from pbio_spark.tables.write.job import warn_of_masks
 from pbio_spark.tables.write.masks import MaskingEncoder
+from pbio_spark.tables.write.own_reads import OwnReads
 from pbio_spark.tables.write.placement import names_version
 from pbio_spark.tables.write.write_format import files_there, format_to_write, index_target, name_replaced
 from pbio_spark.values.frames import as_batches
@@ -113,7 +115,13 @@ def open_writer(
 
 
 def write_file(
-    path: str, options: Options, given: Mapping[str, str], schema: pa.Schema, batches: Iterable[pa.RecordBatch]
+    path: str,
+    options: Options,
+    given: Mapping[str, str],
+    schema: pa.Schema,
+    batches: Iterable[pa.RecordBatch],
+    *,
+    reads: Iterable[ReadListing],
 ) -> int:
     """Write one file, whole or not at all, with masks from the first null on. Returns the number of rows."""
     _check_options(given, path)
@@ -130,6 +138,7 @@ def write_file(
             file.add_items(encoder.format, memoryview(encoded.buffer), encoded.offsets.data)
             rows += batch.num_rows
         file.describe(encoder.format)
+        OwnReads(path, options, reads, [path]).check_file()
     except BaseException:
         file.abandon()
         raise
@@ -189,7 +198,7 @@ class RecordWriter:
                 raise with_row(error, rows) from None
             self._before += rows.num_rows
             return
-        rows = of_ctypes(as_mapping(rows))
+        rows = of_ctypes(self._writer.to_mapping(rows))
         if not isinstance(rows, Mapping):
             if (batches := as_batches(rows, lambda: self.format)) is not None:
                 for batch in batches:
@@ -198,7 +207,7 @@ class RecordWriter:
             check_rows(rows)
         given: Iterable[Any] = (rows,) if isinstance(rows, Mapping) else rows
         may_not_end = not isinstance(given, Sized)
-        for row in map(as_mapping, given):
+        for row in map(self._writer.to_mapping, given):
             if may_not_end:
                 self._file.check_room()
             self._take(row)
@@ -208,7 +217,7 @@ class RecordWriter:
             self._items.append(item)
             is_due = len(self._items) >= _PENDING
         else:
-            self._pending.append(_copied(row))
+            self._pending.append(_copied(self._writer.to_mapping(row)))
             is_odd = not isinstance(row, Mapping) or not self._fields.issuperset(row)  # reported at once
             is_due = is_odd or len(self._items) + len(self._pending) >= _PENDING
         if is_due:

@@ -254,7 +254,7 @@ def test_the_session_says_which_partitions_an_overwrite_replaces(spark: SparkSes
 
 
 def test_nothing_there_is_replaced(tmp_path: Path) -> None:
-    assert replaced_files(fsspec.filesystem("file"), str(tmp_path / "nothing")) == []
+    assert replaced_files(fsspec.filesystem("file"), str(tmp_path / "nothing")) == {}
 
 
 @pytest.mark.parametrize("locked", ["k=b", "k=b/part.ffs"], ids=["folder", "file"])

@@ -9,6 +9,9 @@ from tests.corpus import CORPUS
 
 LONG = bool(os.environ.get("PBIO_LONG"))
 
+LONG_TIMEOUT = 6 * 3600
+"""The seconds after which a long form counts as hanging; pyproject.toml has those of other tests."""
+
 NOT_QUICK = {
     "broker": "need a Kafka broker",
     "spark": "need Spark's JVM",
@@ -45,6 +48,8 @@ def pytest_collection_modifyitems(config, items):
         # One worker starts the session and the broker; the tests of another file share their kernels and fixtures.
         is_jvm = not {"spark", "brokers"}.isdisjoint(item.fixturenames)
         item.add_marker(pytest.mark.xdist_group("jvm" if is_jvm else item.location[0]))
+        if LONG or "PBIO_KILLS" in os.environ:
+            item.add_marker(pytest.mark.timeout(LONG_TIMEOUT))
         if item.get_closest_marker("long") and not LONG:
             item.add_marker(pytest.mark.skip("they are long campaigns; `make test LONG=1` runs them"))
         if item.get_closest_marker("triggers") and VERSION < (4, 2):

@@ -10,6 +10,7 @@ from tests.platforms.sparks import OLDER, SHORT, run_tests
 
 
 @pytest.mark.spark
+@pytest.mark.timeout(3600)  # it installs Spark and runs many tests, each with its own limit
 def test_the_oldest_spark(tmp_path):
     assert f'"pyspark>={OLDER[0]}"' in (ROOT / "pyproject.toml").read_text()
     ran = run_tests(OLDER[0], *SHORT, f"--basetemp={tmp_path}/t", "--no-showlocals", capture_output=True, text=True)

@@ -33,7 +33,7 @@ class OwnReads:
         """Of the files that the overwrite would replace, those that stay, by `full_path`. Raises PBIO_FILE_CHANGED."""
         if not self._reads:
             return set()
-        current, paths = self._list([self._path], Options(recursive_file_lookup=True)), list(replaced)
+        current, paths = self._list_target(), list(replaced)
         given = dict(zip(real_paths(paths), paths, strict=True))
         files = {path: file for path, file in current.items() if path in given}
         arrived = {path for read in self._reads for path in self._find_arrived(read, files)}
@@ -94,6 +94,14 @@ class OwnReads:
                 self._path,
                 ", ".join(sorted(others)),
             )
+
+    def _list_target(self) -> dict[str, ListedFile]:
+        try:
+            return self._list([self._path], Options())
+        except PbioError as error:
+            if error.code != "PBIO_BAD_PARTITIONS":  # which an overwrite may mend
+                raise
+        return self._list([self._path], Options(recursive_file_lookup=True))
 
     def _list(self, paths: Sequence[str], options: ListingOptions) -> dict[str, ListedFile]:
         files = list_files([among(path, [self._path]) for path in paths], options, may_be_gone=lambda _: True)

@@ -88,6 +88,7 @@ nav:
       - Schema evolution: reference/evolution-rules.md
       - reference/maxmatch.md
       - Streams: reference/stream-rules.md
+      - Overwrites: reference/overwrite-rules.md
       - Pushdown: reference/pushdown-rules.md
       - reference/stores.md
       - reference/c-headers.md

@@ -41,10 +41,11 @@ STAGING = re.compile(r"_staging-[0-9a-f]{32}")
 INTENT, RECEIPT, SUCCESS = "_intent.json", "_receipt.json", "_SUCCESS"
 LISTINGS = 5
 """How often a folder is listed while it keeps changing."""
-BLOCK = 64 << 10
-"""The bytes at each end of a file that its digest covers."""
+BLOCK, REMOTE_BLOCK = 64 << 10, 512
+"""The bytes at each end of a file that its digest covers; the latter for a remote file beyond one block."""
 
 _Below = Annotated[str, msgspec.Meta(pattern=r"^([^/]*=[^/]*/)*[^/]+\Z")]
+_Digest = Annotated[str, msgspec.Meta(pattern=r"^[0-9]{1,19} [0-9]{1,6} [0-9a-f]+\Z")]
 Marks: TypeAlias = Mapping[str, FileVersion | None]
 """The staging folders and the `_SUCCESS` of a folder, by name: every commit changes them."""
 
@@ -72,7 +73,7 @@ class WriteReceipt(msgspec.Struct, frozen=True):
 
     come: tuple[_Below, ...]
     go: tuple[_Below, ...]
-    digests: dict[str, str] = {}
+    digests: dict[str, _Digest] = {}
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,8 +108,9 @@ class UnfinishedWrite:
         def is_replaced(path: str) -> bool:
             with suppress(FileNotFoundError), if_permitted():
                 if digest := receipt.digests.get(path[len(root) + 1 :]):
-                    with opened_in(fs, path, [range(BLOCK)]) as stored:
-                        return digest_file(stored) == digest
+                    size, block = map(int, digest.split()[:2])
+                    with opened_in(fs, path, list_ends(size, block)) as stored:
+                        return digest_file(stored, block) == digest
                 return (entry := find_file(fs, path)) is None or entry.version.modified <= self.committed
             return True
 
@@ -117,13 +119,18 @@ class UnfinishedWrite:
         return [path for path in paths if path in replaced]
 
 
-def digest_file(stored: BinaryIO) -> str:
-    """The size of a file and a hash of its first and last block, which a copy has too."""
+def list_ends(size: int, block: int) -> list[range]:
+    """The first and the last block of a file."""
+    return [range(min(block, size)), range(max(size - block, 0), size)]
+
+
+def digest_file(stored: BinaryIO, block: int) -> str:
+    """The size of a file, that of a block, and a hash of its first and last block. A copy has the same."""
     size, digest = stored.seek(0, os.SEEK_END), hashlib.sha256()
-    for start in (0, max(size - BLOCK, 0)):
-        stored.seek(start)
-        digest.update(stored.read(min(BLOCK, size)))
-    return f"{size} {digest.hexdigest()[:32]}"
+    for span in list_ends(size, block):
+        stored.seek(span.start)
+        digest.update(stored.read(len(span)))
+    return f"{size} {block} {digest.hexdigest()[:32]}"
 
 
 def to_stored(part: WriteIntent | WriteReceipt) -> bytes:

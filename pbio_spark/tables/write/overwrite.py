@@ -29,9 +29,11 @@ from pbio_spark.tables.files.listing import list_files, refuse_folder_of_spaces,
 from pbio_spark.tables.files.partitions import may_have_rows
 from pbio_spark.tables.files.unfinished import (
     BLOCK,
+    REMOTE_BLOCK,
     STAGING,
     digest_file,
     find_hidden,
+    list_ends,
     list_marks,
     list_stagings,
     list_until_steady,
@@ -63,8 +65,8 @@ def replaced_files(
     cannot be looked at, since its records would stay.
     """
     with translated(root, fs):
-        found = list(list_until_steady(partial(_list_committed, fs, root, folders)))
-    for path in found:
+        sizes = list_until_steady(partial(_list_committed, fs, root, folders))
+    for path in sizes:
         folder, _, name = path.rpartition("/")
         if name == SPACE:
             raise PbioError(
@@ -73,12 +75,13 @@ def replaced_files(
                 file=full_path(fs, folder),
                 hint="choose another folder, or publish to a channel of the space with the option channel",
             )
-    shown = [path for path in found if not any(map(is_hidden, path[len(root) :].strip("/").split("/")))]
+    shown = [path for path in sizes if not any(map(is_hidden, path[len(root) :].strip("/").split("/")))]
     read = [path for path in shown if all("=" in name for name in path[len(root) :].strip("/").split("/")[:-1])]
     linked = [path for path in read if is_local(fs) and "=" in path.rpartition("/")[2] and os.path.isdir(path)]
     if linked:
         raise _refusal(fs, root, "an overwrite does not follow links, and records would stay in", linked)
-    digests = dict(zip(read, map_requests(fs, partial(_identify_data, fs, with_digests), read), strict=True))
+    identified = map_requests(fs, lambda path: _identify_data(fs, path, sizes[path], with_digests), read)
+    digests = dict(zip(read, identified, strict=True))
     data = [
         path for path in read if digests[path] is not None and without_codec_suffix(path).lower().endswith(SUFFIXES)
     ]
@@ -94,23 +97,22 @@ def replaced_files(
         log.warning(
             "an overwrite of %s leaves files that are not data files: %s", full_path(fs, root), _some(root, others)
         )
-    here = set(found)
-    return {path: digests.get(path) or "" for file in data for path in (file, sidecar_path(file)) if path in here}
+    return {path: digests.get(path) or "" for file in data for path in (file, sidecar_path(file)) if path in sizes}
 
 
-def _list_committed(fs: AbstractFileSystem, root: str, folders: Collection[str] | None) -> tuple[dict[str, None], bool]:
-    """The files that no unfinished write stages or hides, for `list_until_steady`."""
+def _list_committed(fs: AbstractFileSystem, root: str, folders: Collection[str] | None) -> tuple[dict[str, int], bool]:
+    """The files that no unfinished write stages or hides, with their sizes if remote, for `list_until_steady`."""
     fs.invalidate_cache()
     below = (
-        _files_below(root, folders)
+        dict.fromkeys(_files_below(root, folders), 0)
         if is_local(fs)
-        else sorted(entry.path for entry in FolderTree(fs).files_below(root))
+        else dict(sorted((entry.path, entry.version.size) for entry in FolderTree(fs).files_below(root)))
     )
     staged = {path: path[: match.end()] for path in below if (match := STAGING.search(path, len(root)))}
     stagings = {*staged.values(), *list_stagings(root, list_marks(fs, root))}
     inside = dict.fromkeys(path for path in below if not _is_beside(path[len(root) :].strip("/"), folders))
     hidden = {*find_hidden(fs, stagings, inside.__contains__), *staged}
-    return dict.fromkeys(path for path in inside if path not in hidden), bool(stagings)
+    return {path: below[path] for path in inside if path not in hidden}, bool(stagings)
 
 
 def refuse_row_condition(predicate: Predicate, folders: FolderColumns) -> None:
@@ -202,14 +204,15 @@ def _files_below(root: str, folders: Collection[str] | None) -> list[str]:
     return sorted(found)
 
 
-def _identify_data(fs: AbstractFileSystem, with_digest: bool, path: str) -> str | None:
+def _identify_data(fs: AbstractFileSystem, path: str, size: int, with_digest: bool) -> str | None:
     """The digest of a data file, or an empty text if none is wanted; None for another file."""
+    block = BLOCK if is_local(fs) or size <= BLOCK else REMOTE_BLOCK
     try:
-        with opened_in(fs, path, [range(BLOCK if with_digest else len(MAGIC))]) as stored:
+        with opened_in(fs, path, list_ends(size, block) if with_digest and size else [range(len(MAGIC))]) as stored:
             source = decompressed(stored, full_path(fs, path))
             if source.read(len(MAGIC)) != MAGIC:
                 return None
-            return digest_file(stored) if with_digest else ""
+            return digest_file(stored, block) if with_digest else ""
     except FileNotFoundError:  # a broken link
         return None
     except PbioError as error:

@@ -24,6 +24,15 @@ from morph.versions import Version
 
 
 @dataclass(frozen=True, slots=True)
+class Pin:
+    """A column without parts that is bound for good: to a field, as deep as itself, in the version of a format."""
+
+    column: Path
+    key: Key
+    field: Path
+
+
+@dataclass(frozen=True, slots=True)
 class Wishes:
     """What a reader has said, and what it has read.
 
@@ -39,6 +48,7 @@ class Wishes:
         has_threshold: whether the mismatch threshold was given although it is the default, which spares relatives.
         is_inferring: whether plans need only the columns whose type the format bears on: its own fields, and all that
             may get its null elements.
+        pins: all columns of a table, if they are bound already.
     """
 
     types: tuple[tuple[Key, Record], ...] = ()
@@ -54,6 +64,7 @@ class Wishes:
     has_threshold: bool = False
     chosen: tuple[Key, ...] = ()
     is_inferring: bool = False
+    pins: tuple[Pin, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +96,7 @@ class Binder:
 
     def bind(self, wanted: Key | None, relatives: Collection[Version], key: Key) -> BoundColumns:
         """The columns of a wanted type, or with None those of the table, among the relatives of a format."""
-        own = self._find_home(key)
+        own = self.find_joined(key)
         case = wanted, frozenset(relatives), own in self._read or own
         if case not in self._bindings:
             read = [version for version in dict.fromkeys((*self._read, own)) if version in relatives]
@@ -131,14 +142,14 @@ class Binder:
     @cached_property
     def _read(self) -> dict[Version, None]:
         """The versions with records, in the order in which columns are bound to them."""
-        earlier, read = (map(self._find_home, keys) for keys in (self._wishes.earlier, self._wishes.read))
+        earlier, read = (map(self.find_joined, keys) for keys in (self._wishes.earlier, self._wishes.read))
         return dict.fromkeys((*earlier, *sorted(read, key=self._history.age_of)))
 
     @cached_property
     def _oldest_first(self) -> list[Version]:
         return sorted(self._history.linked, key=self._history.age_of)
 
-    def _find_home(self, key: Key) -> Version:
+    def find_joined(self, key: Key) -> Version:
         return self._history.version_of(entry[0].target if (entry := self.find_entry(key)) else key)
 
     def _bind_table(self, read: Sequence[Version], versions: Sequence[Version]) -> BoundColumns:
@@ -193,7 +204,7 @@ class Binder:
     ) -> dict[Path, Version]:
         """For each field, the first version that has it: in the stated unit, as so far, and of the column's kind."""
         stated = {fold(path): unit for path, unit in units.wanted}
-        kept = {path: self._find_home(key) for path, key in self._wishes.kept}
+        kept = {path: self.find_joined(key) for path, key in self._wishes.kept}
         columns = {} if kinds is None else record_to_folded(kinds)
         best: dict[Path, tuple[tuple[bool, ...], Version]] = {}
         for version in versions:

@@ -27,6 +27,7 @@ from morph.field_map import fills_by_name
 from morph.history import History
 from morph.planning.binding import Binder, BoundColumns, Wishes, record_to_folded
 from morph.planning.passages import FlawedStepError, Passages
+from morph.planning.pins import PinnedSources
 from morph.planning.plans import FormatPlan
 from morph.planning.scoring import NO_PROBLEMS, SHOWN, Scorer
 from morph.planning.sources import Fits, SourceFinder
@@ -87,6 +88,7 @@ class FormatPlanner:
             problems = tuple(flaw.problem for flaw in flaws.values())
             try:
                 plan = self._plan_types if self._wishes.types else self._plan_table
+                plan = self._plan_pins if self._wishes.pins else plan
                 self._decisions[case] = plan(key, passages, problems)
             except FlawedStepError as flaw:
                 flaws[flaw.transform] = flaw
@@ -110,6 +112,13 @@ class FormatPlanner:
         if asked is not None or any(self.history.version_of(read) not in passages.routes for read in self._wishes.read):
             problems += self._find_problems(key, passages)
         return Decision(plan, binding, (*problems, *passages.find_disputes()))
+
+    def _plan_pins(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Decision:
+        pins, version_of = self._wishes.pins, self.history.version_of
+        sources = PinnedSources(self.history, self.binder, passages, key, self._table).find(pins)
+        binding = BoundColumns({pin.column: version_of(pin.key) for pin in pins}, version_of(key))
+        problems += (*self._find_problems(key, passages), *passages.find_disputes())
+        return Decision(FormatPlan(passages.direct.record, sources), binding, problems)
 
     def _plan_types(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Decision:
         scorer, direct = self._scorer, FormatPlan(passages.direct.record)

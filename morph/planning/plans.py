@@ -27,6 +27,7 @@ class ColumnSource(NamedTuple):
         reference: the record type whose field gives the column its form; None for the record's own field.
         number: the type of its numbers, if it is not that of the reference.
         is_optional: whether a value that cannot be computed is null, rather than an error.
+        field: the path of the reference's field, if it is not that of the column.
     """
 
     effect: Effect
@@ -34,6 +35,7 @@ class ColumnSource(NamedTuple):
     reference: Record | None = None
     number: Basic | None = None
     is_optional: bool = False
+    field: Path = ()
 
 
 @dataclass(frozen=True)
@@ -81,7 +83,7 @@ class FormatPlan:
             assert source.reference is not None
             origin = field_at(self.record, source.effect.source) if isinstance(source.effect, Copy | Linear) else None
             donor = with_null_elements(source.reference) if origin and has_null_elements(origin) else source.reference
-            donors[path] = Donor(donor, path, source.number)
+            donors[path] = Donor(donor, source.field or path, source.number)
             nullable += [path] if len(path) > 1 and origin and is_nullable(origin) else []
         reached = graft(self.record, donors) if donors else self.record
         for path in nullable:  # inside arrays, a program passes on only the nulls that it can write
@@ -120,7 +122,7 @@ class FormatPlan:
     def units(self) -> Iterator[tuple[Path, str]]:
         """The units of the columns that have the form of another version's field, filled or not."""
         for path, source in self.sources.items():
-            if source.reference is not None and (unit := record_to_fields(source.reference)[path].notes.units):
+            if source.reference and (unit := record_to_fields(source.reference)[source.field or path].notes.units):
                 yield path, unit
 
     def select(self, paths: Collection[Path]) -> FormatPlan:

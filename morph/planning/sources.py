@@ -56,14 +56,16 @@ class SourceFinder:
             is_value = path in record_to_leaves(passage.record)
             if not is_value and (own is None or field_to_kind(own) == field_to_kind(given)):
                 entered.add(path)
-            elif passage.route:
-                sources[path] = self._find_source(path, version, own, given)
             else:
-                sources[path] = ColumnSource(Copy(path), ())
+                sources[path] = self.find_one(path, version, path)
         return sources
 
-    def _find_source(self, path: Path, version: Version, own: Field | None, given: Field) -> ColumnSource:
+    def find_one(self, path: Path, version: Version, column: Path) -> ColumnSource:
+        """The source of a column that shows a field of a version as a whole."""
         passage = self.passages.to(version)
+        if not passage.route:
+            return ColumnSource(Copy(path), ())
+        own, given = self._own.get(path), record_to_fields(passage.record)[path]
         effect = _find_effect(passage, path)
         if own is not None and isinstance(effect, Copy) and effect.source == path and _is_kept(effect, own, given):
             return ColumnSource(effect, passage.route if passage.can_run else ())
@@ -78,7 +80,7 @@ class SourceFinder:
         is_optional = isinstance(effect, Computed) and self.asked is not None and fold(path) not in self.asked
         is_optional = is_optional and (own is None or self.fits(self._record, passage.record, path))
         source = ColumnSource(effect, passage.route if passage.can_run else None, passage.record, None, is_optional)
-        return self._straighten(path, source, given)
+        return self._straighten(path, source, given, column)
 
     def _passes_by_name(self, path: Path, passage: Passage, effect: Effect, own: Field, given: Field) -> bool:
         if not (self.prefers_own or passage.is_detour):
@@ -101,9 +103,9 @@ class SourceFinder:
         is_chosen = isinstance(effect, Computed) and not (is_empty or effect.exact or effect.is_in_place)
         return kinship is Kinship.SAME and not (is_chosen and self.asked is None and not passage.is_detour)
 
-    def _straighten(self, path: Path, source: ColumnSource, given: Field) -> ColumnSource:
+    def _straighten(self, path: Path, source: ColumnSource, given: Field, place: Path) -> ColumnSource:
         """A copy goes straight into the column's type, never through a narrower one."""
-        column = None if self.columns is None else record_to_folded(self.columns).get(fold(path))
+        column = None if self.columns is None else record_to_folded(self.columns).get(fold(place))
         if column and source.route and source.reference and count_decimals(column.notes) > count_decimals(given.notes):
             origin = find_original(self.graph, source.route, path, source.effect.sources) or ()
             if len(origin) == len(path) and self._own[origin].notes.logical == column.notes.logical:

@@ -13,7 +13,7 @@ from functools import lru_cache
 import ecode
 from ecode.limits import Limits
 from ecode.syntax.lexer import Lexer
-from ecode.types import Kind, Record
+from ecode.types import Kind, Record, Struct
 from morph import Route, compile_transform
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Linear, parameter_type
@@ -28,6 +28,7 @@ from pbio_spark.columns.programs.route import RecordRoute
 from pbio_spark.errors import PbioError
 
 _OWN = "carried "
+_LAST = "transform to the table's columns"
 
 
 def conform(route: RecordRoute, paths: Collection[Path]) -> RecordRoute:
@@ -45,13 +46,23 @@ def conform(route: RecordRoute, paths: Collection[Path]) -> RecordRoute:
     has_emptied = any(route.plan.sources[path].route is None for path in route.plan.unwritten)  # which hops would fill
     if hops and is_bound and not has_emptied and all(source.route is hops for source in plan.sources.values()):
         transforms = tuple(route.steps[hop] for hop in hops)
+        transforms += tuple(_rename(plan, parameter_type(transforms[-1][1], ecode.Mode.OUT)))
     else:
         transforms = tuple(_gather(plan, route))
     return replace(route, transforms=transforms, reached=parameter_type(transforms[-1][1], ecode.Mode.OUT))
 
 
+def _rename(plan: FormatPlan, end: Record) -> Iterator[tuple[str, ecode.Program]]:
+    """The program that gives the fields at the end of a route the names of their columns, if these differ."""
+    fields = {path: source.field or path for path, source in plan.sources.items()}
+    if any(path != field for path, field in fields.items()):
+        table = graft(Record((Struct(end.name, ()),)), {path: Donor(end, field) for path, field in fields.items()})
+        fills = {path[:n]: Take(field[:n], SAME) for path, field in fields.items() for n in range(1, len(path) + 1)}
+        yield _LAST, _write(end, table, tuple(fills.items()))
+
+
 def _gather(plan: FormatPlan, route: RecordRoute) -> Iterator[tuple[str, ecode.Program]]:
-    record, name = plan.record, "transform to the table's columns"
+    record, name = plan.record, _LAST
     computed: dict[Route, list[Path]] = {}
     for path, column in plan.foreign.items():
         if isinstance(column.effect, Computed) and column.route:
@@ -68,9 +79,10 @@ def _gather(plan: FormatPlan, route: RecordRoute) -> Iterator[tuple[str, ecode.P
             yield step, _carry(program, tuple(luggage.items()))
         end = parameter_type(program, ecode.Mode.OUT)
         source, results = graft(end, luggage), "" if number == len(computed) - 1 else f"{_OWN}{number}: "
-        fills |= {path: Take((results + path[0], *path[1:]), SAME) for path in paths}
-        luggage |= {(results + path[0],): Donor(end, path[:1]) for path in paths}
-        packing = restoring | {(results + path[0],): Take(path[:1], SAME) for path in paths}
+        fields = {path: plan.sources[path].field or path for path in paths}
+        fills |= {path: Take((results + field[0], *field[1:]), SAME) for path, field in fields.items()}
+        luggage |= {(results + field[0],): Donor(end, field[:1]) for field in fields.values()}
+        packing = restoring | {(results + field[0],): Take(field[:1], SAME) for field in fields.values()}
     _add_structures(fills, record, source, plan.reached)
     yield name, _write(source, plan.reached, tuple(fills.items()))
 

@@ -22,6 +22,8 @@ from pbio_spark.spark.hadoop import checking_default
 
 log = logging.getLogger("pbio_spark.source")
 
+_LOG_LINE = "%(asctime)s %(levelname)s %(name)s: %(message)s"
+
 C = TypeVar("C", bound=type)
 
 CALLED = (
@@ -37,7 +39,10 @@ def reason_first() -> Iterator[None]:
     """Raise errors of these packages so that Spark's message begins with their code and reason.
 
     Any other error is a defect or comes from another library; it keeps its traceback.
+    In a worker, warnings that no handler takes get a time and a level, as Spark's own lines have.
     """
+    if in_worker() and logging.lastResort is not None and logging.lastResort.formatter is None:
+        logging.lastResort.setFormatter(logging.Formatter(_LOG_LINE, "%y/%m/%d %H:%M:%S"))
     try:
         yield
     except CodedError as error:

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from pyspark.sql.datasource import DataSourceReader, InputPartition
 
+from pbio_spark.spark.adapter.metrics import with_counts
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.overwrite_guard import note_files
 
@@ -40,4 +42,4 @@ class BatchReader(DataSourceReader):
         work, paths = partition.value
         if paths:
             note_files(paths)
-        return self.scan.read(work)
+        return with_counts(partial(self.scan.read, work))

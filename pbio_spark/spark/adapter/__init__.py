@@ -7,5 +7,6 @@ relay         the Python end: the queries and questions that the JVM sends
 filters       Spark's filters -> predicates
 guards        the statements on tables that are refused, before anything changes
 file_columns  `_metadata` and `input_file_name()`
+metrics       what a task has read, written and left out, for the JVM
 notices       says once that the adapter is missing or outdated
 """

@@ -2,21 +2,27 @@ package pbio_spark;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import org.apache.spark.sql.SparkSession;
 import org.apache.spark.sql.connector.read.InputPartition;
 import org.apache.spark.sql.connector.read.PartitionReaderFactory;
 import org.apache.spark.sql.connector.read.streaming.*;
 import org.apache.spark.sql.util.CaseInsensitiveStringMap;
+import org.apache.spark.util.CollectionAccumulator;
 
-/** Spark's stream of a Python source, which says in a query's progress what it reads, and how far it is behind. */
+/** Spark's stream of a Python source, which says in a query's progress what it reads, leaves out, and is behind. */
 abstract class NamedStream implements MicroBatchStream {
     /** The options that say what is read in a channel space. */
     private static final String[] CHANNELS = {"channel", "channels", "channelPattern", "channelColumn"};
 
     private final MicroBatchStream stream;
     private final String description;
+
+    /** What tasks have left out, each with its partition; null if this Spark cannot show it. */
+    CollectionAccumulator ofTasks;
 
     NamedStream(MicroBatchStream stream, String description) {
         this.stream = stream;
@@ -53,7 +59,7 @@ abstract class NamedStream implements MicroBatchStream {
         return stream.planInputPartitions(start, end);
     }
 
-    public PartitionReaderFactory createReaderFactory() { return stream.createReaderFactory(); }
+    public PartitionReaderFactory createReaderFactory() { return new CountedRead(stream.createReaderFactory(), ofTasks); }
 
     public void commit(Offset end) { stream.commit(end); }
 
@@ -78,9 +84,13 @@ abstract class NamedStream implements MicroBatchStream {
         /** The metrics so far, each with the value that it has when nothing is unread. */
         private final Map caughtUp = new TreeMap();
 
+        /** What the tasks of this run have left out, by reason. */
+        private final Map leftOut = new TreeMap();
+
         Limited(MicroBatchStream stream, String description) {
             super(stream, description);
             limited = (SupportsTriggerAvailableNow) stream;
+            ofTasks = SparkSession.active().sparkContext().collectionAccumulator();
             if (description.startsWith("pbio")) caughtUp.put("bytesBehindLatest", "0");
         }
 
@@ -92,12 +102,13 @@ abstract class NamedStream implements MicroBatchStream {
 
         public Offset reportLatestOffset() { return reported = limited.reportLatestOffset(); }
 
-        /** What the reported offset has under "unread", as `filesBehindLatest` and so on. */
+        /** What the reported offset has under "unread", as `filesBehindLatest` and so on; and all that was left out. */
         public Map metrics(Optional consumed) {
             Map metrics = new TreeMap(caughtUp);
-            if (reported == null) return metrics;
+            Map counts = new TreeMap(countLeftOut());
             try {
-                Map offset = (Map) PythonSource.JSON.readValue(reported.json(), Map.class);
+                Map offset = (Map) PythonSource.JSON.readValue(reported == null ? "{}" : reported.json(), Map.class);
+                addCounts(counts, (Map) offset.getOrDefault("leftOut", new TreeMap()));
                 Map unread = (Map) offset.getOrDefault("unread", new TreeMap());
                 for (Object unit : unread.keySet()) {
                     metrics.put(unit + "BehindLatest", String.valueOf(unread.get(unit)));
@@ -106,7 +117,24 @@ abstract class NamedStream implements MicroBatchStream {
             } catch (IOException error) {
                 throw new UncheckedIOException(error);
             }
+            for (Object reason : counts.keySet()) metrics.put(reason, String.valueOf(counts.get(reason)));
             return metrics;
+        }
+
+        /** A sink may run a batch more than once, so each of its partitions counts once. */
+        private Map countLeftOut() {
+            Map byPartition = new TreeMap();
+            for (Object pair : (List) ofTasks.value()) byPartition.put(((Object[]) pair)[0], ((Object[]) pair)[1]);
+            ofTasks.reset();
+            for (Object counts : byPartition.values()) addCounts(leftOut, (Map) counts);
+            return leftOut;
+        }
+
+        private static void addCounts(Map sums, Map counts) {
+            for (Object name : counts.keySet()) {
+                long before = ((Number) sums.getOrDefault(name, Long.valueOf(0L))).longValue();
+                sums.put(name, Long.valueOf(before + ((Number) counts.get(name)).longValue()));
+            }
         }
     }
 }

@@ -127,7 +127,9 @@ final class RelayScan implements SupportsPushDownRequiredColumns, SupportsPushDo
 
     public InputPartition[] planInputPartitions() { return plan().partitions; }
 
-    public PartitionReaderFactory createReaderFactory() {
+    public PartitionReaderFactory createReaderFactory() { return new CountedRead(readers(), null); }
+
+    private PartitionReaderFactory readers() {
         PartitionReaderFactory rows = plan().rows;
         if (namesFiles) return new FileNames(rows);
         if (!Settings.isSet("columnar")) return rows;

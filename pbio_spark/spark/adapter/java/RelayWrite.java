@@ -65,7 +65,7 @@ final class RelayWrite implements SupportsOverwriteV2, SupportsDynamicOverwrite,
     public Write build() {
         WriteBuilder plain = new PythonSource(table.name).table(table.schema).newWriteBuilder(this);
         Write write = (isOverwrite ? ((SupportsTruncate) plain).truncate() : plain).build();
-        return SortedWrite.of(write, table.partitioning());
+        return SortedWrite.of(new CountedWrite(write), table.partitioning());
     }
 
     public CaseInsensitiveStringMap options() {

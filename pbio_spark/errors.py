@@ -100,6 +100,7 @@ CODES: dict[str, str] = {
     # source
     "PBIO_BAD_OFFSET": "A position or a stream's offset belongs to another source or space, or is after the end.",
     "PBIO_BAD_PATH": "A path is empty, a root, a home or the working directory, or is not a path.",
+    "PBIO_BAD_SCHEMA_LOCATION": "The schema at `schemaLocation` is corrupt, or of a later release.",
     "PBIO_FILE_SYSTEM": "A file system fails or cannot be used; the error quotes it.",
     "PBIO_BAD_OPTION": "An option has an invalid value.",
     "PBIO_BAD_PARTITIONS": "The `k=v` folders of a path contradict each other, or a value does not fit its column.",
@@ -107,6 +108,7 @@ CODES: dict[str, str] = {
     "PBIO_CHECKSUM": "The bytes of a file do not match its checksum.",
     "PBIO_FILE_CHANGED": "A file was replaced or rewritten while a query reads it, so its rows would be mixed.",
     "PBIO_NAME_COLLISION": "Two columns have the same name, or names that differ only in case.",
+    "PBIO_NEW_COLUMNS": "A running stream with `schemaLocation` needs more columns; a new `load()` has them.",
     "PBIO_NEW_FORMAT": "A stream meets a new format, and `onNewFormat` is `fail`.",
     "PBIO_NO_PATH": "No path, table or option says what to read, or where to write.",
     "PBIO_NO_SCHEMA": "The columns are unknown: no schema is given and no format is found.",

@@ -443,6 +443,13 @@ class Options:
         Scope.STREAM,
         doc="Whether a stream without `.schema()` takes its columns from the existing files.",
     )
+    schema_location: str | None = option(
+        values.text,
+        None,
+        Scope.STREAM,
+        doc="A folder in which a stream keeps its columns. Each keeps its name, type and meaning, and new fields "
+        "become new columns; see [streams](../spark/streams.md).",
+    )
     max_files_per_trigger: int | None = option(
         values.positive, None, Scope.STREAM, doc="The most files that one micro-batch reads from."
     )
@@ -451,10 +458,11 @@ class Options:
     )
     max_file_age: float = option(
         values.age,
-        604800.0,
+        Unstated(604800.0),
         Scope.STREAM,
         doc="A file that the stream has not read from is ignored while it is older than the newest one by more than "
-        "this time, and a file of that age that has disappeared is forgotten.",
+        "this time, and a file of that age that has disappeared is forgotten. With `schemaLocation`, no file is "
+        "ignored unless this option is given.",
     )
     on_new_format: Literal["ignore", "log", "fail"] = option(
         values.one_of("ignore", "log", "fail"),
@@ -698,5 +706,6 @@ def refuse_inference(schema_inference: bool) -> None:
         raise PbioError(
             "PBIO_NO_SCHEMA",
             "a stream needs its columns before the first file",
-            hint="give them with .schema(...), or set schemaInference=true to take them from the existing files",
+            hint="give them with .schema(...), or set schemaInference=true to take them from the existing files; a "
+            "stream of PBIO can also keep them at a schemaLocation",
         )

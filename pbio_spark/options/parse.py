@@ -197,7 +197,7 @@ def _settings(given: Mapping[str, str]) -> StorageSettings:
 
 def _is_location(name: str, value: str) -> bool:
     """Whether a value is a path in a store. Files that only the driver reads are on its disk unless they are URLs."""
-    if name in ("format_store", "base_path"):
+    if name in ("format_store", "base_path", "schema_location"):
         return not is_kafka(value)
     return name in ("write_format", "transforms", "c_header") and re.match(r"\w+://", value) is not None
 
@@ -246,10 +246,11 @@ def _bad_value(name: str, value: str, what: str, error: Exception) -> PbioError:
 
 
 def _check_place(parsed: Mapping[str, object], scopes: Collection[Scope]) -> None:
-    """Refuse several ways of naming channels, and options of channels mixed with those of files."""
+    """Refuse several ways of naming channels or columns, and options of channels mixed with those of files."""
     ways = [name for name in ("channel", "channels", "channel_pattern") if parsed.get(name)]
     starts = [name for name in ("starting_offsets", "starting_timestamp") if name in parsed]
-    for given in (ways, starts):
+    naming = [name for name in ("schema_location", "reader_format", "transform", "field_aliases") if name in parsed]
+    for given in (ways, starts, naming[:2] if "schema_location" in parsed else []):
         if len(given) > 1:
             raise PbioError(
                 "PBIO_BAD_OPTION",

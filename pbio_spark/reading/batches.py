@@ -19,6 +19,7 @@ from pbio_spark.errors import PbioError, after_record
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import missing_hint
 from pbio_spark.reading.chunks import DAMAGE, JUNK, OTHER_TAG, Chunk
+from pbio_spark.reading.counters import COUNTERS
 from pbio_spark.reading.decoders import Decoders
 from pbio_spark.reading.null_check import forbids_nulls, unexpected_nulls
 from pbio_spark.reading.plan import FilePart, Misfit, ReadPlan, rejection_to_error
@@ -31,6 +32,10 @@ from pbio_spark.wire.resync import damage_to_text, numbered
 log = logging.getLogger("pbio_spark.columns")
 
 MODE_HINT = "the option mode decides what becomes of bad records"
+WIDEN_HINT = (
+    'to widen a column of integers, change its "type" in the last file at schemaLocation, as to "long" or "double", '
+    f"and in the target table; then run the job again. Otherwise {MODE_HINT}"
+)
 CORRUPT_BYTES = 1 << 20
 """The most bytes of a bad record that its row keeps, unless the record is sound and only of the wrong type."""
 
@@ -43,6 +48,7 @@ class BatchMaker:
         self.part = part
         self.formats = formats
         self._left_out = _LeftOut()
+        self._unselected: set[int] = set()
         self._data_schema = plan.selection.data_schema
         self._decoders = Decoders(plan, part.name)
         self._is_framed = part.raw is not None and part.raw.framing is not None
@@ -141,6 +147,7 @@ class BatchMaker:
         for number, having in _by_format(chunk.formats[first:stop], first):
             if number >= 0 and not self._is_selected(self.formats[number]):
                 wanted[having] = False
+                self._unselected.add(number)
                 continue
             sound = having if are_right else having[chunk.is_valid[having]]
             if not len(sound):
@@ -165,13 +172,16 @@ class BatchMaker:
 
     def _count_unwanted(self, chunk: Chunk, first: int, stop: int) -> None:
         formats = chunk.formats[first:stop]
+        if self._unselected:
+            self._left_out.other_names += int(np.isin(formats, list(self._unselected), kind="table").sum())
         if self._is_framed and formats.min() < 0:
             self._left_out.other_tags += int(np.count_nonzero(formats == OTHER_TAG))
             junk = first + np.flatnonzero((formats == JUNK) & self._drops_junk)
             self._left_out.junk += np.array([len(junk), (chunk.ends[junk] - chunk.starts[junk]).sum()])
 
     def log_omissions(self) -> None:
-        """Log how many records have been left out."""
+        """Log and count how many records have been left out."""
+        self._left_out.count()
         self._left_out.log(self.part.name)
 
     def _is_selected(self, form: Format) -> bool:
@@ -271,7 +281,10 @@ class BatchMaker:
 
     def _error(self, chunk: Chunk, entry: int, bad: _Bad) -> PbioError:
         """The error of an entry, with its record."""
-        return self._reason(chunk, entry, bad).at(record=self.name_entry(chunk, entry))
+        error, request = self._reason(chunk, entry, bad), self.plan.selection.request
+        if error.code == "PBIO_VALUE_BEYOND_TYPE" and request is not None and request.pins:
+            error.hint = WIDEN_HINT
+        return error.at(record=self.name_entry(chunk, entry))
 
     def name_entry(self, chunk: Chunk, entry: int) -> int | str | None:
         """The ordinal of an entry, or words that say where it is; None if errors should not name it."""
@@ -429,6 +442,7 @@ class _LeftOut:
         rejected: how many records reach no wanted type.
         tail: the bytes of an incomplete item at the end; None if the file ends with an item.
         other_tags: how many records of a framed log have a tag without a struct.
+        other_names: how many records `formatName` or `formatId` does not select.
         junk: how many places between its records were passed over, and their bytes.
         damages: for each damaged place, the skipped bytes, and the number of records if known.
     """
@@ -437,8 +451,17 @@ class _LeftOut:
     rejected: int = 0
     tail: int | None = None
     other_tags: int = 0
+    other_names: int = 0
     junk: npt.NDArray[np.int64] = field(default_factory=lambda: np.zeros(2, np.int64))
     damages: list[tuple[int, int | None]] = field(default_factory=list)
+
+    def count(self) -> None:
+        COUNTERS.update(
+            malformedRecords=self.bad,
+            rejectedRecords=self.rejected,
+            unselectedRecords=self.other_names + self.other_tags,
+            damagedPlaces=len(self.damages) + int(self.junk[0]),
+        )
 
     def log(self, name: str) -> None:
         """Log what a file leaves out."""

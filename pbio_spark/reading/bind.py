@@ -57,7 +57,7 @@ def bind_request(
     types = [record for _, record in targets]
     carries = channel is not None or any(map(carries_transforms, catalogue.formats))
     is_noted = columns is not None and has_notes(columns)
-    if not (targets or has_program or request.transforms or carries or is_noted):
+    if not (targets or has_program or request.transforms or carries or is_noted or request.pins):
         return None
     if not request.is_stream:
         _check_weights(request.policy, [*types, *(form.record for form in formats)])
@@ -81,6 +81,7 @@ def bind_request(
         earlier=tuple(earlier),
         kept=(*list_claims(columns or ()), *kept),
         channel=channel,
+        pins=request.pins,
     )
     if not has_program or targets or not formats or request.is_stream:
         return bound
@@ -101,7 +102,7 @@ def find_reader_types(request: ReadRequest, catalogue: Catalogue, formats: Seque
 def _find_wanted(
     request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format], channel: Format | None
 ) -> list[ReaderType]:
-    if channel is None:
+    if channel is None or request.pins:
         return find_reader_types(request, catalogue, formats)
     wanted = catalogue.find_types(request.reader_types, formats)
     own = ReaderType(channel.record, channel, is_exact=True)
@@ -119,7 +120,7 @@ def _find_unwritten(request: ReadRequest, formats: Sequence[Format]) -> list[Rec
     """The columns as a type, if changes that name no types speak of one that no record has yet."""
     table = (
         _find_table_type(request)
-        if request.transforms and request.is_projection and request.transform is None
+        if request.transforms and request.is_projection and request.transform is None and not request.pins
         else None
     )
     if table is None or not formats:

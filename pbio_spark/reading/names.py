@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import logging
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 
 import pyarrow as pa
 
 from ecode.errors import valid_text
+from morph.units import Path
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
@@ -44,6 +45,21 @@ def renamed(schema: pa.Schema, aliases: Mapping[str, str]) -> pa.Schema:
 def is_mentioned(text: str, name: str) -> bool:
     """Whether some text may name a column."""
     return re.search(rf"(?<!\w){re.escape(name)}(?!\w)", text, re.IGNORECASE) is not None
+
+
+def new_columns(paths: Iterable[Path]) -> PbioError:
+    return PbioError(
+        "PBIO_NEW_COLUMNS",
+        f"the stream needs columns that this query lacks: {', '.join('.'.join(path) for path in paths)}",
+        hint="run the job again from load(), with the same checkpoint: it then has them, and no row is lost",
+    )
+
+
+def warn_of_dropped(paths: Sequence[Path]) -> None:
+    """Warn of the columns that a stream had before its restart, and now lacks."""
+    if paths:
+        names = ", ".join(repr(".".join(path)) for path in paths)
+        log.warning("the stream no longer has these columns: %s. The option schemaLocation keeps all columns", names)
 
 
 def warn_of_new_columns(

@@ -36,13 +36,14 @@ import pyarrow as pa
 
 from ecode.types import Record
 from morph import Rejection, Route
+from morph.planning.plans import FormatPlan
 from morph.units import NO_UNITS, Path, UnitConflict, Units, has_units
 from pbio_spark.columns import AnyConverter, RecordRoute, SharedPlans, schema_to_symbols
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.merge import merge
 from pbio_spark.reading.bind import bind_request, find_reader_types
-from pbio_spark.reading.catalogue import Catalogue, ReaderType
+from pbio_spark.reading.catalogue import Catalogue, ReaderType, order_versions
 from pbio_spark.reading.compile import (
     choose_route,
     compile_converter,
@@ -57,7 +58,7 @@ from pbio_spark.reading.implied_units import find_implied_conversions
 from pbio_spark.reading.names import warn_of_new_columns
 from pbio_spark.reading.plan import Misfit, ReadPlan, rejection_to_error
 from pbio_spark.reading.request import BoundRequest, ReadRequest, Selection
-from pbio_spark.reading.resolve import find_references, merge_formats
+from pbio_spark.reading.resolve import find_planner, find_references, merge_formats
 from pbio_spark.reading.sweep import LEAST_SWEPT, sweep_kernel
 from pbio_spark.reading.unfilled import Unfilled
 from pbio_spark.reading.walk import walk_kernel
@@ -164,6 +165,18 @@ class ReadPlanner:
             return merge(type_.record for type_ in self.find_types(formats))
         bound = bind_request(self.request, self.catalogue, formats, None) or BoundRequest()
         return merge_formats(bound, formats, self.catalogue.formats, self.catalogue.store, is_needed)
+
+    def find_sources(self, form: Format) -> FormatPlan:
+        """How a format fills the pinned columns, also if it has new fields. Raises what `bind_request` raises."""
+        self.catalogue.add([form])
+        bound = bind_request(self.request, self.catalogue, [form], None) if self.request.pins else None
+        planner = bound and find_planner(bound, self.catalogue.formats, self.catalogue.store)
+        return planner.plan(form.id.hex()).plan if planner else FormatPlan(form.record)
+
+    def sort_by_age(self, formats: Sequence[Format]) -> tuple[Format, ...]:
+        """From old to new, by stored steps and the reader's own. Raises what `bind_request` raises."""
+        bound = bind_request(self.request, self.catalogue, formats, None) or BoundRequest()
+        return order_versions((), formats, (*self.catalogue.formats, *bound.described), bound.transforms)
 
     def find_units(self, summary: InputSummary) -> Units:
         """The units that the columns have once some records have come; nothing is compiled."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Any, Literal, TypeAlias
+from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
 import pyarrow as pa
 
@@ -17,6 +17,9 @@ from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.schema import DEFAULT, Presentation, record_to_arrow
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.pushdown.pruning import Pushdown
+
+if TYPE_CHECKING:
+    from morph.planning.binding import Pin
 
 PARAMETERS = "param"
 """The name by which programs know their parameter block."""
@@ -148,6 +151,7 @@ class ReadRequest:
         on_unfilled: what a column does that nothing fills; None fails only if that looks like a mistake.
         is_stream: whether formats that the request names may appear later.
         is_open: whether unknown formats may appear, and fill what the known ones do not.
+        pins: the meanings of the columns, if a stored schema gives them.
     """
 
     selection: Selection = field(default_factory=lambda: Selection(pa.schema([])))
@@ -166,6 +170,7 @@ class ReadRequest:
     limits: BatchLimits = BatchLimits()
     is_stream: bool = False
     is_open: bool = False
+    pins: tuple[Pin, ...] = ()
 
     @property
     def is_plain(self) -> bool:
@@ -193,7 +198,7 @@ class BoundRequest:
         described: formats that these name, which no file need have.
         units: those of the reader's columns, which a route must reach.
         table: the record type of inferred columns.
-        named, chosen, read, earlier, kept: see `Wishes`.
+        named, chosen, read, earlier, kept, pins: see `Wishes`.
         channel: the type of the channel that the records come from.
     """
 
@@ -217,6 +222,7 @@ class BoundRequest:
     kept: tuple[tuple[Path, str], ...] = ()
     channel: Format | None = None
     unused_changes: tuple[str, ...] = ()
+    pins: tuple[Pin, ...] = ()
 
 
 def records_to_targets(records: Iterable[Record]) -> tuple[tuple[str, Record], ...]:

@@ -13,6 +13,7 @@ from morph.effects import Unwritten, effect_to_assignment
 from morph.grafts import Donor, graft
 from morph.history import History
 from morph.planning.binding import Wishes, field_to_kind
+from morph.planning.pins import find_new_fields
 from morph.planning.planner import FormatPlanner
 from morph.planning.plans import FormatPlan
 from morph.planning.scoring import NO_PROBLEMS
@@ -28,6 +29,7 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.machine import MACHINES
 from pbio_spark.formats.merge import merge
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.reading.names import new_columns
 from pbio_spark.reading.reader_programs import compile_reader_programs
 from pbio_spark.reading.request import BoundRequest
 
@@ -53,17 +55,20 @@ def find_route(
         unusable: transforms that were tried before, and why they cannot run.
 
     Raises:
-        PbioError: PBIO_BAD_PROGRAM if `filter` or `transform` is wrong, or a program keeps state between records.
+        PbioError: PBIO_BAD_PROGRAM if `filter` or `transform` is wrong, or a program keeps state between records;
+            PBIO_NEW_COLUMNS.
     """
     route, wanted = RecordRoute(), request.columns
     if (planner := find_planner(request, (*known, form), store)) is not None:
         plan, _, problems, answer = planner.plan(form.id.hex(), unusable)
         if isinstance(answer, Rejection):
             return answer
+        if request.pins and (fields := find_new_fields(plan)):  # of a format that only a task has found
+            raise new_columns(fields).at(format=f"{form.name} ({form.id.hex()})")
         route = _plan_to_route(plan, planner.history)
         if answer is None:
             warnings = [f"{form.name} {form.id.hex()}: {problem}" for problem in problems]
-            warnings += _warn_of_hidden(form, plan)
+            warnings += () if request.pins else _warn_of_hidden(form, plan)
         else:
             route, wanted = replace(route, target=answer.wanted), dict(request.targets)[answer.wanted]
             warnings = [f"{answer.with_versions(answer.incoming)}: {answer.with_versions(p)}" for p in problems]
@@ -204,7 +209,7 @@ def find_planner(
     """The planner of a request, one for all formats that are known at once; None if fields simply fill the columns."""
     formats = tuple(dict.fromkeys((*known, *request.described, *request.earlier, *request.read)))
     has_steps = bool(request.transforms) or any(map(carries_transforms, formats))
-    if not (request.targets or has_steps):
+    if not (request.targets or has_steps or request.pins):
         return None
     key = formats, request.transforms, request.targets, store
     history, missing = _build_history(*key)
@@ -225,6 +230,7 @@ def find_planner(
         request.has_threshold,
         request.chosen,
         is_inferring,
+        request.pins,
     )
     return _build_planner(history, wishes, wishes.columns or request.input_type or request.table)
 

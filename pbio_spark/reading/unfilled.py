@@ -85,7 +85,7 @@ class Unfilled:
         self._check_names(plans, [form for _, form in pairs])
         if has_all:
             self._check_programs(pairs)  # an unused program may be why a column is empty
-        if self.request.is_projection or self.request.reader_types:
+        if (self.request.is_projection and not self.request.pins) or self.request.reader_types:
             self._check_columns(pairs, counts)
 
     def _check_columns(self, pairs: Sequence[tuple[ReadPlan, Format]], counts: Mapping[bytes, int] | None) -> None:

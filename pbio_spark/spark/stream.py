@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, NoReturn
 from pyspark.sql.datasource import DataSourceStreamReader, InputPartition
 
 from pbio_spark.errors import PbioError
+from pbio_spark.spark.adapter.metrics import with_counts
 from pbio_spark.spark.compat import (
     ReadAllAvailable,
     ReadMaxBytes,
@@ -23,7 +24,7 @@ from pbio_spark.spark.compat import (
 )
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.storage.backoff import Backoff
-from pbio_spark.tables.base import Follower, Offset, TriggerLimits
+from pbio_spark.tables.base import LEFT_OUT, Follower, Offset, TriggerLimits
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -90,10 +91,12 @@ class StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
     def reportLatestOffset(self) -> Offset | None:  # noqa: N802
         """For the progress of the query. Only a limit keeps a batch from reaching the end of the input."""
         items, size, _ = self._follower.limits
-        if self._end is None or (items, size) == (None, None):
-            return self._end
-        available = self._follower.available(end := _without_beginning(self._end))
-        return self._end if available == end else available
+        if self._end is None:
+            return None
+        end = _without_beginning(self._end)
+        available = end if (items, size) == (None, None) else self._follower.available(end)
+        reported, left_out = self._end if available == end else available, self._follower.count_left_out()
+        return {**reported, LEFT_OUT: left_out} if left_out else reported
 
     def partitions(self, start: Offset, end: Offset) -> list[InputPartition]:
         start = end.get(BEGAN, start) if start != end and isinstance(end, Mapping) else start
@@ -101,7 +104,7 @@ class StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         return [InputPartition(task) for task in tasks]
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
-        yield from partition.value()
+        yield from with_counts(partition.value)
 
     def stop(self) -> None:
         self._follower.close(lambda: not in_worker() or _is_ended())

@@ -26,6 +26,9 @@ Offset: TypeAlias = dict[str, Any]
 UNREAD = "unread"
 """The key under which the offset that a stream reports counts what it has not read, by unit."""
 
+LEFT_OUT = "leftOut"
+"""The key under which that offset counts the files that the run has passed over, by reason."""
+
 Task: TypeAlias = "Callable[[], Iterator[pa.RecordBatch]]"
 """Reads a part of a micro-batch. It is pickled, with everything that it needs."""
 
@@ -136,6 +139,10 @@ class Follower(Protocol):
 
         It may say under `UNREAD` how much lies between the two.
         """
+
+    def count_left_out(self) -> dict[str, int]:
+        """How many files the planning of this run has passed over, by the name of the metric."""
+        return {}
 
     def tasks(self, start: Offset, end: Offset) -> list[Task]:
         """The parts of the batch between two offsets. A batch that is planned again has the same rows."""

@@ -21,6 +21,7 @@ from tests.adapter import adapter
 from tests.buckets.conftest import connection, on_azure, on_s3
 from tests.buckets.watched import DENIED, command, file_of
 from tests.spark.by_hand import save
+from tests.spark.ingest.job import Job
 
 N = pa.schema({"n": pa.int64()})
 
@@ -263,3 +264,12 @@ def test_a_view_takes_the_credentials_of_each_query_and_keeps_its_files(s3, spar
         s3.requests.clear()
         assert frame.selectExpr("max(n)").first()[0] == 7
     assert {request.token for request in s3.requests} == {"new"}
+
+
+def test_a_stream_keeps_its_schema_in_the_bucket(s3, tmp_path):
+    job = Job(tmp_path, schemaLocation=f"{s3.root}/schema", **s3.options)
+    job.folder = f"{s3.root}/data"
+    save(job.folder, pa.record_batch({"n": [1]}), **s3.options)
+    assert job.run() == [{"n": 1}]
+    save(job.folder, pa.record_batch({"m": [2]}), overwrite=True, **s3.options)
+    assert job.run() == [{"n": None, "m": 2}]

@@ -80,6 +80,7 @@ def test_streams(on, tmp_path, capsys) -> None:
     page = code("spark/streams.md", "python").replace("/data/", f"{tmp_path}/")
     exec(page, names := {"spark": on})
     assert [tuple(row) for row in on.table("readings").collect()] == [(1, "kPa")]
+    assert names["table"].collect() == [(1, "kPa", 2.0)]
     on.catalog.dropTempView("readings")
     assert read_arrow(tmp_path / "copy" / "unit=kPa").to_pylist() == [{"n": 1}]
     assert names["copy"].lastProgress.sink.description == f"pbio[{tmp_path}/copy]"

@@ -14,12 +14,14 @@ OLDER = ("4.0.5", "4.1.4", "4.2.1")
 """One release of each minor version before the pinned one. In 4.2.0, an Arrow UDF can hang even on Parquet."""
 
 SHORT = ("tests/platforms/test_every_spark.py",)
+INGEST = "tests/spark/ingest/test_thirty_days.py"
 MAIN = (
     *SHORT,
     "tests/spark/values/test_roundtrip.py",
     "tests/spark/values/test_nulls.py",
     "tests/spark/test_functions.py",
     "tests/spark/channels/test_kills.py",
+    INGEST,
     "tests/pushdown",
     "tests/parity",
     "tests/platforms/test_cluster.py",
@@ -61,5 +63,6 @@ if __name__ == "__main__":
         failed += [one] if run_tests(one, *MAIN).returncode else []
         for deployment in DEPLOYMENTS.get(one, ()):
             print(f"Spark {one}, {deployment}", flush=True)
-            failed += [f"{one} ({deployment})"] if run_tests(one, STATEMENTS, deployment=deployment).returncode else []
+            tests = (STATEMENTS, INGEST) if deployment == "delta" else (STATEMENTS,)
+            failed += [f"{one} ({deployment})"] if run_tests(one, *tests, deployment=deployment).returncode else []
     sys.exit(f"failed on Spark {', '.join(failed)}" if failed else 0)

@@ -24,6 +24,7 @@ from pbio_spark.wire import FileWriter
 IS_FIRST_RELEASE = find_spec("pbio_spark.kafka") is None
 IS_SINCE_1_0 = hasattr(ChannelSpace, "evolve_channel")
 IS_SINCE_1_2 = find_spec("morph.history") is not None
+IS_SINCE_1_3 = IS_SINCE_1_2 and find_spec("morph.planning.pins") is not None
 ROOT = "@ROOT@"
 """Stands for the folder of the data in the offsets of streams."""
 
@@ -178,6 +179,15 @@ def store_swap(root):
         writer.write({"lat": 47.0, "lon": 8.0})
 
 
+def store_schema(root):
+    """Since 1.3: the stored schema of a stream, whose file is gone."""
+    from pbio_spark.spark.datasource import PbioDataSource
+
+    append(path := root / "landing/a.ffs", 0)
+    PbioDataSource({"path": str(path.parent), "schemalocation": str(root / "schema")}).schema()
+    path.unlink()
+
+
 def store_receipt(root):
     """Since 1.0: a stream that writes to a folder."""
     from pyspark.sql import SparkSession
@@ -215,5 +225,7 @@ if __name__ == "__main__":
         store(Path(sys.argv[1]))
     if IS_SINCE_1_2:
         store_swap(Path(sys.argv[1]))
+    if IS_SINCE_1_3:
+        store_schema(Path(sys.argv[1]))
     if not IS_FIRST_RELEASE:
         store_in_kafka(Path(sys.argv[1]), sys.argv[2])

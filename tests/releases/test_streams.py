@@ -3,9 +3,10 @@
 import pytest
 
 import pbio_spark as pbio
-from tests.releases.conftest import since_1_0
+from tests.releases.conftest import ARCHIVES, since_1_0
 from tests.releases.reading import COLUMNS, numbers, offset
-from tests.releases.store import append, copy_stream, copy_to_folder, feed, store_receipt
+from tests.releases.store import LATER, append, copy_stream, copy_to_folder, feed, store_receipt, store_schema
+from tests.spark.ingest.job import Job
 from tests.spark.local import RUNS_AFTER_A_CRASH, next_offset, source
 
 
@@ -80,3 +81,19 @@ def test_a_checkpoint_is_not_migrated_without_its_folder(root):
     (root / "folder").rename(root / "unmounted")
     with pytest.raises(pbio.PbioError, match="PBIO_PATH_NOT_FOUND"):
         batch(root, offset(root, 1), ignoreMissingFiles=True)
+
+
+@pytest.mark.parametrize(
+    "release", [*(n for n in ARCHIVES if not n.startswith(("0.", "1.0.", "1.1.", "1.2."))), store_schema]
+)
+def test_a_stored_schema_keeps_its_columns(root):
+    job = Job(root / "landing", schemaLocation=root / "schema")
+    job.land(LATER, {"tenths": 21, "site": "roof"})
+    assert job.run() == [{"n": 2, "site": "roof", "tenths": 21}]
+
+
+def test_a_checkpoint_continues_with_a_stored_schema(root):
+    job = Job(root / "folder", schemaLocation=root / "new schema")
+    job.done = offset(root, 1)
+    feed(root, "folder", 4)
+    assert job.run() == [{"n": 4, "site": "s4", "day": 1}]

@@ -23,10 +23,20 @@ from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.request import ReadRequest
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.tables.base import UNREAD, Follower, Offset, Task, TriggerLimits
-from pbio_spark.tables.channels.kept_types import TYPES, keep_types, types_to_json
+from pbio_spark.tables.channels.kept_types import (
+    READER_FORMATS,
+    REFERENCES,
+    TYPES,
+    find_arrivals,
+    find_meanings,
+    keep_types,
+    report_dropped,
+    types_to_json,
+)
 from pbio_spark.tables.channels.log import ChannelLog
 from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
 from pbio_spark.tables.query.reader_types import ReaderTypes
+from pbio_spark.tables.stored_schema.tracker import SchemaTracker
 
 LONGEST_PAUSE = 0.5
 """The longest wait, in seconds, between checks for the next commit, where each takes a request to a server."""
@@ -35,18 +45,23 @@ LONGEST_PAUSE = 0.5
 READER = "reader"
 """The key, in an offset, of the name under which sources know a query with code."""
 
-READER_FORMATS = "readerFormats"
-"""The key, in an offset, of what the names in `readerFormat` meant at the first start."""
-
 
 class ChannelFollower(Follower):
     """Plans the batches of a stream of channels; the first call opens the log."""
 
     def __init__(
-        self, root: str, options: Options, request: ReadRequest, types: ReaderTypes, versions: Mapping[int, str]
+        self,
+        root: str,
+        options: Options,
+        request: ReadRequest,
+        types: ReaderTypes,
+        versions: Mapping[int, str],
+        tracker: SchemaTracker | None,
     ) -> None:
         """`versions` are the `types` of `ChannelLog`."""
-        self._versions = versions
+        self._versions, self._tracker = versions, tracker
+        self._admitted: set[tuple[int, str]] = set()
+        """The channels and formats of the events for which the stored schema is known to have columns."""
         self._root = root
         self._options = options
         self.limits = TriggerLimits(options.max_records_per_trigger, options.max_bytes_per_trigger)
@@ -75,6 +90,10 @@ class ChannelFollower(Follower):
             log, name = ChannelLog(self._root, self._options, self._versions, reader), self._options.subscriber
             try:
                 self._keep_types(log, stored)
+                if self._tracker is not None:
+                    self._tracker.start(find_meanings(log, stored or {}), ())
+                elif not (self._request.is_projection or self._types.types):
+                    report_dropped(log, stored or {})
                 planner = self._start_planning(log, stored or {})
             except BaseException:
                 if log.eager is not None and log.eager.is_new:
@@ -89,10 +108,15 @@ class ChannelFollower(Follower):
 
     def _keep_types(self, log: ChannelLog, offset: Mapping[str, Any] | None) -> bool:
         """Whether a channel has returned to the type of an offset. Later types still say how to fill their columns."""
-        return not self._types.types and keep_types(log, offset, is_projection=self._request.is_projection)
+        is_fixed = bool(self._types.types or self._tracker)
+        return not is_fixed and keep_types(log, offset, is_projection=self._request.is_projection)
 
     def _start_planning(self, log: ChannelLog, offset: Mapping[str, Any]) -> ChannelTasks:
         """The planner, for the reader types that an offset has fixed, or else for those of today."""
+        if self._tracker is not None:
+            schema, bodies = self._tracker.schema, self._options.format_bodies
+            options = replace(self._options, format_bodies=(*bodies, *schema.formats))
+            return ChannelTasks(log, options, replace(self._request, pins=schema.pins))
         formats = [channel_format(info, log.space.formats) for info in log.infos.values()] if self._types.names else []
         catalogue = Catalogue((*self._options.format_bodies, *formats), log.space.formats)
         fixed = self._types.fix(_stored_types(offset), catalogue, lambda: self._types.look_up(catalogue, formats))
@@ -107,7 +131,19 @@ class ChannelFollower(Follower):
             stored[READER] = log.eager.name
         if self._fixed:
             stored[READER_FORMATS] = self._fixed
+        if self._tracker is not None:
+            stored[REFERENCES] = [[*path, key] for path, key in self._tracker.references]
         return stored
+
+    def _admit(self, start: LogOffset, end: LogOffset) -> None:
+        """Raises what `SchemaTracker.admit` raises."""
+        log, *_ = self._open()
+        if self._tracker is not None and start != end:
+            groups = {(piece.group.channel, piece.group.format) for piece in log.pieces(start, end.position)}
+            groups |= {(info.id, info.format) for info in log.infos.values()}
+            if events := [(log.infos[channel], key) for channel, key in sorted(groups - self._admitted)]:
+                self._tracker.admit(find_arrivals(log.space, events, self._options))
+                self._admitted |= groups
 
     def _resumed(self, stored: Mapping[str, Any]) -> LogOffset:
         """A stored offset, for the channels that are read now."""
@@ -137,6 +173,7 @@ class ChannelFollower(Follower):
             subscriber.finish(place)  # the query has durably finished everything before a batch's start
         time.sleep(self._pause)
         latest = log.latest(place, self._end, limits.items, limits.size)
+        self._admit(place, latest)
         if log.eager is not None:
             log.eager.tell()
         self._has_moved = latest != place
@@ -145,7 +182,8 @@ class ChannelFollower(Follower):
             self._backoff.reset()
         self._pause = self._backoff.pause() if is_idle else 0.0
         self._made = self._to_json(stored if latest == place else latest)
-        if {**self._made, TYPES: None} == {**start, TYPES: None}:  # other types alone make no batch
+        types = dict.fromkeys((TYPES, REFERENCES))
+        if self._made | types == start | types:  # other types alone make no batch
             self._made = start
         return self._made
 
@@ -164,6 +202,8 @@ class ChannelFollower(Follower):
             planner = self._start_planning(log, end)  # the first batch is run again, after a version has come
             self._opened = log, planner, subscriber
         first, last = (json_to_offset(stored, log.space.id) for stored in (start, end))
+        if end != self._made:
+            self._admit(self._resumed(start), last)
         pieces = log.pieces(self._resumed(start), last.position)
         # A failed batch is planned again without announcing its formats: the user has seen why it failed.
         known = first.formats if end == self._made else None

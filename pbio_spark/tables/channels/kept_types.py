@@ -2,15 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from functools import cache
 from typing import Any
 
-from pbio_spark.channels import LogOffset, find_redefined
+import msgspec
+
+from morph.units import Path, record_to_leaves
+from pbio_spark.channels import ChannelInfo, ChannelSpace, LogOffset, describe_event, find_redefined, stored_format
 from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.options.options import Options
+from pbio_spark.reading.names import warn_of_dropped
 from pbio_spark.tables.channels.log import ChannelLog
+from pbio_spark.tables.stored_schema.tracker import InputTypes
+from pbio_spark.versions import CHANNEL_OFFSET, reading_offset
 
 TYPES = "channelTypes"
 """The key, in an offset, of the type in which each channel is read. Offsets of release 1.0.0 and earlier lack it."""
+
+READER_FORMATS = "readerFormats"
+"""The key of what the names in `readerFormat` meant at the first start."""
+
+REFERENCES = "columnVersions"
+"""The key of the columns of a stored schema, each with the ID of a format of its version."""
 
 
 def types_to_json(log: ChannelLog, offset: LogOffset) -> dict[str, Any]:
@@ -43,3 +58,33 @@ def keep_types(log: ChannelLog, stored: object, *, is_projection: bool) -> bool:
             log.infos[info.id] = kept
             has_returned = True
     return has_returned
+
+
+def find_meanings(log: ChannelLog, offset: Mapping[str, Any]) -> dict[Path, Format]:
+    """For each column at an offset, a format of its version. Raises PBIO_BAD_OFFSET, PBIO_UNKNOWN_FORMAT."""
+    with reading_offset(offset, CHANNEL_OFFSET, "is not an offset of channels", "start with a new checkpoint"):
+        stored = msgspec.convert(offset, dict[str, Any])
+        types = msgspec.convert(stored.get(READER_FORMATS) or stored.get(TYPES, {}), dict[str, str])
+        keys = {tuple(path): key for *path, key in msgspec.convert(stored.get(REFERENCES, []), list[list[str]])}
+    if keys:
+        return {path: stored_format(key, log.space.formats) for path, key in keys.items()}
+    formats = (stored_format(key, log.space.formats) for key in reversed(types.values()))
+    return {path: form for form in formats for path in record_to_leaves(form.record)}
+
+
+def report_dropped(log: ChannelLog, offset: Mapping[str, Any]) -> None:
+    """For inferred columns: warn of those at an offset that the types of today lack."""
+    formats = (stored_format(info.format, log.space.formats) for info in log.infos.values())
+    fields = {path for form in formats for path in record_to_leaves(form.record)}
+    warn_of_dropped([path for path in find_meanings(log, offset) if path not in fields])
+
+
+def find_input_types(space: ChannelSpace, events: Iterable[tuple[ChannelInfo, str]], options: Options) -> InputTypes:
+    """The formats of some IDs, with the histories of their channels."""
+    now, has_steps = cache(space.history.snapshot), bool(options.transforms)
+    formats, described = dict[Format, None](), dict[Format, None]()
+    for info, key in events:
+        formats[form := stored_format(key, space.formats)] = None
+        history = describe_event(info, form, space.formats, lambda id_: now().channels.get(id_), has_steps=has_steps)
+        described |= dict.fromkeys(history)
+    return InputTypes(tuple(formats), tuple(described))

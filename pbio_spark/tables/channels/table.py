@@ -17,11 +17,13 @@ from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.request import ReadRequest
 from pbio_spark.tables.base import Follower, Scan
 from pbio_spark.tables.channels.follower import ChannelFollower
+from pbio_spark.tables.channels.kept_types import find_arrivals
 from pbio_spark.tables.channels.log import ChannelLog, channels_hint, read_formats
 from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.request import options_to_request
 from pbio_spark.tables.query.schema import infer_schema, with_special_columns
+from pbio_spark.tables.stored_schema.tracker import SchemaTracker, refuse_given_columns
 from pbio_spark.tables.task_sizes import gains_by_threads
 
 _log = logging.getLogger("pbio_spark.source")
@@ -44,6 +46,7 @@ class ChannelTable:
         self._versions: dict[int, str] = {}
         """By the ID of a channel, its type when the columns were inferred; it may evolve before they are read."""
         self.chosen_columns: Sequence[str] = options.columns
+        self._tracker: SchemaTracker | None = None
 
     def schema(self) -> pa.Schema:
         """The columns of the channels' types or of `readerFormat`, and those that options request.
@@ -54,6 +57,14 @@ class ChannelTable:
         space, by_channel = read_formats(self._root, options)
         formats = list(by_channel.values())
         self._versions = {channel: form.id.hex() for channel, form in by_channel.items()}
+        if options.schema_location is not None:
+            infos = space.history.snapshot().channels
+            lineages = () if options.modulator else [infos[channel] for channel in by_channel if channel in infos]
+            arrivals = find_arrivals(space, [(info, key) for info in lineages for key in info.lineage], options)
+            self._tracker = SchemaTracker(
+                options, replace(arrivals, formats=(*arrivals.formats, *formats), leading=formats)
+            )
+            return with_special_columns(self._tracker.columns, options, EVENT_TYPE)
         if not formats and not options.reader_format:
             raise PbioError(
                 "PBIO_NO_SCHEMA",
@@ -97,8 +108,10 @@ class ChannelTable:
         return Scan(pushdown.schema, read, [(task, ()) for task in tasks], size, end, uses_threads=uses_threads)
 
     def stream(self, schema: pa.Schema, *, is_projection: bool) -> Follower:
+        refuse_given_columns(self._options, is_projection=is_projection)
+        is_projection = is_projection or self._tracker is not None
         request = replace(self._request(schema, is_projection, None), is_stream=True, is_open=True)
-        return ChannelFollower(self._root, self._options, request, self._types, self._versions)
+        return ChannelFollower(self._root, self._options, request, self._types, self._versions, self._tracker)
 
     def _request(self, schema: pa.Schema, is_projection: bool, pushdown: Pushdown | None) -> ReadRequest:
         options = self._options

@@ -27,6 +27,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.options.options import Options
 from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.reading.counters import COUNTERS
 from pbio_spark.reading.plan import ReadPlan, plan_to_block_filter
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.request import ReadRequest
@@ -228,6 +229,7 @@ def read_events(
     Raises what `read_stretch` raises; PBIO_EVENTS_GONE; PBIO_UNEXPECTED_NULL.
     """
     began, rows = time.monotonic(), 0
+    COUNTERS["bytesRead"] += task.bytes - task.counted
     files = DataFiles(root, fail_on_loss=fail_on_loss)
     decoded = (batch for type_id, file_range in task.ranges for batch in files.read(plans[type_id], file_range))
     first = next(iter(plans.values()))

@@ -9,6 +9,8 @@ archives        a log that is being compressed beside its original
 queue           whose turn it is, under a limit
 advance         how far one file can be read now
 folders         the files of a stream's paths at one moment
+meanings        what the columns have meant at an offset
+renames         the records that `formatName` misses under their new name
 follower        from one offset to the next
 stream          the same in JSON, and the tasks that read between two offsets
 """

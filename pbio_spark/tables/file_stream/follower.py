@@ -7,6 +7,7 @@ A file is read as far as its records are complete. It is identified by what was 
 from __future__ import annotations
 
 import logging
+import math
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
@@ -14,7 +15,7 @@ from dataclasses import replace
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import are_one_history
-from pbio_spark.options.options import Options
+from pbio_spark.options.options import Options, Unstated
 from pbio_spark.reading.own_transforms import list_linked_names
 from pbio_spark.reading.planner import InputSummary
 from pbio_spark.reading.raw import junk_to_error
@@ -23,10 +24,11 @@ from pbio_spark.tables.file_stream.archives import ArchiveWatch, is_unfinished
 from pbio_spark.tables.file_stream.digest import Digest, Mark, read_marks
 from pbio_spark.tables.file_stream.folders import Folders
 from pbio_spark.tables.file_stream.matching import SAME_TIME, Comparer, Matched, match
-from pbio_spark.tables.file_stream.progress import NOWHERE, SHOWN, FileProgress, Progress
+from pbio_spark.tables.file_stream.progress import NOWHERE, SHOWN, FileProgress, Progress, read_to
 from pbio_spark.tables.file_stream.queue import FileQueue
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged, stat_files
 from pbio_spark.tables.files.indexing import HEAD
+from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.raw import check_finished
 from pbio_spark.tables.files.splits import FILE_ERRORS, is_corrupt_file
 from pbio_spark.tables.query.schema import announce, is_wanted, new_format, several_formats
@@ -37,6 +39,8 @@ IDLE = 20.0
 LONGEST_IDLE = 1.0
 REMEMBERED = 1000
 """The least number of vanished files that are remembered in case they return."""
+NAMED = 20
+"""The most files that a warning names."""
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -67,6 +71,14 @@ class FileFollower:
         self._queue, self._archives = FileQueue(), ArchiveWatch()
         self.unread = 0, 0
         """The files and bytes that the limits of the most recently planned batch left for later ones."""
+        self.unwanted: tuple[Format, ...] = ()
+        """The formats with records in that batch that the options do not select."""
+        self.left_out: dict[str, str] = {}
+        """By key, the files that this run has passed over, each with the name of its metric."""
+        self._late: set[str] = set()
+        """The keys of the files that were too old at the last check."""
+        self._were_found: dict[tuple[str, Mark], bool] = {}
+        """Whether the files of the last batch were there when its tasks were planned."""
 
     def stop_growing(self) -> None:
         """Consider the files complete as they are now."""
@@ -79,20 +91,23 @@ class FileFollower:
         """
         time.sleep(self._pause)
         began = time.monotonic()
+        start, given = self._take_back_missed(start), start
         stats, matched = self._look(start)
         if not start.files:
             check_finished([stat.file for stat in stats if time.time() - stat.file.modified > ABANDONED], self._options)
         lost = [file for file in matched.gone if file.has_more]
         for file in lost:
             refuse_loss(replace(file, start=None), options=self._options)
-        oldest = min(start.watermark, time.time()) - self._options.max_file_age
+            self.left_out[file.key] = "missingFiles"
+        self._report_returned(matched)
+        self._find_late(start, [stat for stat in stats if stat.path not in matched.origins])
         taken: dict[str, Advance] = {}
         room = max_bytes
         left_over: list[tuple[FileStat, int]] = []
         is_being_archived = self._archives.look(stats)
         for stat in self._queue.order(stats):
             origin = matched.origins.get(stat.path)
-            if origin is None and (stat.file.modified < oldest or is_being_archived(stat)):
+            if origin is None and (stat.key in self._late or is_being_archived(stat)):
                 continue
             if len(taken) == max_files or (room is not None and room <= 0):
                 offset = 0 if origin is None else origin.to.offset
@@ -113,9 +128,35 @@ class FileFollower:
         # A file whose object has other records, or none, has left it: later files are not its copies.
         objects = {stat.id for stat in stats if stat.is_unique}
         left = any(file.id in objects and file.to.digest for file in matched.gone)
-        if not (taken or lost or left or any(self._is_news(*pair) for pair in pairs)):
+        is_changed = start is not given or not self._late.issubset(start.late)
+        if not (taken or lost or left or is_changed or any(self._is_news(*pair) for pair in pairs)):
             return start
         return self._next(start, stats, matched, taken)
+
+    def _take_back_missed(self, start: Progress) -> Progress:
+        """An offset without the rows that its batch did not find, so that their file is read if it returns."""
+        missed = [file for file in start.files if file.start and self._were_found.get((file.key, file.to)) is False]
+        if not missed:
+            return start
+        kept = (file for file in start.files if file not in missed)
+        begun = (read_to(file, file.start) for file in missed if file.start and file.start.digest)
+        return replace(start, files=(*kept, *(replace(file, has_more=False) for file in begun)))
+
+    def _report_returned(self, matched: Matched) -> None:
+        """A task may have missed a file that planning had found, and no offset tells."""
+        if paths := [path for path, origin in matched.origins.items() if origin.is_gone]:
+            log.warning("files have returned, and their earlier records count as read: %s", _name_some(paths))
+
+    def _find_late(self, start: Progress, unread: Sequence[FileStat]) -> None:
+        """Note the files that are too old to be read, and name each once."""
+        age = self._options.max_file_age
+        age = math.inf if self._options.schema_location and isinstance(age, Unstated) else age
+        oldest, named = min(start.watermark, time.time()) - age, {*start.late, *self._late}
+        late = {stat.key: stat.path for stat in unread if stat.file.modified < oldest}
+        if paths := [path for key, path in late.items() if key not in named]:
+            log.warning("files older than maxFileAge are left out: %s. Raise it to read them", _name_some(paths))
+        self._late = set(late)
+        self.left_out |= dict.fromkeys(late, "tooOldFiles")
 
     def _look(self, start: Progress) -> tuple[list[FileStat], Matched]:
         """The existing files and what was read of them; twice, if a file may have moved during the listing."""
@@ -148,6 +189,11 @@ class FileFollower:
             for form in self._new:
                 raise new_format(form)
 
+    @property
+    def batch(self) -> list[ListedFile]:
+        """The files of the most recently planned batch."""
+        return [stat.file for stat in self._stats.values()]
+
     def places(self, end: Progress, *, is_latest: bool) -> list[tuple[FileProgress, FileStat]]:
         """The current places of the rows of the batch that ends with an offset.
 
@@ -164,6 +210,7 @@ class FileFollower:
             seen = stat_files(self._stats[file.path].file for file in batch)
             matched = self.match([replace(file, is_fresh=False) for file in batch], seen)
             if not matched.gone and all(origin.start is not None for origin in matched.origins.values()):
+                self._were_found = {(file.key, file.to): True for file in batch}
                 return _together(batch, seen, matched)
         stats = self.folders.look(end)
         matched = self.match(end.files, stats)
@@ -172,9 +219,11 @@ class FileFollower:
         there = {file for file, _ in located}
         for file in batch:
             if file in there:
-                continue
-            if not self._is_replaced(file, by_path.get(file.path), matched.origins.get(file.path)):
+                self._were_found[file.key, file.to] = True
+            elif not self._is_replaced(file, by_path.get(file.path), matched.origins.get(file.path)):
                 refuse_loss(file, options=self._options)
+                self._were_found.setdefault((file.key, file.to), False)
+                self.left_out[file.key] = "missingFiles"
             else:
                 log.warning("%s was overwritten before it had been read; reading it as it is now", file.path)
         return located
@@ -232,10 +281,12 @@ class FileFollower:
             if not (is_corrupt_file(error) and self._options.ignore_corrupt_files):
                 raise
             log.warning("%s", error)
-            step = None
+            step, self.left_out[stat.key] = None, "corruptFiles"
         cut: TruncatedError | None = None if step is None else step.cut
         if cut is not None and self._options.truncated_tail == "error":
             raise cut
+        if cut is not None and time.time() - stat.file.modified > ABANDONED:
+            self.left_out[stat.key] = "truncatedFiles"
         is_strict = self._options.mode == "FAILFAST" and not self._options.ignore_corrupt_files
         junk = 0 if step is None else step.junk
         if step is not None and junk and is_strict:
@@ -297,7 +348,8 @@ class FileFollower:
         self._seen = {key: is_cut for key, is_cut in self._seen.items() if key[0] in stamps}
         self._told = {key for key in self._told if key[0] in stamps}
         self._new, self._stats = new, {stat.path: stat for stat in stats if stat.path in taken}
-        return Progress(names, formats, watermark, (*files, *gone))
+        self._were_found = {}
+        return Progress(names, formats, watermark, (*files, *gone), late=tuple(sorted(self._late)))
 
     def _is_news(self, origin: FileProgress, stat: FileStat) -> bool:
         """Whether the next offset must record the identity of a file of which nothing is read, in case it returns.
@@ -356,6 +408,7 @@ class FileFollower:
     ) -> tuple[tuple[str, ...], tuple[bytes, ...], tuple[Format, ...]]:
         """The names of the formats that the stream reads, if not given: those seen so far, and new ones."""
         used = dict.fromkeys(f for step in taken.values() for f in step.used if is_wanted(f, self._options))
+        self.unwanted = tuple(dict.fromkeys(f for step in taken.values() for f in step.used if f not in used))
         described = dict.fromkeys(form for step in taken.values() for form in step.formats.values())
         self.summary = InputSummary(tuple(used), described, units=start.units)
         met = dict.fromkeys(start.formats)
@@ -401,6 +454,10 @@ def refuse_loss(file: FileProgress, options: Options) -> None:
     if not options.ignore_missing_files:
         raise error
     log.warning("%s", error)
+
+
+def _name_some(paths: Sequence[str]) -> str:
+    return ", ".join(paths[:NAMED]) + f" and {len(paths) - NAMED} more" * (len(paths) > NAMED)
 
 
 def _together(

@@ -82,6 +82,9 @@ class Progress:
         bodies: the formats that the stream's files have described. Transforms may lead to them when the files are gone.
         reader_types: for each name in `readerFormat`, the ID of the format that it meant at the first start.
         references: for each column, the ID of a format of the version that it has meant.
+        columns: the paths of those without parts; offsets of release 1.2.0 and earlier lack them.
+        late, renamed: the keys of the files that are too old, and the IDs of the formats that `formatName` misses, as
+            far as a warning has named them.
     """
 
     names: tuple[str, ...] = ()
@@ -92,6 +95,9 @@ class Progress:
     bodies: tuple[Format, ...] = ()
     reader_types: tuple[tuple[str, str], ...] = ()
     references: tuple[tuple[tuple[str, ...], str], ...] = ()
+    columns: tuple[tuple[str, ...], ...] = ()
+    late: tuple[str, ...] = ()
+    renamed: tuple[str, ...] = ()
 
 
 class _File(msgspec.Struct, rename={"start": "from"}):
@@ -118,6 +124,9 @@ class _Stored(msgspec.Struct):
     bodies: str = ""
     reader_types: dict[str, str] = msgspec.field(default_factory=dict, name="readerFormats")
     references: tuple[list[str], ...] = msgspec.field(default=(), name="columnVersions")
+    columns: tuple[tuple[str, ...], ...] = ()
+    late: tuple[str, ...] = ()
+    renamed: tuple[str, ...] = ()
 
 
 def progress_to_json(progress: Progress) -> dict[str, Any]:
@@ -153,7 +162,8 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
         offset["readerFormats"] = dict(progress.reader_types)
     if progress.references:
         offset["columnVersions"] = [[*path, key] for path, key in progress.references]
-    return FILE_OFFSET.marked(offset)
+    lists = {"columns": list(map(list, progress.columns)), "late": [*progress.late], "renamed": [*progress.renamed]}
+    return FILE_OFFSET.marked(offset | {key: values for key, values in lists.items() if values})
 
 
 def _waits(file: FileProgress) -> bool:
@@ -212,6 +222,9 @@ def progress_from_json(stored_json: Mapping[str, Any]) -> Progress:
             bodies,
             tuple(stored.reader_types.items()),
             references,
+            stored.columns,
+            stored.late,
+            stored.renamed,
         )
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
@@ -17,7 +18,9 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_to_units
 from pbio_spark.formats.body.lookup3 import format_id
 from pbio_spark.formats.formats_to_graph import carries_transforms
+from pbio_spark.formats.history import prior_ids
 from pbio_spark.options.options import Options
+from pbio_spark.pushdown.pruning import leaves
 from pbio_spark.reading.catalogue import Catalogue, order_versions
 from pbio_spark.reading.plan import ReadPlan
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
@@ -26,6 +29,7 @@ from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.base import UNREAD, Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.file_stream.follower import FileFollower, refuse_loss
 from pbio_spark.tables.file_stream.matching import Comparer, match
+from pbio_spark.tables.file_stream.meanings import find_meanings, warn_of_changes
 from pbio_spark.tables.file_stream.migration import migrate
 from pbio_spark.tables.file_stream.progress import (
     FileProgress,
@@ -34,15 +38,18 @@ from pbio_spark.tables.file_stream.progress import (
     progress_to_json,
     version_of,
 )
+from pbio_spark.tables.file_stream.renames import is_renamed
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged, stat_file, stat_files
 from pbio_spark.tables.files.indexing import index_heads, indexes_to_formats, sample_files
 from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.tables.files.partitions import partition_schema
 from pbio_spark.tables.files.planning import Split, pack
 from pbio_spark.tables.files.raw import list_with_layouts
 from pbio_spark.tables.files.splits import read_splits
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_pushdown, options_to_request
-from pbio_spark.tables.query.schema import formats_with_records, is_wanted
+from pbio_spark.tables.query.schema import formats_with_records, is_wanted, new_format
+from pbio_spark.tables.stored_schema.tracker import InputTypes, SchemaTracker
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -78,7 +85,9 @@ class FileStream(Follower):
         types: ReaderTypes | None = None,
         *,
         is_inferred: bool = False,
+        tracker: SchemaTracker | None = None,
     ) -> None:
+        self._tracker, self._has_started = tracker, False
         self._inferred_units = dict(schema_to_units(schema).wanted) if is_inferred and not options.reader_format else {}
         self._options, self._types = options, types or ReaderTypes(options.reader_format, transforms=options.transforms)
         self._paths = paths
@@ -90,6 +99,8 @@ class FileStream(Follower):
         """By the reader types, and by the names of the `k=v` folders, which decide the columns that records fill."""
         self._latest: Offset | None = None
         """The most recent offset that was planned."""
+        self._renamed: list[Format] = []
+        """The renamed records that the batch before it is the first to leave out."""
         self._migrated: tuple[object, Progress] | None = None
 
     @cached_property
@@ -104,11 +115,20 @@ class FileStream(Follower):
 
     def latest_offset(self, start: Offset, limits: TriggerLimits) -> Offset:
         before = self._progress(start, start)
-        self._check_units(before)
+        self._resume(before)
         latest = self._follower.latest(before, limits.items, limits.size)
         if latest is before:
             return start
-        self._latest = progress_to_json(self._add_what_lasts(before, latest))
+        if self._tracker is not None:
+            summary = self._follower.summary
+            folders = partition_schema(self._follower.batch, self._options.partition_type_inference)
+            self._tracker.admit(InputTypes(summary.formats, tuple(summary.described), folders))
+        latest = self._add_what_lasts(before, latest)
+        if self._latest is None or latest.units.wanted != before.units.wanted:
+            warn_of_changes(before, latest, self._catalogue.formats)
+        self._renamed = self._report_renamed(before)
+        renamed = (*before.renamed, *(form.id.hex() for form in self._renamed))
+        self._latest = progress_to_json(replace(latest, renamed=renamed))
         return self._latest
 
     def available(self, end: Offset) -> Offset:
@@ -116,27 +136,55 @@ class FileStream(Follower):
         files, size = self._follower.unread
         return {**end, UNREAD: {"files": files, "bytes": size}} if files else end
 
+    def count_left_out(self) -> dict[str, int]:
+        return dict(Counter(self._follower.left_out.values()))
+
     def tasks(self, start: Offset, end: Offset) -> list[Task]:
         if start == end:
             return []
         progress = self._progress(end, start)
-        self._check_units(progress)
+        self._resume(progress)
         is_latest = end == self._latest
         if is_latest:
             self._follower.refuse_new_formats()
+            if self._renamed and self._options.on_new_format == "fail":
+                error = new_format(self._renamed[0])
+                error.hint = "the record was renamed: add its name to formatName, or a restarted stream leaves it out"
+                raise error
         splits = [self._split(*place) for place in self._follower.places(progress, is_latest=is_latest)]
         opener = _Finder(self._paths, self._options).open
         read = partial(read_splits, options=self._options, opener=opener, is_stream=True)
         groups = pack(splits, self._options)
         try:
-            plans = [self._plan_for(group, progress) for group in groups]
+            plans = self._plan_tasks(groups, progress)
         except PbioError:
             if is_latest:
                 raise
             # The batch has failed before. A format that has come since may say how its records fill the columns.
             self._catalogue.add(self._look_ahead())
-            plans = [self._plan_for(group, progress) for group in groups]
+            plans = self._plan_tasks(groups, progress)
         return [partial(read, plan, group) for plan, group in zip(plans, groups, strict=True)]
+
+    def _resume(self, progress: Progress) -> None:
+        """Hold the columns of this run to what they have meant. Raises what `SchemaTracker.start` raises."""
+        self._check_units(progress)
+        if self._tracker is not None and not self._has_started:
+            self._tracker.start(find_meanings(progress, self._tracker.schema.formats), progress.bodies, progress.units)
+            self._catalogue.add(self._tracker.schema.formats)
+            self._has_started = True
+
+    def _report_renamed(self, before: Progress) -> list[Format]:
+        """Name the renamed records of the last batch, each once."""
+        names, known = self._options.format_name, self._catalogue.formats
+        others = (form for form in self._follower.unwanted if prior_ids(form) and form.id.hex() not in before.renamed)
+        renamed = [form for form in others if is_renamed(form, names, known)]
+        if renamed and self._follower.unread[0]:  # a limit may hold back the other half of a split record
+            known += tuple(self._look_ahead())
+            renamed = [form for form in renamed if is_renamed(form, names, known)]
+        for form in renamed:
+            message = "a record was renamed to %r (%s), and is left out. To read it, set formatName=%s"
+            log.warning(message, form.name, form.id.hex(), ",".join((*names, form.name)))
+        return renamed
 
     def _check_units(self, progress: Progress) -> None:
         """Raise PBIO_CANNOT_MERGE if the files of today have given a column another unit than it had in this stream."""
@@ -182,13 +230,14 @@ class FileStream(Follower):
             summary = replace(summary, described=(*summary.described, *self._look_ahead()))
         self._catalogue.add((*before.bodies, *summary.described))
         fixed = self._fix_types(before) if summary.formats or before.reader_types else {}
-        kept = dict.fromkeys(before.bodies)
-        new = (form for form in (*summary.described, *fixed.values()) if form not in kept and _is_hashed(form))
+        kept, stored = dict.fromkeys(before.bodies), () if self._tracker is None else self._tracker.schema.formats
+        new = (form for form in (*summary.described, *fixed.values(), *stored) if form not in kept and _is_hashed(form))
         arrived = order_versions((), summary.formats, self._catalogue.formats)
         latest = replace(
             latest,
             formats=tuple(dict.fromkeys((*before.formats, *(form.id for form in arrived)))),
             units=before.units,
+            columns=tuple(leaves(self._schema)),
             bodies=tuple(kept | dict.fromkeys(new)),
             reader_types=tuple((name, form.id.hex()) for name, form in fixed.items()),
         )
@@ -201,15 +250,12 @@ class FileStream(Follower):
         units = self._planner_for((), latest).find_units(
             replace(summary, earlier=self._formats_read(latest), kept=latest.references)
         )
-        had = dict(before.units.wanted)
-        for path, unit in units.wanted:
-            if had.get(path, unit) != unit:
-                message = "the column %r has been in %r in this stream; its schema or readerFormat now changes it to %r"
-                log.warning(message, ".".join(path), had[path], unit)
         return replace(latest, units=units)
 
     def _find_references(self, progress: Progress, *, were_unbound: bool = False) -> tuple[tuple[Path, str], ...]:
         """What the columns mean at an offset, which no later version may change; nothing while there are no steps."""
+        if self._tracker is not None:
+            return self._tracker.references
         has_steps = self._options.transforms or any(map(carries_transforms, self._catalogue.formats))
         read = [form for form in self._formats_read(progress) if is_wanted(form, self._options)]
         if self._types.names or not (has_steps and read):
@@ -246,26 +292,36 @@ class FileStream(Follower):
         if key not in self._planners:
             request = options_to_request(self._options, self._schema, is_projection=True, folders=folders)
             types = self._types.with_fixed(self._fix_types(progress) if progress.reader_types else {})
-            request = replace(request, reader_types=types, is_stream=True, is_open=True)
+            pins = () if self._tracker is None else self._tracker.schema.pins
+            request = replace(request, reader_types=types, pins=pins, is_stream=True, is_open=True)
             self._planners[key] = ReadPlanner(request, self._catalogue)
         return self._planners[key]
 
-    def _plan_for(self, splits: Sequence[Split], progress: Progress) -> ReadPlan:
-        """The plan for these splits. A file is never divided, so that its records stay in order."""
-        described = dict.fromkeys(form for split in splits for form in split.formats)
+    def _plan_tasks(self, groups: Sequence[Sequence[Split]], progress: Progress) -> list[ReadPlan]:
+        """The batch is planned as a whole, so that no verdict depends on its tasks. Each gets its own converters."""
+        described = dict.fromkeys(form for group in groups for split in group for form in split.formats)
         self._catalogue.add((*progress.bodies, *described))
         with_records = {*progress.formats} or {form.id for form in described}  # the first offsets did not name them
         formats = [form for form in described if form.id in with_records and is_wanted(form, self._options)]
-        size = sum(split.end - split.start for split in splits)
-        planner = self._planner_for(tuple(name for name, _ in splits[0].file.partition), progress)
-        plan = planner.plan(
-            InputSummary(
-                formats, size=size, units=progress.units, earlier=self._formats_read(progress), kept=progress.references
-            )
+        size = max((sum(split.bytes for split in group) for group in groups), default=0)
+        summary = InputSummary(
+            formats, size=size, units=progress.units, earlier=self._formats_read(progress), kept=progress.references
         )
-        if progress.names and plan.selection.request is None:
-            return replace(plan, selection=replace(plan.selection, only_name=progress.names[0]))
-        return plan
+        folders = [tuple(name for name, _ in group[0].file.partition) for group in groups]
+        plans = {names: self._planner_for(names, progress).plan(summary) for names in dict.fromkeys(folders)}
+        return [_narrow(plans[names], group, progress) for names, group in zip(folders, groups, strict=True)]
+
+
+def _narrow(plan: ReadPlan, splits: Sequence[Split], progress: Progress) -> ReadPlan:
+    """The plan of one task. A file is never divided, so that its records stay in order."""
+    ids = {form.id for split in splits for form in split.formats}
+    if progress.names and plan.selection.request is None:
+        plan = replace(plan, selection=replace(plan.selection, only_name=progress.names[0]))
+    return replace(
+        plan,
+        converters={key: converter for key, converter in plan.converters.items() if key in ids},
+        prefilters={key: stages for key, stages in plan.prefilters.items() if key in ids},
+    )
 
 
 def _is_hashed(form: Format) -> bool:

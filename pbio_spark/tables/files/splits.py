@@ -13,6 +13,7 @@ import pyarrow as pa
 
 from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.options.options import Options
+from pbio_spark.reading.counters import COUNTERS
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import FilePart, ReadPlan
 from pbio_spark.reading.request import BatchLimits
@@ -66,6 +67,7 @@ def read_splits(
     def decoded() -> Iterator[pa.RecordBatch]:
         for split, is_counted in zip(splits, are_counted, strict=True):
             if not is_counted:
+                COUNTERS["bytesRead"] += split.bytes
                 yield from _read_split(plan, split, options, opener or prefetcher.open, is_stream)
             elif split.counted:
                 yield from plan.counted(split.counted, _partition_of(split, plan))
@@ -133,12 +135,14 @@ def _read_split(
                 hint="read again; write to folders other than those being read",
             ) from None
         log.warning("%s has vanished since it was listed", path)
+        COUNTERS["missingFiles"] += 1
     except PbioError as error:
         # Damage between records is handled elsewhere; this file is not an FFS file, or a format body is broken.
         is_tolerated = options.ignore_corrupt_files and is_corrupt_file(error)
         if not (is_tolerated or (options.ignore_missing_files and error.code == "PBIO_ROWS_GONE")):
             raise
         log.warning("%s", error)
+        COUNTERS["corruptFiles" if is_tolerated else "missingFiles"] += 1
 
 
 def _with_frames(split: Split, source: BinaryIO) -> Split:

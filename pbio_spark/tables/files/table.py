@@ -9,18 +9,22 @@ from functools import partial
 import pyarrow as pa
 
 from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Options, refuse_inference
+from pbio_spark.options.options import Options, declared_formats, refuse_inference
 from pbio_spark.pushdown.pruning import Pushdown
-from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.reading.plan import METADATA_TYPE, ReadPlan
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.request import ReadRequest
 from pbio_spark.tables.base import Follower, Scan
+from pbio_spark.tables.files.indexing import index_heads, indexes_to_formats
 from pbio_spark.tables.files.listing import ListedFile
-from pbio_spark.tables.files.partitions import folder_names, with_tested_folders
+from pbio_spark.tables.files.partitions import folder_names, partition_schema, with_tested_folders
 from pbio_spark.tables.files.planning import FileScan, files_to_read, plan_partitions, scan_files, scan_to_schema
+from pbio_spark.tables.files.raw import list_with_layouts
 from pbio_spark.tables.files.splits import read_splits
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_request
+from pbio_spark.tables.query.schema import formats_with_records, is_wanted, with_special_columns
+from pbio_spark.tables.stored_schema.tracker import InputTypes, SchemaTracker, refuse_given_columns
 from pbio_spark.tables.task_sizes import gains_by_threads
 
 
@@ -31,12 +35,25 @@ class FileTable:
         self._paths, self._options = paths, options
         self.chosen_columns: Sequence[str] = options.columns
         self.snapshot: FileScan | None = None
+        self._tracker: SchemaTracker | None = None
 
     def schema(self) -> pa.Schema:
-        """Raises what `files_to_read`, `scan_files` and `scan_to_schema` raise."""
+        """Raises what `files_to_read`, `scan_files`, `scan_to_schema` and `SchemaTracker` raise."""
+        if self._options.schema_location is not None:
+            self._tracker = SchemaTracker(self._options, self._find_input_types())
+            return with_special_columns(self._tracker.columns, self._options, METADATA_TYPE)
         options = replace(self._options, columns=tuple(self.chosen_columns))
         self.snapshot = scan_files(files_to_read(self._paths, options), options)
         return scan_to_schema(self.snapshot)
+
+    def _find_input_types(self) -> InputTypes:
+        """What today's files hold. The stream itself reports those that are corrupt or missing."""
+        options = self._options
+        files = list_with_layouts(self._paths, options, lambda path: True)
+        indexes = index_heads(files, options, all_formats=True)
+        formats = dict.fromkeys((*declared_formats(options), *formats_with_records(indexes)))
+        folders = partition_schema(files, options.partition_type_inference)
+        return InputTypes([form for form in formats if is_wanted(form, options)], indexes_to_formats(indexes), folders)
 
     def scan(
         self,
@@ -71,6 +88,9 @@ class FileTable:
         from pbio_spark.tables.file_stream.stream import FileStream
 
         options = self._options
+        refuse_given_columns(options, is_projection=is_projection)
+        if self._tracker is not None:
+            return FileStream(self._paths, options, schema, tracker=self._tracker)
         if not (is_projection or options.reader_format or options.c_header is not None):
             refuse_inference(options.schema_inference)
         types = ReaderTypes(options.reader_format, transforms=options.transforms)

@@ -269,6 +269,13 @@ def test_a_block_that_is_skipped_is_not_read(tmp_path, pbio):
     assert outcome(path, filter="{ return input.n < 1; }", skipBlocks=False) == {"n": [0, -1]}
 
 
+@sees("schemaLocation")
+def test_a_stored_schema(spark, tmp_path):
+    reader = spark.readStream.format("pbio").option("schemaLocation", str(tmp_path / "schema"))
+    path = save(tmp_path / "a", (WIDE, {"n": 5, "m": 5}))
+    assert reader.load(str(path)).columns == reader.load(str(save(tmp_path / "b", 1))).columns == ["n", "m"]
+
+
 @sees("schemaInference maxFilesPerTrigger maxBytesPerTrigger maxFileAge onNewFormat")
 @pytest.mark.triggers
 def test_streams_of_files(spark, tmp_path):

@@ -1,0 +1,7 @@
+"""The schema that a stream keeps at `schemaLocation`, and that only grows.
+
+schema    the columns with their versions and types, and their JSON
+growth    new fields -> new columns
+location  the numbered files that hold it
+tracker   what one query does with it, from `load()` to each batch
+"""

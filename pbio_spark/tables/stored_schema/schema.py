@@ -1,0 +1,126 @@
+"""`StoredSchema`, and its JSON.
+
+    {"version": 1, "inUse": true, "columns": [
+      {"column": ["time"], "type": "integer", "format": "0200...", "field": ["time"]},
+      {"column": ["day"], "type": "date"},
+      {"column": ["time_2"], "type": "long", "format": "0201...", "field": ["time"]}
+    ], "formats": {"0200...": "AAEC..."}}
+
+A column has the type of its field. Integers state theirs, so that it can be widened; so do those of `k=v` folders.
+"""
+
+from __future__ import annotations
+
+import json
+from base64 import b64decode, b64encode
+from dataclasses import dataclass
+
+import msgspec
+import pyarrow as pa
+
+from ecode.types import FLOAT64, INT8, INT16, INT32, INT64, Record, Struct
+from morph.grafts import Donor, graft
+from morph.planning.binding import Pin
+from morph.units import Path, record_to_leaves
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow, shown
+from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
+from pbio_spark.versions import STORED_SCHEMA
+
+INTEGERS = {"byte": INT8, "short": INT16, "integer": INT32, "long": INT64}
+_NUMBERS = INTEGERS | {"double": FLOAT64}
+
+
+class StoredColumn(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A column without parts: a field of the version of a format, or else the values of `k=v` folders."""
+
+    column: Path
+    type: str = ""
+    format: str = ""
+    field: Path = ()
+
+
+@dataclass(frozen=True, slots=True)
+class StoredSchema:
+    """
+    Attributes:
+        formats: all that have been met, since steps lead through them when their files are gone.
+        is_in_use: whether a query has started with it. Until then, a checkpoint may give it other meanings.
+    """
+
+    columns: tuple[StoredColumn, ...] = ()
+    formats: tuple[Format, ...] = ()
+    is_in_use: bool = False
+
+    @property
+    def pins(self) -> tuple[Pin, ...]:
+        return tuple(Pin(column.column, column.format, column.field) for column in self.columns if column.format)
+
+    @property
+    def by_key(self) -> dict[str, Format]:
+        return {form.id.hex(): form for form in self.formats}
+
+    def to_record(self) -> Record:
+        """The type of the columns that fields fill."""
+        formats = self.by_key
+        donors = {
+            column.column: Donor(formats[column.format].record, column.field, _NUMBERS.get(column.type))
+            for column in self.columns
+            if column.format
+        }
+        return graft(Record((Struct("columns", ()),)), donors)
+
+    def to_arrow(self, presentation: Presentation) -> pa.Schema:
+        """Raises what `record_to_arrow` raises."""
+        folders = [{"name": c.column[0], "type": c.type, "nullable": True} for c in self.columns if not c.format]
+        fields = *record_to_arrow(self.to_record(), presentation), *spark_json_to_arrow({"fields": folders})
+        order = list(dict.fromkeys(shown(column.column[0]) for column in self.columns))
+        return pa.schema(sorted(map(_allow_nulls, fields), key=lambda field: order.index(field.name)))
+
+
+def _allow_nulls(field: pa.Field) -> pa.Field:
+    """Any later version may have nulls, at any depth."""
+    type_ = field.type
+    if pa.types.is_map(type_):
+        type_ = pa.map_(type_.key_field, _allow_nulls(type_.item_field))
+    elif pa.types.is_list(type_):
+        type_ = pa.list_(_allow_nulls(type_.value_field))
+    elif pa.types.is_struct(type_):
+        type_ = pa.struct(map(_allow_nulls, type_))
+    return field.with_type(type_).with_nullable(True)
+
+
+class _Stored(msgspec.Struct, rename="camel"):
+    in_use: bool
+    columns: tuple[StoredColumn, ...]
+    formats: dict[str, str]
+
+
+def schema_to_json(schema: StoredSchema) -> bytes:
+    bodies = {key: b64encode(form.body).decode() for key, form in schema.by_key.items()}
+    stored = msgspec.to_builtins(_Stored(schema.is_in_use, schema.columns, bodies))
+    return json.dumps(STORED_SCHEMA.marked(stored), indent=1).encode()
+
+
+def json_to_schema(text: bytes) -> StoredSchema:
+    """Raises PBIO_BAD_SCHEMA_LOCATION, and what `Format.from_body` raises."""
+    try:
+        STORED_SCHEMA.version_of(parsed := msgspec.convert(json.loads(text), dict[str, object]))
+        stored = msgspec.convert(parsed, _Stored)
+        formats = {key: Format.from_body(b64decode(body), bytes.fromhex(key)) for key, body in stored.formats.items()}
+        for column in stored.columns:
+            _check_column(column, formats.get(column.format))
+    except (ValueError, msgspec.ValidationError) as error:
+        hint = "correct the file, or restore it from a copy"
+        raise PbioError(STORED_SCHEMA.code, f"the stored schema is corrupt: {error}", hint=hint) from None
+    return StoredSchema(stored.columns, tuple(formats.values()), stored.in_use)
+
+
+def _check_column(column: StoredColumn, form: Format | None) -> None:
+    name = ".".join(column.column)
+    is_field = form is not None and column.field in record_to_leaves(form.record)
+    if len(column.column) != max(len(column.field), 1) or (column.format and not is_field):
+        raise ValueError(f"the column {name!r} is no field of a stored format")
+    if is_field and column.type not in ("", *_NUMBERS):
+        raise ValueError(f"the type of the column {name!r} must be one of {', '.join(_NUMBERS)}")

@@ -43,11 +43,14 @@ IN_CATALOG = "adapter.table"
 OVERWRITE_FILTERS = "adapter.overwrite"
 """The option in which the adapter says, as JSON, which partitions an overwrite of a table replaces."""
 
+READ_LISTINGS = "adapter.reads"
+"""The option in which the adapter tells an overwrite, as JSON, what the scans of its query have listed."""
+
 STREAM_BATCH = "adapter.stream"
 """The option by which the adapter marks the write of a stream's batch."""
 
 TOLERATED = frozenset(
-    {HADOOP, IN_CATALOG, OVERWRITE_FILTERS, STREAM_BATCH, "adapter.settled"}
+    {HADOOP, IN_CATALOG, OVERWRITE_FILTERS, READ_LISTINGS, STREAM_BATCH, "adapter.settled"}
     | {"path", "paths", "checkpointlocation", "queryname", "outputmode"}
     | {"serialization.format", "location", "provider", "owner", "comment", "external", "collation"}
 )

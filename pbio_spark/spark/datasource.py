@@ -10,7 +10,15 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from pbio_spark.options.options import Scope
-from pbio_spark.options.parse import IN_CATALOG, OVERWRITE_FILTERS, STREAM_BATCH, check_known, parse_options, paths_of
+from pbio_spark.options.parse import (
+    IN_CATALOG,
+    OVERWRITE_FILTERS,
+    READ_LISTINGS,
+    STREAM_BATCH,
+    check_known,
+    parse_options,
+    paths_of,
+)
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.table import TableSource
 
@@ -53,6 +61,7 @@ class PbioDataSource(TableSource):
     def writer(self, schema: StructType, overwrite: bool) -> PbioWriter | ChannelWriter | RelayedStreamWriter:
         from pbio_spark.spark.adapter.filters import filters_to_predicate
         from pbio_spark.spark.writer import PbioWriter
+        from pbio_spark.tables.files.read_listing import ReadListing
 
         (path,) = paths_of(self.options)
         if STREAM_BATCH in self.options:
@@ -67,7 +76,8 @@ class PbioDataSource(TableSource):
             return ChannelWriter(path, options, self._to_written(schema), overwrite)
         columns, filters = self._to_written(schema), self.options.get(OVERWRITE_FILTERS)
         replaced = None if filters is None else filters_to_predicate(json.loads(filters), columns)
-        return PbioWriter(path, options, columns, overwrite, replaced)
+        reads = list(map(ReadListing.from_json, json.loads(self.options.get(READ_LISTINGS, "[]"))))
+        return PbioWriter(path, options, columns, overwrite, replaced, reads=reads)
 
     def streamWriter(self, schema: StructType, overwrite: bool) -> ChannelStreamWriter | FolderStreamWriter:  # noqa: N802
 

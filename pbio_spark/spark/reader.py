@@ -31,7 +31,7 @@ class BatchReader(DataSourceReader):
         self.scan = scan
 
     def __getstate__(self) -> dict[str, object]:
-        return {**self.__dict__, "scan": replace(self.scan, tasks=(), snapshot=None)}
+        return {**self.__dict__, "scan": replace(self.scan, tasks=(), snapshot=None, make_listing=None)}
 
     def partitions(self) -> list[InputPartition]:
         return [InputPartition(task) for task in self.scan.tasks]

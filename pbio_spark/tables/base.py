@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
     from pbio_spark.pushdown.pruning import Pushdown
+    from pbio_spark.tables.files.read_listing import ReadListing
 
 PARTITION_BYTES = 128 << 20
 """How many bytes of input one task reads by default, as in Spark."""
@@ -80,6 +81,7 @@ class Scan:
         partitioning: the columns of `k=v` folders, by which the keys of a join can exclude files.
         name: of the records in files, for messages.
         uses_threads: whether its tasks may run at once in one process, and gain by it.
+        make_listing: for an overwrite by the same query, if it reads files of records.
     """
 
     schema: pa.Schema
@@ -90,6 +92,7 @@ class Scan:
     partitioning: Sequence[str] = ()
     name: str = ""
     uses_threads: bool = False
+    make_listing: Callable[[], ReadListing] | None = None
 
     def to_reader(self, track: Callable[[Sequence[ScanTask]], Iterable[ScanTask]] = iter) -> pa.RecordBatchReader:
         """Run the tasks in this process, and keep the order of rows; `track` passes them on, for a progress bar."""

@@ -312,3 +312,12 @@ def test_a_store_may_report_a_missing_file_as_any_failure(monkeypatch):
     monkeypatch.setattr(fs, "exists", lambda path: True)
     with pytest.raises(OSError, match="delete failed"):
         remove_files(fs, [root])
+
+
+@pytest.mark.parametrize("below", ["", "/*"])
+def test_a_compaction_in_a_bucket_keeps_what_arrives(s3, below):
+    folder = Folder(f"{s3.root}/table", s3.options)
+    rows = pbio.scan(folder.root + below, basePath=folder.root, **s3.options)
+    folder.write(NEW)
+    pbio.write(rows, folder.root, mode="overwrite", **s3.options)
+    folder.check_plain(OLD + NEW)

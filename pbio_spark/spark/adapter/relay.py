@@ -110,10 +110,11 @@ class Relayed:
         own = pa.schema([field for field in sent if field.name in self.table.names])
         if own != sent and not source.has_record_files:
             raise guards.refusal("FileMetadata")
-        snapshot = () if self.snapshot is None and guards.is_unwritten(source) else self.snapshot
+        snapshot = ((), 0.0) if self.snapshot is None and guards.is_unwritten(source) else self.snapshot
         scan = source.scan(table, Pushdown(own, filters_to_predicate(self.filters, table)), self.parallelism, snapshot)
         read = scan.read if own == sent else partial(read_with_file_columns, scan.read, sent)
-        answer = _encode({"size": scan.size, "partitioning": scan.partitioning})
+        listing = scan.make_listing().to_json() if scan.make_listing else None
+        answer = _encode({"size": scan.size, "partitioning": scan.partitioning, "listing": listing})
         note: Any = (answer, scan.snapshot if self.keeps_snapshot else None)
         # Spark adds up the counts, and the sum of none would be null.
         tasks = [*(scan.tasks or [(None, ())] * self.is_count), note]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
@@ -20,6 +21,7 @@ from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.partitions import folder_names, partition_schema, with_tested_folders
 from pbio_spark.tables.files.planning import FileScan, files_to_read, plan_partitions, scan_files, scan_to_schema
 from pbio_spark.tables.files.raw import list_with_layouts
+from pbio_spark.tables.files.read_listing import scan_to_listing
 from pbio_spark.tables.files.splits import read_splits
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_request
@@ -36,6 +38,7 @@ class FileTable:
         self.chosen_columns: Sequence[str] = options.columns
         self.snapshot: FileScan | None = None
         self._tracker: SchemaTracker | None = None
+        self._listed_at = 0.0
 
     def schema(self) -> pa.Schema:
         """Raises what `files_to_read`, `scan_files`, `scan_to_schema` and `SchemaTracker` raise."""
@@ -43,6 +46,7 @@ class FileTable:
             self._tracker = SchemaTracker(self._options, self._find_input_types())
             return with_special_columns(self._tracker.columns, self._options, METADATA_TYPE)
         options = replace(self._options, columns=tuple(self.chosen_columns))
+        self._listed_at = time.time()
         self.snapshot = scan_files(files_to_read(self._paths, options), options)
         return scan_to_schema(self.snapshot)
 
@@ -62,12 +66,13 @@ class FileTable:
         *,
         is_projection: bool,
         parallelism: int = 0,
-        snapshot: Sequence[ListedFile] | None = None,
+        snapshot: tuple[Sequence[ListedFile], float] | None = None,
     ) -> Scan:
         """Raises what `scan_files`, `ReadPlanner.plan` and `plan_partitions` raise."""
-        options, indexed = self._options, self.snapshot
+        options, indexed, listed_at = self._options, self.snapshot, self._listed_at
         if indexed is None:
-            files = files_to_read(self._paths, options) if snapshot is None else snapshot
+            now = time.time()
+            files, listed_at = snapshot or (files_to_read(self._paths, options), now)
             indexed = scan_files(files, options, schema, pushdown)
         plan = _plan_read(indexed, schema, is_projection=is_projection, pushdown=pushdown)
         partitions = plan_partitions(indexed.files, indexed.file_indexes, options, plan, parallelism)
@@ -81,7 +86,9 @@ class FileTable:
         read = partial(read_splits, plan, options=options)
         name = ", ".join(dict.fromkeys(form.name for form in indexed.formats))
         uses_threads = gains_by_threads(size, sum(bool(split.bytes) for splits in partitions for split in splits))
-        return Scan(plan.schema, read, tasks, size, indexed.files, folder_names(indexed.files), name, uses_threads)
+        snapshot, folders = (indexed.files, listed_at), folder_names(indexed.files)
+        make_listing = partial(scan_to_listing, self._paths, listed_at, indexed, plan)
+        return Scan(plan.schema, read, tasks, size, snapshot, folders, name, uses_threads, make_listing)
 
     def stream(self, schema: pa.Schema, *, is_projection: bool) -> Follower:
         """Raises PBIO_NO_SCHEMA for columns that only today's files gave, unless `schemaInference` asks for them."""

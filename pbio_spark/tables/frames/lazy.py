@@ -117,7 +117,7 @@ class LazyTable:
     def _read_with_listing(self) -> tuple[pa.RecordBatchReader, list[ReadListing]]:
         with _planning:
             planned = self._query.scan()
-        return planned.to_reader(_show_progress), []
+        return planned.to_reader(_show_progress), [planned.make_listing()] if planned.make_listing else []
 
 
 def _limit(batches: Iterator[pa.RecordBatch], rows: int) -> Iterator[pa.RecordBatch]:

@@ -1,5 +1,6 @@
 package pbio_spark;
 
+import com.fasterxml.jackson.core.StreamReadConstraints;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.io.IOException;
@@ -42,6 +43,11 @@ final class PythonSource {
     static final StructType NO_COLUMNS = new StructType().add("none", DataTypes.NullType);
 
     private static final Pattern ANSWER = Pattern.compile("answer=([A-Za-z0-9+/=]*);");
+
+    static {  // the listing of a scan is one string, which grows with its files
+        StreamReadConstraints unlimited = StreamReadConstraints.builder().maxStringLength(Integer.MAX_VALUE).build();
+        JSON.getFactory().setStreamReadConstraints(unlimited);
+    }
 
     final String name;
     final PythonDataSourceV2 provider = new PythonDataSourceV2();

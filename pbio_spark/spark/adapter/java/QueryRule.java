@@ -29,6 +29,9 @@ public final class QueryRule extends Rule {
         /** The tables below a call of `input_file_name` or its like. */
         final Set namingFiles = new HashSet();
 
+        /** Weak references to the scans that pushdown has made for it. */
+        final Set scans = new HashSet();
+
         Query(LogicalPlan plan) { this.plan = new WeakReference(plan); }
 
         /** Null for a call of the DataFrame API. */

@@ -1,6 +1,7 @@
 package pbio_spark;
 
 import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.lang.ref.WeakReference;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.LinkedHashSet;
@@ -48,6 +49,7 @@ final class RelayScan implements SupportsPushDownRequiredColumns, SupportsPushDo
         columns = table.schema;
         isJoined = QueryRule.current().hasJoin;
         namesFiles = QueryRule.current().namingFiles.contains(table);
+        QueryRule.current().scans.add(new WeakReference(this));
     }
 
     // Pushdown
@@ -98,7 +100,7 @@ final class RelayScan implements SupportsPushDownRequiredColumns, SupportsPushDo
 
     // Planning
 
-    private synchronized PythonSource.Reply plan() {
+    synchronized PythonSource.Reply plan() {
         if (plan != null) return plan;
         synchronized (source) {
             snapshot = source.firstNote;

@@ -63,6 +63,7 @@ final class RelayWrite implements SupportsOverwriteV2, SupportsDynamicOverwrite,
     }
 
     public Write build() {
+        if (isOverwrite) ofTable.put("adapter.reads", Reads.toJson());
         WriteBuilder plain = new PythonSource(table.name).table(table.schema).newWriteBuilder(this);
         Write write = (isOverwrite ? ((SupportsTruncate) plain).truncate() : plain).build();
         return SortedWrite.of(new CountedWrite(write), table.partitioning());

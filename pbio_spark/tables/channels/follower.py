@@ -27,7 +27,7 @@ from pbio_spark.tables.channels.kept_types import (
     READER_FORMATS,
     REFERENCES,
     TYPES,
-    find_arrivals,
+    find_input_types,
     find_meanings,
     keep_types,
     report_dropped,
@@ -142,7 +142,7 @@ class ChannelFollower(Follower):
             groups = {(piece.group.channel, piece.group.format) for piece in log.pieces(start, end.position)}
             groups |= {(info.id, info.format) for info in log.infos.values()}
             if events := [(log.infos[channel], key) for channel, key in sorted(groups - self._admitted)]:
-                self._tracker.admit(find_arrivals(log.space, events, self._options))
+                self._tracker.admit(find_input_types(log.space, events, self._options))
                 self._admitted |= groups
 
     def _resumed(self, stored: Mapping[str, Any]) -> LogOffset:

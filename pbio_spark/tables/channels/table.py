@@ -17,7 +17,7 @@ from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.request import ReadRequest
 from pbio_spark.tables.base import Follower, Scan
 from pbio_spark.tables.channels.follower import ChannelFollower
-from pbio_spark.tables.channels.kept_types import find_arrivals
+from pbio_spark.tables.channels.kept_types import find_input_types
 from pbio_spark.tables.channels.log import ChannelLog, channels_hint, read_formats
 from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
 from pbio_spark.tables.query.reader_types import ReaderTypes
@@ -60,10 +60,8 @@ class ChannelTable:
         if options.schema_location is not None:
             infos = space.history.snapshot().channels
             lineages = () if options.modulator else [infos[channel] for channel in by_channel if channel in infos]
-            arrivals = find_arrivals(space, [(info, key) for info in lineages for key in info.lineage], options)
-            self._tracker = SchemaTracker(
-                options, replace(arrivals, formats=(*arrivals.formats, *formats), leading=formats)
-            )
+            types = find_input_types(space, [(info, key) for info in lineages for key in info.lineage], options)
+            self._tracker = SchemaTracker(options, replace(types, formats=(*types.formats, *formats), leading=formats))
             return with_special_columns(self._tracker.columns, options, EVENT_TYPE)
         if not formats and not options.reader_format:
             raise PbioError(

@@ -72,14 +72,23 @@ class History:
 
     @cached_property
     def linked(self) -> dict[Version, None]:
-        """The versions that have relatives, in order."""
-        return {version: None for version in self.versions if self._steps[version]}
+        """The versions that declared steps link, with their extensions, in order."""
+        declared = (
+            hop for hop in self.graph.transforms if hop.is_own or self.graph.bases.get(hop.source) != hop.target
+        )
+        pairs = ({self._finder.by_key.get(key) for key in (hop.source, hop.target)} - {None} for hop in declared)
+        stems = {version.stem for pair in pairs if len(pair) == 2 for version in filter(None, pair)}
+        return {version: None for version in self.versions if version.stem in stems}
 
     @cached_property
     def chained(self) -> dict[Version, None]:
-        """The versions that stored steps link, in order."""
-        parents = {parent for version in self.versions for parent in version.parents}
-        return {version: None for version in self.versions if version.parents or version in parents}
+        """The versions that stored steps link, with their extensions, in order."""
+        return {version: None for version in self.versions if version.stem.parents or version.stem in self.superseded}
+
+    @cached_property
+    def superseded(self) -> set[Version]:
+        """The versions from which, or from whose extensions, a stored step goes on."""
+        return {parent.stem for version in self.versions if version.base is None for parent in version.parents}
 
     def find_family(self, versions: Iterable[Version], directions: Collection[bool] = (False, True)) -> list[Version]:
         """Some versions, and those that written steps (False) or derived ones (True) lead to in turn."""
@@ -91,33 +100,26 @@ class History:
                     family.append(other)
         return family
 
-    def find_priors(self, keys: Iterable[Key]) -> list[Key]:
-        """Some formats, and those that their own transforms name, directly or in turn."""
-        priors = list(met := dict.fromkeys(keys))
-        for key in priors:  # grows while it is walked
-            older = {hop.target: None for hop in self.graph.transforms_of(key) if hop.target not in met}
-            met |= older
-            priors += older
-        return priors
-
     def age_of(self, version: Version) -> tuple[int, ...]:
         """Sorts versions from old to new. A reader's own steps order only what stored steps leave unordered."""
         stored = len(version.ancestors) if self._finder.unordered.isdisjoint(version.keys) else 0
         return (
             len(self.find_family([version], [False])),
             stored,
-            max(len(self.find_priors([key])) for key in version.keys),
+            max(len(self.graph.find_priors([key])) for key in version.keys),
         )
 
     def find_ends(self, versions: Iterable[Version], *, is_latest: bool) -> list[Version]:
         """The latest or the oldest among the relatives of some versions; several if no steps order them.
 
         A bare parent is the earliest version of its type, so a type that has a child makes no branch by returning.
+        An extension makes none beside a step.
         """
         family = self.find_family(versions)
         if is_latest:
             parents = {parent for version in family for parent in version.parents}
-            ends = sorted((version for version in family if version not in parents), key=self.age_of)
+            ends = [version for version in family if version not in parents and version.stem not in self.superseded]
+            ends.sort(key=self.age_of)
             overtaken = {
                 end for end, other in permutations(ends, 2) if not other.ancestors.isdisjoint(self._equals[end])
             }
@@ -213,10 +215,12 @@ class History:
             counts[version] = Counter()
             for parent in version.parents:
                 counts[version] |= counts[parent]
+            if version.base is not None:
+                continue
             counts[version][version.name] += 1
             if version not in cut and cut.isdisjoint(version.ancestors):
                 claims.setdefault((version.name, counts[version][version.name]), []).append(version)
-        names = Counter(version.name for version in self.versions)
+        names = Counter(version.name for version in self.versions if version.base is None)
         numbers = {}
         for (name, number), rivals in claims.items():
             chained = [version for version in rivals if version in self.chained or names[name] == 1]
@@ -249,7 +253,8 @@ class History:
         graph, counts, positions = self.graph, Counter[str](), {}
         types = dict.fromkeys(map(graph.type_of, graph.keys))
         older = {key: [graph.type_of(hop.target) for hop in graph.transforms_from(key)] for key in types}
-        for key in sort_by_descent(older):
+        extensions = {key for version in self.chained if version.base for key in version.keys}
+        for key in sorted(sort_by_descent(older), key=lambda key: key in extensions):
             if (record := graph.record(key)) is not None:
                 counts[record.name] += 1
                 positions[record.name, counts[record.name]] = key

@@ -23,7 +23,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any, TypeAlias
 
 import ecode
@@ -35,6 +35,7 @@ from morph.errors import MorphError, Problem
 from morph.in_place import in_place
 from morph.policy import NOMINAL_SIZE, PAPER
 from morph.shortform.inverse import invert_transform
+from morph.shortform.writer import ProgramDraft
 from morph.twins import count_nullable, with_masks, without_nulls
 from morph.units import Path
 
@@ -245,6 +246,8 @@ class TransformGraph:
         """The first formats of record types, by what twins share."""
         self._twins_by_type: dict[Key, list[Key]] = {}
         """The same lists, by each of their formats."""
+        self.bases: dict[Key, Key] = {}
+        """For the formats of extensions, the format that each extends."""
         self._reported: list[Problem] = []
         self._programs: dict[Transform, ecode.Program | MorphError] = {}
         for key, record in (records or {}).items():
@@ -298,6 +301,28 @@ class TransformGraph:
         elif known.ecode != transform.ecode:
             reason = "a second transform between these formats has different E-code and is not used"
             self.report(Problem("MORPH_TRANSFORMS_DISAGREE", reason, str(transform)))
+
+    def add_extension(self, key: Key, base: Key) -> None:
+        """Link two described formats, of which the first only adds fields to the second, or widens them.
+
+        Raises MORPH_TOO_COMPLEX.
+        """
+        self.add_transform(self.copy_by_name(key, base))
+        self.bases[key] = base
+
+    def copy_by_name(self, source: Key, target: Key) -> Transform:
+        """The step that nobody has declared: each field takes its namesake. Raises MORPH_TOO_COMPLEX."""
+        draft = partial(ProgramDraft, self.known(source), self.known(target))
+        return Transform(source, target, draft(dict.fromkeys(draft({}).reshaped)).render())
+
+    def find_priors(self, keys: Iterable[Key]) -> list[Key]:
+        """Some formats, and those that their own transforms name, directly or in turn."""
+        priors = list(met := dict.fromkeys(keys))
+        for key in priors:  # grows while it is walked
+            older = {hop.target: None for hop in self.transforms_of(key) if hop.target not in met}
+            met |= older
+            priors += older
+        return priors
 
     def report(self, problem: Problem) -> None:
         """Add a problem: every answer that involves its format or transform then lists it."""

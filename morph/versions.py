@@ -21,12 +21,22 @@ class Version:
         shape: what the record types of its formats share; a later version may return to it.
         ancestors: the versions that stored transforms lead to, directly (`parents`) or in turn.
         keys: its formats, in the order of adding.
+        base: of an extension: the version to which a write has added fields without a step. It takes no number.
     """
 
     shape: Record = field(repr=False)
     ancestors: frozenset[Version] = field(repr=False)
     parents: list[Version] = field(default_factory=list, repr=False)
     keys: list[Key] = field(default_factory=list)
+    base: Version | None = field(default=None, repr=False)
+
+    @property
+    def stem(self) -> Version:
+        """The version itself, or the one from which its extensions start."""
+        version = self
+        while version.base is not None:
+            version = version.base
+        return version
 
     @property
     def key(self) -> Key:
@@ -86,7 +96,10 @@ class VersionFinder:
         self._evolved: dict[Record, list[Key]] = {}
         for key in filter(self._parents.__getitem__, records):
             self._evolved.setdefault(self._shapes[key], []).append(key)
-        self._by_identity: dict[tuple[Record, frozenset[Version]], Version] = {}
+        self._shadowed = set(filter(self._is_shadowed, graph.bases))
+        for key in self._shadowed:
+            self._evolved[self._shapes[key]].remove(key)
+        self._by_identity: dict[tuple[Record, frozenset[Version], Version | None], Version] = {}
         self._by_spelling: dict[Record, Version] = {}
         self._by_shape: dict[Record, Version] = {}
         self.by_key: dict[Key, Version] = {}
@@ -102,6 +115,15 @@ class VersionFinder:
     def find(self, record: Record) -> Version | None:
         """The earliest version that has a bare type. Its spelling decides between twins that transforms link."""
         return self._by_spelling.get(_record_to_spelling(record)) or self._by_shape.get(record_to_shape(record))
+
+    def _is_shadowed(self, extension: Key) -> bool:
+        """Whether a step leads to the type of an extension from other types. A bare type then means its result."""
+        shape = self._shapes[extension]
+        return any(
+            all(self._shapes.get(prior) != shape for prior in self._graph.find_priors([key])[1:])
+            for key in self._evolved[shape]
+            if key not in self._graph.bases
+        )
 
     def _find_evolved(self, bare: Key) -> list[Key]:
         """The formats with parents whose version a bare one may be."""
@@ -155,8 +177,12 @@ class VersionFinder:
             version = self._by_spelling.get(spelling) or Version(shape, ancestors)
         else:
             earliest = None if parents else self.find(self._graph.known(key))
-            version = earliest or self._by_identity.setdefault((shape, ancestors), Version(shape, ancestors))
-            self._by_shape.setdefault(shape, version)
+            base = self.by_key.get(self._graph.bases.get(key, key))
+            new = Version(shape, ancestors, base=base)
+            version = earliest or self._by_identity.setdefault((shape, ancestors, base), new)
+            if key not in self._shadowed:
+                self._by_shape.setdefault(shape, version)
         version.parents += [parent for parent in parents if parent not in version.parents]
-        self._by_spelling.setdefault(spelling, version)
+        if key not in self._shadowed:
+            self._by_spelling.setdefault(spelling, version)
         self.by_key[key] = version

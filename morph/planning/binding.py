@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cached_property, lru_cache, partial
+from functools import cached_property, lru_cache
 
 from ecode.types import Basic, Field, Kind, Record
 from morph.comparison.convertible import shape
@@ -17,8 +17,7 @@ from morph.matcher import Matcher
 from morph.namesakes import Kinship, find_kinships
 from morph.policy import PAPER, Policy
 from morph.resolution import Candidate, Verdict
-from morph.shortform.writer import ProgramDraft
-from morph.transforms import Key, Route, Transform
+from morph.transforms import Key, Route
 from morph.units import NO_UNITS, Path, Units, record_to_fields, record_to_leaves
 from morph.versions import Version
 
@@ -134,8 +133,7 @@ class Binder:
             remedy = "its fields match by name until a transform links it to one of them"
             self.doubts[f"the format {record.name} ({key}) {doubt}; {remedy}"] = None
             return ()
-        draft = partial(ProgramDraft, record, self._record_of(nearest[0]))
-        entry = Transform(key, nearest[0].key, draft(dict.fromkeys(draft({}).reshaped)).render())
+        entry = graph.copy_by_name(key, nearest[0].key)
         graph.program(entry)
         return (entry,)
 
@@ -147,7 +145,7 @@ class Binder:
 
     @cached_property
     def _oldest_first(self) -> list[Version]:
-        return sorted(self._history.linked, key=self._history.age_of)
+        return sorted(self._history.versions, key=self._history.age_of)
 
     def find_joined(self, key: Key) -> Version:
         return self._history.version_of(entry[0].target if (entry := self.find_entry(key)) else key)

@@ -98,7 +98,7 @@ class FormatPlanner:
     def _named(self) -> set[Key]:
         """The formats that the reader names or whose channel it reads, and those that they evolved from."""
         parents = (hop.target for _, key in self._wishes.named for hop in self._graph.transforms_of(key))
-        return set(self.history.find_priors([*self._wishes.chosen, *parents, *filter(None, [self._wishes.channel])]))
+        return set(self._graph.find_priors([*self._wishes.chosen, *parents, *filter(None, [self._wishes.channel])]))
 
     def _plan_table(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Decision:
         binding, asked = self.binder.bind(None, passages.routes, key), self._wishes.columns

@@ -12,7 +12,7 @@ from pbio_spark.c_sender.nodes import format_to_nodes
 from pbio_spark.c_sender.own_struct import copy_statements, include_line
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.body.opt_info import EVOL, UPGR
+from pbio_spark.formats.body.opt_info import EVOL, EXTN, UPGR
 from pbio_spark.formats.body.slots import innermost_first
 from pbio_spark.formats.c.header import CHeader
 from pbio_spark.formats.c.structs import header_to_declared
@@ -66,7 +66,7 @@ def format_to_header(
     Raises PBIO_UNSUPPORTED_TYPE, PBIO_RECORD_TOO_LARGE, and what `record_to_format` raises.
     """
     older = (*form.history, *older)
-    transforms = [block for block in form.structs[0].opt_info if block.type in (EVOL, UPGR)]
+    transforms = [block for block in form.structs[0].opt_info if block.type in (EVOL, UPGR, EXTN)]
     form = record_to_format(form.record, machine, opt_info=transforms)
     check_writable(form)
     return "\n".join(_Header(form, name or form.name, header).lines(machine, older)) + "\n"

@@ -32,6 +32,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import layouts_to_body
 from pbio_spark.formats.body.opt_info import (
     EVOL,
+    EXTN,
     FormatTransform,
     transform_to_opt_info,
     upgrade_to_opt_info,
@@ -116,6 +117,12 @@ def with_transforms(form: Format, transforms: Sequence[FormatTransform], history
     if _redefines_ancestor(form, history) or any(_is_beyond_1_1(form, step, history) for step in transforms):
         form = _with_blocks(form, with_versioned_notes(blocks))
     return replace(form, history=history)
+
+
+def with_base(form: Format, base: Format) -> Format:
+    """The format as an extension of another, whose fields keep their meaning in it."""
+    history = tuple(dict.fromkeys((base, *base.history, *form.history)))
+    return replace(_with_blocks(form, (*form.structs[0].opt_info, OptInfo(EXTN, base.id))), history=history)
 
 
 def _with_blocks(form: Format, blocks: tuple[OptInfo, ...]) -> Format:

@@ -13,13 +13,15 @@ True
 from __future__ import annotations
 
 from collections.abc import Iterable
+from contextlib import suppress
 from functools import lru_cache
 
-from morph import Problem, Transform, TransformGraph
+from morph import MorphError, Problem, Transform, TransformGraph
 from morph.evolution.lineages import Relative, history_to_lineage
 from morph.history import History
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.format import Format
+from pbio_spark.formats.history import base_id, prior_ids
 from pbio_spark.formats.store import FormatStore
 
 
@@ -55,12 +57,17 @@ def formats_to_graph(
             continue
         for transform in transforms:
             graph.add_transform(Transform(key, transform.prior.hex(), transform.ecode, upgrade=transform.upgrade))
-            if store is not None and transform.prior not in met:
-                met.add(transform.prior)
-                prior = store.get(transform.prior)
+        for prior_id in prior_ids(format_):
+            if store is not None and prior_id not in met:
+                met.add(prior_id)
+                prior = store.get(prior_id)
                 waiting += [prior] if prior is not None else []
                 if prior is None and missing is not None:
-                    missing.append(transform.prior)
+                    missing.append(prior_id)
+    for format_ in waiting:
+        if (base := base_id(format_)) and graph.record(base.hex()) is not None:
+            with suppress(MorphError):  # its fields still match by name
+                graph.add_extension(format_.id.hex(), base.hex())
     return graph
 
 

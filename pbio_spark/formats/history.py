@@ -16,6 +16,7 @@ from collections.abc import Callable, Container, Iterable
 from dataclasses import replace
 
 from pbio_spark.errors import PbioError
+from pbio_spark.formats.body.opt_info import EXTN
 from pbio_spark.formats.format import Format
 
 
@@ -77,8 +78,16 @@ def are_one_history(names: Iterable[str], formats: Iterable[Format], own: Iterab
 
 
 def prior_ids(form: Format) -> list[bytes]:
-    """The IDs that a format's transforms lead to; none if these are unreadable, which the format's readers report."""
+    """The IDs that a format's transforms lead to, and of the format that it extends.
+
+    None if the transforms are unreadable, which the format's readers report.
+    """
     try:
-        return [transform.prior for transform in form.transforms]
+        return [*(transform.prior for transform in form.transforms), *filter(None, [base_id(form)])]
     except PbioError:
         return []
+
+
+def base_id(form: Format) -> bytes | None:
+    """The ID of the format that a format extends, if any."""
+    return next((block.data for block in form.structs[0].opt_info if block.type == EXTN), None)

@@ -9,6 +9,7 @@ True
 from __future__ import annotations
 
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 
@@ -16,12 +17,18 @@ from ecode.types import Record
 from morph import MorphError, compile_transform
 from morph.effects import Computed, programs_to_effects
 from morph.history import History
-from morph.transforms import record_to_meaning
+from morph.namesakes import Kinship, find_kinships
+from morph.planning.binding import Binder, Wishes
+from morph.transforms import Route, record_to_meaning
+from morph.units import Path, record_to_leaves
 from morph.versions import Version
-from pbio_spark.formats.evolve import evolve, with_transforms
+from pbio_spark.errors import PbioError
+from pbio_spark.formats.evolve import evolve, with_base, with_transforms
 from pbio_spark.formats.format import Format
-from pbio_spark.formats.formats_to_graph import formats_to_history
-from pbio_spark.formats.history import prior_ids
+from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
+from pbio_spark.formats.history import base_id, prior_ids
+from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.spellings import with_name
 
 
 class KnownVersions:
@@ -30,6 +37,7 @@ class KnownVersions:
     def __init__(self, formats: Iterable[Format]) -> None:
         self.by_id = {form.id: form for newest in formats for form in (newest, *newest.history)}
         self.formats = tuple(self.by_id.values())
+        self._routes: dict[Version, dict[Version, Route]] = {}
 
     @cached_property
     def history(self) -> History:
@@ -37,6 +45,10 @@ class KnownVersions:
 
     @cached_property
     def has_steps(self) -> bool:
+        return any(map(carries_transforms, self.formats))
+
+    @cached_property
+    def _has_links(self) -> bool:
         return any(map(prior_ids, self.formats))
 
     def version_of(self, form: Format) -> Version | None:
@@ -49,7 +61,7 @@ class KnownVersions:
 
     def find_carriers(self, form: Format) -> list[Format]:
         """The formats of a format's version that carry its steps, beginning with the format itself."""
-        version = self.version_of(form) if self.has_steps else None
+        version = self.version_of(form) if self._has_links else None
         others = () if version is None else reversed(self.formats_of(version))
         return list(filter(prior_ids, dict.fromkeys((form, *others))))
 
@@ -67,12 +79,51 @@ class KnownVersions:
         """A format without transforms as the version of another, which has the same type but for machine and nulls."""
         carriers, meaning = self.find_carriers(model), record_to_meaning(bare.record)
         fitting = [carrier for carrier in carriers if record_to_meaning(carrier.record) == meaning]
+        if carriers and (base := self.by_id.get(base_id((fitting or carriers)[0]) or b"")):
+            stepped = with_transforms(bare, fitting[0].transforms, ()) if fitting else bare
+            return self.with_ancestors(with_base(stepped, base))
         if not fitting and (not carriers or self._is_told_by(bare.record, self.version_of(model))):
             return self.with_ancestors(bare)
         if fitting := fitting or [carrier for carrier in carriers if self._keeps_nulls(carrier, bare.record)]:
             return with_transforms(bare, fitting[0].transforms, self.with_ancestors(fitting[0]).history)
         # Neither its type nor its programs can say which version it is, so an idle step says it.
         return evolve(self.with_ancestors(carriers[0]), bare, changes={})
+
+    def find_joined(self, key: str) -> Version:
+        """The version as which readers take a format: an unlinked type joins the nearest one, if that is clear."""
+        return Binder(self.history, Wishes()).find_joined(key)
+
+    def find_redefined(self, version: Version, other: Version, paths: Iterable[Path]) -> Path | None:
+        """The first of some fields that has one name and two meanings in two versions, by its unit or by a step."""
+        ours, theirs = record_to_leaves(version.shape), record_to_leaves(other.shape)
+        shared = [path for path in paths if path in ours and path in theirs and version is not other]
+        if shared and version not in self._routes:
+            self._routes[version] = self.history.find_routes(version.key)
+        kinships = {}
+        with suppress(MorphError):  # readers report the program
+            kinships = find_kinships(self.history.graph, self._routes[version].get(other, ()), shared) if shared else {}
+        for path in shared:
+            units = {ours[path].notes.units, theirs[path].notes.units} - {None}
+            if len(units) > 1 or kinships.get(path) in (Kinship.REDEFINED, Kinship.REBUILT):
+                return path
+        return None
+
+    def rename(self, name: str) -> dict[bytes, Format]:
+        """By their IDs, the formats as the same history of records with another name; none if that cannot be."""
+        renamed: dict[bytes, Format] = {}
+        try:
+            for form in (self.by_id[bytes.fromhex(key)] for key in self.history.labels):  # ancestors come first
+                record = with_name(form.record, name)
+                steps = [replace(step, prior=renamed[step.prior].id) for step in form.transforms]
+                for step in (step for step in form.transforms if form.name in step.ecode):
+                    compile_transform(step.ecode, record, renamed[step.prior].record)
+                copy = with_transforms(record_to_format(record), steps, tuple(renamed.values()))
+                renamed[form.id] = replace(
+                    with_base(copy, renamed[base]) if (base := base_id(form)) else copy, history=()
+                )
+        except (PbioError, MorphError, KeyError):
+            return {}
+        return renamed if all(form.name == name for form in renamed.values()) else {}
 
     def _is_told_by(self, record: Record, version: Version | None) -> bool:
         """Whether a bare type means a version, in whichever order readers meet the files."""

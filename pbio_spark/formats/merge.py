@@ -21,7 +21,9 @@ from itertools import count
 from typing import TypeAlias, TypeVar
 
 from ecode.types import CHAR, INT64, STRING, Array, Basic, Field, Kind, Notes, Pointer, Record, Ref, Struct, Type
-from morph.comparison.convertible import DECIMAL
+from morph.comparison.convertible import DECIMAL, shape
+from morph.twins import without_nulls
+from morph.units import Path, record_to_fields
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.schema import VOID
 from pbio_spark.formats.body.type_string import shorten
@@ -45,6 +47,7 @@ def merge(records: Iterable[Record]) -> Record:
     values of an enumeration are its names; if the number of a later name is taken, the name gets the next free number.
     Other later notes override earlier ones, but units must be equal if both versions have them.
 
+    A string also holds an array of characters, and the names of an enumeration.
     A field of untyped nulls takes the type that another version has.
     A field that is null by a bit in one version becomes a pointer in the union of several.
 
@@ -54,6 +57,25 @@ def merge(records: Iterable[Record]) -> Record:
     if not others:
         return first
     return reduce(lambda old, new: _Merger(old, new).merged(), map(_by_pointers, others), _by_pointers(first))
+
+
+def extends(wide: Record, narrow: Record) -> bool:
+    """Whether a record type has the name and all fields of another, as wide or wider, and contradicts no unit."""
+    try:
+        return wide.name == narrow.name and not find_wider(narrow, wide)
+    except PbioError:
+        return False
+
+
+def find_wider(record: Record, base: Record) -> list[Path]:
+    """The fields of a record type that another lacks, or has narrower. Raises PBIO_CANNOT_MERGE."""
+
+    def describe(field: Field) -> object:
+        form = shape(field.type)
+        return form.dims, isinstance(form.core, Basic) and form.core, field.notes.logical, len(field.notes.symbols)
+
+    own, union = record_to_fields(base), record_to_fields(merge(map(without_nulls, (base, record))))
+    return [path for path, field in union.items() if path not in own or describe(field) != describe(own[path])]
 
 
 def marks_to_pointers(record: Record) -> Record:
@@ -141,6 +163,8 @@ class _Merger:
         if old is not None and new is not None:
             if (decimal := _wider_decimal(old, new, path)) is not None:
                 return decimal
+            if STRING in (old.type, new.type) and _is_text(old) and _is_text(new):
+                return Field(old.name, STRING, replace(_union_of_notes(old.notes, new.notes, path), symbols=()))
             return Field(old.name, self._union(old.type, new.type, path), _union_of_notes(old.notes, new.notes, path))
         if old is not None:
             return Field(old.name, self._copy(old.type, True, path), old.notes)
@@ -176,6 +200,12 @@ class _Merger:
                 if wider is not None:
                     return wider
         raise _conflict(f"the type is {shorten(str(old))} in one version, {shorten(str(new))} in another", path)
+
+
+def _is_text(field: Field) -> bool:
+    """Whether a field makes a column of strings."""
+    form = shape(field.type)
+    return (form.core, len(form.dims)) in ((STRING, 0), (CHAR, 1)) or bool(field.notes.symbols and not form.dims)
 
 
 def _extent(old: int | str, new: int | str) -> int | str:

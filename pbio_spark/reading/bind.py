@@ -12,6 +12,7 @@ import pyarrow as pa
 from ecode.suggest import did_you_mean
 from ecode.types import Record
 from morph import Policy
+from morph.policy import PAPER
 from morph.units import Path, record_to_fields
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -19,6 +20,7 @@ from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from pbio_spark.formats.arrow.claims import list_claims
 from pbio_spark.formats.arrow.metadata import has_notes
 from pbio_spark.formats.formats_to_graph import carries_transforms
+from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.spellings import with_name
 from pbio_spark.reading.catalogue import Catalogue, ReaderType
 from pbio_spark.reading.names import is_mentioned
@@ -65,7 +67,9 @@ def bind_request(
     bound = BoundRequest(
         targets=targets,
         columns=request.context.output if columns is None else _columns_to_type(columns, request),
-        policy=request.policy if channel is None else _on_channel(request.policy, types, channel),
+        policy=_for_latest(request, catalogue, formats)
+        if channel is None
+        else _on_channel(request.policy, types, channel),
         transforms=own.transforms,
         unused_changes=own.unused,
         filter=request.filter,
@@ -134,6 +138,20 @@ def _find_table_type(request: ReadRequest) -> Record | None:
     with suppress(PbioError):  # not all columns can be written as records
         return arrow_to_record(request.selection.data_schema, "columns") if request.selection.data_schema else None
     return None
+
+
+def _for_latest(request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format]) -> Policy:
+    """Where `latest` has ordered unlinked types by extension, they are relatives: the default threshold spares them."""
+    policy = request.policy
+    is_default = not request.has_threshold and policy.mismatch_threshold == PAPER.mismatch_threshold
+    if (
+        not (is_default and len(formats) > 1 and list(map(is_end, request.reader_types)) == [True])
+        or request.transforms
+    ):
+        return policy
+    history = KnownVersions((*catalogue.with_stored(), *formats)).history
+    first, *others = (history.version_of(form.id.hex()) for form in formats)
+    return policy if {*others} <= {*history.find_family([first])} else replace(policy, mismatch_threshold=1.0)
 
 
 def _on_channel(policy: Policy, types: Sequence[Record], channel: Format) -> Policy:

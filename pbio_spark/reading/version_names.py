@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from itertools import combinations
 
 from ecode.errors import valid_text
 from ecode.suggest import did_you_mean
 from morph import Key
 from morph.history import History
+from morph.namesakes import means_same
+from morph.planning.binding import Binder, Wishes
 from morph.twins import count_nullable
+from morph.units import NO_UNITS
 from morph.versions import Version
 from pbio_spark.errors import PbioError
+from pbio_spark.formats.merge import extends
 
 LATEST, OLDEST = "latest", "oldest"
 
@@ -23,7 +28,8 @@ def is_end(type_: object) -> bool:
 
 
 def find_end(word: str, stored: History, linked: History, read: Collection[Key]) -> Version:
-    """The latest or the oldest relative of some formats: by stored steps, or else with those that the reader has added.
+    """The latest or the oldest relative of some formats: by stored steps, or else with those that the reader has added,
+    or else by their fields.
 
     Raises PBIO_SEVERAL_FORMATS, PBIO_NO_SCHEMA.
     """
@@ -40,6 +46,8 @@ def find_end(word: str, stored: History, linked: History, read: Collection[Key])
         reason = f"no file and no store describes a format, so there is no {word} version"
         raise PbioError("PBIO_NO_SCHEMA", reason, hint="check the path, or give the record type as JSON")
     if len(ends) > 1:
+        ends = _order_by_extension(ends, linked, is_latest=word == LATEST)
+    if len(ends) > 1:
         raise PbioError(
             "PBIO_SEVERAL_FORMATS",
             f"the transforms do not say which version is the {word}; it may be " + show_versions(ends, linked),
@@ -47,6 +55,37 @@ def find_end(word: str, stored: History, linked: History, read: Collection[Key])
             "or the option transforms",
         )
     return ends[0]
+
+
+def _order_by_extension(ends: list[Version], history: History, *, is_latest: bool) -> list[Version]:
+    """The ends that remain if a type comes after those that it extends. All remain if steps branch, or if a type fits
+    two meanings."""
+    binder, linked = Binder(history, Wishes()), [end for end in ends if end in history.linked]
+    joined = {end: binder.find_joined(end.key) for end in ends if end not in linked}
+    has_two_units = any(NO_UNITS.stated_by(a.shape).conflict(b.shape) for a, b in combinations(joined, 2))
+    if binder.doubts or len({end.stem for end in linked}) > 1 or (has_two_units and not linked):
+        return ends
+
+    def reaches(version: Version, other: Version) -> bool:
+        own, theirs = history.graph.known(version.key), history.graph.known(other.key)
+        return extends(own, theirs) if is_latest else extends(theirs, own)
+
+    def is_inside(end: Version) -> bool:
+        """Whether an unlinked type belongs to a version before the end of the steps."""
+        routes = history.find_routes(linked[0].stem.key)
+        if reaches(end, linked[0].stem) and means_same(history.graph, routes.get(joined[end], ())):
+            return False
+        return any(reaches(end, version) or reaches(version, end) for version in routes)
+
+    def rank(version: Version) -> tuple[object, ...]:
+        """Types that extend each other are one version, of which one says the most."""
+        return version in linked, len(NO_UNITS.stated_by(version.shape).wanted), version.key
+
+    def passes(version: Version, other: Version) -> bool:
+        return reaches(version, other) and (not reaches(other, version) or rank(version) > rank(other))
+
+    outer = [end for end in ends if not (linked and end in joined and is_inside(end))]
+    return [end for end in outer if not any(passes(other, end) for other in outer)] or ends
 
 
 def find_called(name: str, history: History) -> list[Version]:

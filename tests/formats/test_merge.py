@@ -97,7 +97,7 @@ def test_of_two_counts_the_first_stays() -> None:
     ("one", "other"),
     [
         *((INT32, type_) for type_ in (STRING, CHAR, BOOLEAN, ENUMERATION, Array(INT32, (1,)), Ref("s"))),
-        *((INT64, UINT64), (INT8, UINT64), (STRING, Array(CHAR, (8,))), (FLOAT64, BOOLEAN), (ENUMERATION, FLOAT32)),
+        *((INT64, UINT64), (INT8, UINT64), (STRING, Array(CHAR, (8, 2))), (FLOAT64, BOOLEAN), (ENUMERATION, FLOAT32)),
         *(
             (Array(INT32, (2, 2)), Array(INT32, (4,))),
             (Pointer(STRING), INT32),
@@ -110,6 +110,10 @@ def test_what_no_column_can_hold_is_refused_with_the_path(one: Type, other: Type
         with pytest.raises(PbioError, match="PBIO_CANNOT_MERGE") as caught:
             merge(versions)
         assert caught.value.field in ("$.a", "$.a[]")
+
+
+def test_a_string_holds_an_array_of_characters() -> None:
+    assert merge([of(Array(CHAR, (8,))), of(STRING)]) == of(STRING)
 
 
 def test_a_count_must_stay_an_integer() -> None:

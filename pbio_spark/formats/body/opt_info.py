@@ -43,6 +43,8 @@ from pbio_spark.versions import FIELD_NOTES, UPGRADE_BLOCK
 NOTES = int.from_bytes(b"NOTE", "big")
 EVOL = int.from_bytes(b"EVOL", "big")
 UPGR = int.from_bytes(b"UPGR", "big")
+EXTN = int.from_bytes(b"EXTN", "big")
+"""The block of an extension. It holds the ID of the format that is extended, and nothing else."""
 
 Nulls: TypeAlias = Literal["pointer", "mask", "none"]
 """How a record type marks a null that its type cannot express: by a pointer, by a bit, or not at all."""

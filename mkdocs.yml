@@ -89,6 +89,7 @@ nav:
       - reference/maxmatch.md
       - Streams: reference/stream-rules.md
       - Overwrites: reference/overwrite-rules.md
+      - Writes: reference/write-rules.md
       - Pushdown: reference/pushdown-rules.md
       - reference/stores.md
       - reference/c-headers.md

@@ -20,13 +20,12 @@ import pyarrow as pa
 from pyspark.sql import functions as F  # noqa: N812 - as everyone calls it
 from pyspark.sql.types import BinaryType, DataType, StructType
 
-from pbio_spark.columns import format_to_encoder
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
 from pbio_spark.formats.history import are_one_history
 from pbio_spark.options.from_python import options_to_strings
-from pbio_spark.options.options import Options, Scope, declared_formats
+from pbio_spark.options.options import Options, Scope, declared_formats, machine_of, nulls_of
 from pbio_spark.options.parse import parse_options
 from pbio_spark.reading.binary import ValueReader, structs_to_values
 from pbio_spark.reading.own_transforms import list_linked_names
@@ -36,8 +35,12 @@ from pbio_spark.spark.arrow import spark_to_arrow
 from pbio_spark.spark.compat import arrow_function
 from pbio_spark.spark.errors import reason_first
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_request, store_of
-from pbio_spark.tables.query.schema import check_names, infer_schema, is_wanted, several_formats
-from pbio_spark.tables.write.write_format import format_to_write
+from pbio_spark.tables.query.schema import check_names, claim_version, infer_schema, is_wanted, several_formats
+from pbio_spark.tables.write.encoder import PlacedEncoder
+from pbio_spark.tables.write.placement import Placement
+from pbio_spark.tables.write.rules import place_rows
+from pbio_spark.tables.write.target import Mode, Target
+from pbio_spark.tables.write.write_format import find_label
 
 if TYPE_CHECKING:
     from pyspark.sql import Column
@@ -111,22 +114,30 @@ def to_pbio(data: Column | str, schema: StructType | str, options: Mapping[str, 
 
     Args:
         data: the column.
-        schema: its type, as DDL or a type, which decides the format.
+        schema: its type, as DDL or a type, which decides the format. One from `schema_of_pbio` names its version.
         options: `formatName`, `machine` and others of writing. With `formatStore`, the format is first stored there.
 
     Raises PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNSUPPORTED_TYPE, PBIO_BAD_LAYOUT.
     """
     parsed = parse_options(options_to_strings(options), Scope.TO)
     arrow = spark_to_arrow(_struct(schema))
-    form = format_to_write(parsed, arrow, None)
-    is_given = parsed.write_format is not None
-    encoder = format_to_encoder(form, arrow, null_value=parsed.null_value, is_complete=is_given).checked()
-    if (store := store_of(parsed)) is not None:
-        store.put(form)
+    store = store_of(parsed)
+    target = Target(Mode.STORE, described=tuple(store or ()), takes_twins=False, keeps_formats=store is not None)
+    placement = place_rows(parsed, arrow, target)
+    placement.warn("to_pbio")
+    if store is None or not find_label(parsed):  # tasks store no formats, so the first one is the only one
+        placement = Placement(
+            placement.schema, placement.name, exact=placement.to_format(nulls_of(parsed), machine_of(parsed))
+        )
+    encoder = PlacedEncoder(placement, parsed, wrap=False)
+    if store is not None:
+        store.put(encoder.format)
+        if encoder.may_mask:
+            store.put(placement.to_format("mask", machine_of(parsed)))
 
     def encode(structs: pa.Array) -> pa.Array:
         with reason_first():
-            return structs_to_values(encoder, structs)
+            return structs_to_values(encoder.fork().encode, arrow, structs)
 
     return arrow_function(encode, BinaryType(), [data])
 
@@ -138,7 +149,8 @@ def schema_of_pbio(formats: Iterable[Format] = (), options: Mapping[str, Any] = 
     """
     parsed = parse_options(options_to_strings(options), Scope.FROM)
     known = _known(formats, parsed)
-    schema = infer_schema(_selected(known, parsed), parsed, known)
+    selected = _selected(known, parsed)
+    schema = claim_version(infer_schema(selected, parsed, known), selected, parsed, known)
     check_names(schema)
     return StructType.fromJson(json.loads(arrow_to_spark_json(schema)))
 

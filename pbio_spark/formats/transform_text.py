@@ -32,6 +32,11 @@ class TransformText:
     upgrade: Mapping[str, str | None] | None = field(default=None, hash=False)
 
     @property
+    def is_spelled_out(self) -> bool:
+        """Whether `to` is a record type, not a name."""
+        return self.target.lstrip().startswith("{")
+
+    @property
     def is_idle(self) -> bool:
         """Whether it only copies fields by name."""
         return not (self.ecode or self.upgrade) and all(name == text for name, text in (self.changes or {}).items())

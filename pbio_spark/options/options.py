@@ -631,8 +631,9 @@ class Options:
         values.written_format,
         None,
         *ENCODES,
-        doc="The exact format to write in: that of a file, with its layout and ID, so programs that read that file "
-        "can read the new one. Columns must be its fields; values that a field cannot hold are errors.",
+        doc="[The version](write-rules.md) that the rows are. Or the exact format: that of a file, with its layout "
+        "and ID, so programs that read that file can read the new one. "
+        "Columns must be its fields; values that a field cannot hold are errors.",
     )
     nulls: Literal["pointer", "mask", "value", "refuse"] | None = option(
         values.one_of("pointer", "mask", "value", "refuse"),

@@ -386,7 +386,7 @@ def reader_formats(value: str) -> tuple[str | Record, ...]:
 
 
 def written_format(value: str) -> str | Record:
-    """a file, `FILE#NAME`, an ID that the store or the folder knows, or a type as JSON `{"name": {"field": "type"}}`"""
+    """`name@N`, `latest`, `oldest`; a file, `FILE#NAME`, a known ID, or a type as JSON `{"name": {"field": "type"}}`"""
     return json_to_record(value) if value.lstrip().startswith("{") else value
 
 

@@ -11,6 +11,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
@@ -18,7 +19,7 @@ import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
-from pbio_spark.columns import Encoder
+from pbio_spark.columns import Encoded
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.written import with_schema
 from pbio_spark.reading.batches import BatchMaker
@@ -209,10 +210,12 @@ def _bare(type_: pa.DataType) -> pa.DataType:
     return pa.struct([(part.name, _bare(part.type)) for part in type_]) if types.is_struct(type_) else type_
 
 
-def structs_to_values(encoder: Encoder, structs: pa.StructArray) -> pa.Array:
-    """One binary value, a whole record, for each structure; null stays null. Raises what `Encoder.encode` raises."""
-    batch = _as_said(pa.RecordBatch.from_struct_array(structs.drop_null()), encoder.plan.schema)
-    values = encoder.encode(batch).to_array().cast(pa.binary())
+def structs_to_values(
+    encode: Callable[[pa.RecordBatch], Encoded], schema: pa.Schema, structs: pa.StructArray
+) -> pa.Array:
+    """One binary value, a whole record, for each structure; null stays null. Raises what `encode` raises."""
+    batch = _as_said(pa.RecordBatch.from_struct_array(structs.drop_null()), schema)
+    values = encode(batch).to_array().cast(pa.binary())
     if not structs.null_count:
         return values
     places = np.cumsum(structs.is_valid().to_numpy(zero_copy_only=False)) - 1

@@ -51,7 +51,7 @@ from pbio_spark.spark.compat import DataSourceStreamArrowWriter
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.storage.locations import arguments_of
 from pbio_spark.tables.query.request import options_to_catalogue
-from pbio_spark.tables.write.parents import find_parent
+from pbio_spark.tables.write.steps import find_parent
 
 log = logging.getLogger("pbio_spark.source")
 

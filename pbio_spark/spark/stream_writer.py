@@ -44,6 +44,7 @@ class _Writer:
     def commit(self, messages: Sequence[WriterCommitMessage | None], batch_id: int | None = None) -> None:
         if staged := [message for message in messages if isinstance(message, BatchMessage)]:
             commit_batch(self._path, staged, fail_on_loss=self._fail_on_loss)
+            self._job.placement.warn(self._path)
 
     def abort(self, messages: Sequence[WriterCommitMessage | None], batch_id: int | None = None) -> None:
         """Spark also calls this after a commit that failed, whose files the next run may need."""

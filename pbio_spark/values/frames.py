@@ -66,6 +66,13 @@ def as_batches(given: Any, format_of: FormatOf) -> pa.RecordBatchReader | None:
         ) from None
 
 
+def find_gaps(given: Any) -> dict[str, pa.Array]:
+    """The columns of a pandas frame that may be floats only because values are missing."""
+    pandas = sys.modules.get("pandas")
+    columns = given.items() if pandas is not None and isinstance(given, pandas.DataFrame) else ()
+    return {str(name): pa.array(column) for name, column in columns if column.dtype == np.float64 and column.hasnans}
+
+
 _Column = tuple[str, Any, Callable[[Any], pa.Array]]
 
 

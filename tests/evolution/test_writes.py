@@ -166,15 +166,15 @@ def test_a_compaction_writes_the_format_that_it_read(trips, v2):
     assert column(trips, "m", "trip@1") == [1, 2]
 
 
-def test_an_overwrite_inherits_nothing_unless_all_columns_agree(trips):
+def test_a_computed_column_follows_the_others(trips, v2, caplog):
     rows = frame(trips, readerFormat="latest")
-    save(trips, rows.set_column(1, "cm", rows["cm"]), overwrite=True, formatName="trip")
-    assert pbio.read_formats(trips) == [pbio.Format.of(V2)]
+    save(trips, rows.set_column(1, "cm", rows["cm"]), overwrite=True)
+    assert (pbio.read_formats(trips), caplog.text) == ([v2, *v2.history], "")
 
 
-def test_a_claim_leaves_no_trace_in_a_target_without_the_version(trips, tmp_path):
+def test_the_history_reaches_a_target_without_the_version(trips, v2, tmp_path):
     save(tmp_path / "new", frame(trips, readerFormat="latest"), formatName="trip")
-    assert pbio.read_formats(tmp_path / "new") == [pbio.Format.of(V2)]
+    assert pbio.read_formats(tmp_path / "new") == [v2, *v2.history]
 
 
 def test_some_of_the_columns_are_another_type(trips, v2, caplog):
@@ -185,7 +185,7 @@ def test_some_of_the_columns_are_another_type(trips, v2, caplog):
 
 def test_each_column_of_a_history_claims_its_version(trips, v2):
     assert claims(trips) == {form.id.hex().encode() for form in (v2, *v2.history)}
-    assert claims(trips / "1.ffs") == claims(trips / "1.ffs", readerFormat="latest") == {None}
+    assert claims(trips / "1.ffs") == claims(trips / "1.ffs", readerFormat="latest") == claims(trips, readerFormat=V1)
     assert claims(trips / "2.ffs") == claims(trips, readerFormat=V2) == {v2.id.hex().encode()}
     assert claims(trips, readerFormat="oldest") == {v2.history[0].id.hex().encode()}
 

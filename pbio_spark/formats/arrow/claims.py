@@ -1,16 +1,24 @@
 """Columns that were read as a version claim it in their metadata, by the ID of one of its formats.
 
->>> columns = with_claims(pa.schema([("n", pa.int32())]), {"n": "02ab"})
->>> find_claim(columns).hex(), find_claim(columns.append(pa.field("m", pa.int32())))
-('02ab', None)
+A few of them also carry the bodies of its history, for targets that do not have it.
+
+>>> form = Format.of({"load": {"n": "int32"}})
+>>> columns = with_claims(pa.schema([("n", pa.int32())]), {"n": form})
+>>> find_claim(columns) == form.id, find_claim(columns.append(pa.field("m", pa.int32())))
+(True, None)
+>>> list_carried(columns) == [form]
+True
 """
 
 from __future__ import annotations
 
 import json
+from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from typing import Final
 
+import msgspec
 import pyarrow as pa
 
 from ecode.types import Record
@@ -19,19 +27,55 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.metadata import SPARK_KEY, metadata_to_notes
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.written import plain_schema
+from pbio_spark.formats.format import Format
 
 CLAIM_KEY: Final = b"pbio.version"
 """It is no note, so no format stores it."""
+EVOLVED_KEY: Final = b"pbio.evolved"
+"""Marks each column of a history with steps, so that a write knows when it loses one."""
+HISTORY_KEY: Final = b"pbio.history"
+"""`SIZE:DATA`: the IDs and bodies of formats in MessagePack, compressed by zstd, in base64."""
+MOST_CARRIED = 48 << 10
+"""The most bytes of histories in one schema, since schemas go into catalogs and Parquet files."""
+_MOST_UNPACKED = 64 << 20
 
 
-def with_claims(schema: pa.Schema, keys: Mapping[str, str]) -> pa.Schema:
+def with_claims(schema: pa.Schema, claimed: Mapping[str, Format], *, has_steps: bool = False) -> pa.Schema:
+    """The history is in up to three columns, since a job may compute any of them anew."""
+    metadata = {name: {CLAIM_KEY: claimed[name].id.hex()} for name in schema.names if name in claimed}
+    if not (names := list(metadata)):
+        return schema
+    formats = [form for newest in dict.fromkeys(claimed.values()) for form in (newest, *newest.history)]
+    for name in names if has_steps else ():
+        metadata[name][EVOLVED_KEY] = "true"
+    packed = msgspec.msgpack.encode({form.id: form.body for form in formats})
+    history = f"{len(packed)}:{b64encode(pa.compress(packed, 'zstd', asbytes=True)).decode()}"
+    for name in (names[0], names[-1], names[len(names) // 2])[: MOST_CARRIED // len(history)]:
+        metadata[name][HISTORY_KEY] = history
     columns = (
-        column.with_metadata((column.metadata or {}) | {CLAIM_KEY: keys[column.name]})
-        if column.name in keys
-        else column
+        column.with_metadata((column.metadata or {}) | metadata[column.name]) if column.name in metadata else column
         for column in schema
     )
     return pa.schema(columns, schema.metadata)
+
+
+def had_steps(columns: Iterable[pa.Field]) -> bool:
+    return any(_read_metadata(column, EVOLVED_KEY) for column in columns)
+
+
+def list_carried(columns: Iterable[pa.Field]) -> list[Format]:
+    """The formats that columns carry. A damaged history counts as none."""
+    carried: list[Format] = []
+    for history in dict.fromkeys(_read_metadata(column, HISTORY_KEY) for column in columns):
+        with suppress(ValueError, OSError, OverflowError, msgspec.DecodeError, PbioError):
+            size, data = history.split(":")
+            packed = pa.decompress(b64decode(data), min(abs(int(size)), _MOST_UNPACKED), "zstd", asbytes=True)
+            bodies = msgspec.msgpack.decode(packed, type=dict[bytes, bytes])
+            formats = [Format.from_body(body, format_id) for format_id, body in bodies.items()]
+            for form in formats:
+                form.verify_id()
+            carried += formats
+    return carried
 
 
 def list_claims(columns: Iterable[pa.Field]) -> list[tuple[Path, str]]:
@@ -45,12 +89,18 @@ def find_claim(columns: Iterable[pa.Field]) -> bytes | None:
 
 
 def _read_claim(column: pa.Field) -> bytes | None:
+    try:
+        return bytes.fromhex(_read_metadata(column, CLAIM_KEY)) or None
+    except ValueError:
+        return None
+
+
+def _read_metadata(column: pa.Field, key: bytes) -> str:
     metadata = column.metadata or {}
     try:
-        text = metadata.get(CLAIM_KEY, b"").decode() or json.loads(metadata[SPARK_KEY])[CLAIM_KEY.decode()]
-        return bytes.fromhex(text)
+        return str(metadata.get(key, b"").decode() or json.loads(metadata[SPARK_KEY])[key.decode()])
     except (LookupError, TypeError, ValueError):
-        return None
+        return ""
 
 
 def are_columns_of(schema: pa.Schema, record: Record) -> bool:

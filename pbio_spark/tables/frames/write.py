@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import os
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
@@ -11,7 +10,7 @@ from typing import Any
 import pyarrow as pa
 
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.arrow.claims import find_claim, list_claims
+from pbio_spark.formats.arrow.claims import list_claims
 from pbio_spark.formats.arrow.written import plain_schema
 from pbio_spark.options.from_python import options_of, options_to_strings
 from pbio_spark.options.options import Options, Scope
@@ -27,14 +26,12 @@ from pbio_spark.tables.frames.lazy import LazyTable
 from pbio_spark.tables.write.job import TaskOutput, WriteJob
 from pbio_spark.tables.write.overwrite import SUFFIXES
 from pbio_spark.tables.write.record_writer import write_file
-from pbio_spark.values.frames import as_batches, count_bytes
+from pbio_spark.values.frames import as_batches, count_bytes, find_gaps
 from pbio_spark.values.rows import rows_to_batch
 
 MODES = ("errorifexists", "error", "append", "overwrite", "ignore")
 _BATCH = 4 << 20
 """The bytes of columns that are encoded at once."""
-
-log = logging.getLogger("pbio_spark.source")
 
 
 def write(frame: Any, path: Path, *, mode: str = "errorifexists", **options: Any) -> None:
@@ -84,7 +81,7 @@ def write_frame(frame: Any, path: Path, mode: str, given: dict[str, Any]) -> int
             hint = "append to a folder, or with open_writer(append=True), which keeps the rows before a failure"
             raise PbioError("PBIO_CANNOT_APPEND", "a file cannot grow whole or not at all", file=path, hint=hint)
         return write_file(path, options, options_to_strings(given), schema, batches, reads=reads)
-    job = WriteJob(path, options, schema, mode == "overwrite", reads=reads)
+    job = WriteJob(path, options, schema, mode == "overwrite", reads=reads, gaps=find_gaps(frame))
     try:
         files = job.write(batches, 0, 0)
         job.commit([TaskOutput(files)])
@@ -124,11 +121,4 @@ def _with_source(options: Options, source: FileScan, schema: pa.Schema, *, is_ne
     }
     if len(names) == 1 and is_new and not (options.format_name or options.write_format):
         options = replace(options, format_name=tuple(names))
-    folders = {name.lower() for name in options.partition_columns}
-    stored = (column for column in schema if column.name.lower() not in folders)
-    if claims and is_new and not (find_claim(stored) or options.transforms or options.write_format):
-        log.warning(
-            "the columns are not those of one version, so they are written without its history; to keep that, read "
-            "with readerFormat, and keep the partitions of the input (a folder, with the same partitionColumns)"
-        )
     return replace(options, format_bodies=(*options.format_bodies, *source.options.format_bodies, *source.described))

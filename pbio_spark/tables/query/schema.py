@@ -12,12 +12,15 @@ import pyarrow as pa
 from ecode.suggest import did_you_mean
 from ecode.types import Record, Struct
 from morph.planning.binding import Binder, Wishes
+from morph.versions import record_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.claims import with_claims
 from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import are_one_history, without_history
 from pbio_spark.formats.known_versions import KnownVersions
+from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.options.options import Options, declared_formats
 from pbio_spark.reading.names import is_mentioned, renamed
 from pbio_spark.reading.own_transforms import list_linked_names
@@ -140,22 +143,36 @@ def infer_schema(formats: Sequence[Format], options: Options, described: Sequenc
 def claim_version(
     schema: pa.Schema, formats: Sequence[Format], options: Options, described: Sequence[Format]
 ) -> pa.Schema:
-    """The columns of `infer_schema`, each of which claims its version, in a history with steps."""
+    """The columns of `infer_schema`, each of which claims its version, unless they say all about it by themselves."""
+    if len(options.reader_format) > 1 or options.transform or options.field_aliases:
+        return schema
     catalogue = options_to_catalogue(options, (*described, *formats))
     known = KnownVersions(catalogue.with_stored() if options.reader_format else catalogue.formats)
-    if not known.has_steps or len(options.reader_format) > 1 or options.transform or options.field_aliases:
-        return schema
     if options.reader_format:
         request = ReadRequest(reader_types=options.reader_format, transforms=options.transforms)
         (wanted,) = ReadPlanner(request, catalogue).find_types(formats)
         version = known.history.find_version(wanted.record)
         form = wanted.format or (None if version is None else known.formats_of(version)[0])
-        claimed = {} if form is None else dict.fromkeys(schema.names, form)
+        claimed = dict.fromkeys(schema.names, form) if form and form.id in known.by_id else {}
+    elif options.transforms:
+        return schema
+    elif known.has_steps:
+        claimed = _bind_table(formats, options, known)
+    elif len({record_to_shape(form.record) for form in formats}) == 1 and not _is_told(formats[0], schema):
+        claimed = dict.fromkeys(schema.names, formats[0])
     else:
-        claimed = {} if options.transforms else _bind_table(formats, options, known)
-    linked = (form for form in set(claimed.values()) if known.version_of(form) in known.history.linked)
-    keys = {form: (*known.find_carriers(form), form)[0].id.hex() for form in linked}
-    return with_claims(schema, {name: keys[form] for name, form in claimed.items() if form in keys})
+        return schema
+    carriers = {form: known.with_ancestors((*known.find_carriers(form), form)[0]) for form in set(claimed.values())}
+    has_steps = known.has_steps and any(known.version_of(form) in known.history.linked for form in carriers)
+    return with_claims(schema, {name: carriers[form] for name, form in claimed.items()}, has_steps=has_steps)
+
+
+def _is_told(form: Format, schema: pa.Schema) -> bool:
+    """Whether a write of some columns makes a format's type anyway. A plain frame thus gets its own schema back."""
+    try:
+        return record_to_shape(columns_to_record(schema, DEFAULT_NAME)) == record_to_shape(form.record)
+    except PbioError:  # they cannot be written
+        return True
 
 
 def _bind_table(formats: Sequence[Format], options: Options, known: KnownVersions) -> dict[str, Format]:

@@ -4,12 +4,17 @@ job           tasks -> files for one commit
 commit        all files of a batch write, or none
 staging       the files that tasks wrote, and their move into the folder
 sink          the batches of a stream, each once
-write_format  the format to write: made from the columns, or an existing one
-placement     the version that the columns are, in the history of the target
-parents       the version that `to` names
+rules         which version the rows are: `place_rows`, for every entry
+target        what the folder, file or store holds
+write_format  the option `writeFormat`
+steps         the option `transforms`
+candidates    the versions that the columns can be
+doubts        the warnings about meaning
+placement     the answer, and its formats
+casts         columns -> the types of their version
 folders       columns -> `k=v` folders
 file          one file
-masks         the encoder that switches to masks at the first null
+encoder       rows -> records, with masks from the first null on
 overwrite     what an overwrite replaces
 own_reads     what it keeps if it reads its own target
 """

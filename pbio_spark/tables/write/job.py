@@ -10,7 +10,7 @@ import logging
 import os
 import uuid
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future, wait
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
@@ -19,11 +19,12 @@ from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
-from pbio_spark.columns import Encoded, Encoder, format_to_encoder
+from morph.twins import count_nullable
+from pbio_spark.columns import Encoded
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import list_claims
-from pbio_spark.options.options import Options, machine_of, nulls_of
+from pbio_spark.formats.arrow.mapping import NOTHING
+from pbio_spark.options.options import Options
 from pbio_spark.pushdown.predicates import TRUE, Predicate, required
 from pbio_spark.reading.ranges import ranges_kernel
 from pbio_spark.reading.request import BatchLimits
@@ -33,17 +34,14 @@ from pbio_spark.storage.files import remove_folder
 from pbio_spark.storage.listing import find_entry, space_above
 from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.storage.pool import REQUESTS, submit
-from pbio_spark.tables.files.indexing import indexes_to_formats
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.files.splits import gather
 from pbio_spark.tables.files.unfinished import read_write
-from pbio_spark.tables.query.schema import formats_with_records
 from pbio_spark.tables.write.commit import commit_files
+from pbio_spark.tables.write.encoder import PlacedEncoder
 from pbio_spark.tables.write.file import OutputFile
 from pbio_spark.tables.write.folders import FolderColumns
-from pbio_spark.tables.write.masks import MaskingEncoder
-from pbio_spark.tables.write.meanings import check_meanings
 from pbio_spark.tables.write.overwrite import (
     matching_folders,
     refuse_other_columns,
@@ -52,18 +50,9 @@ from pbio_spark.tables.write.overwrite import (
     replaced_files,
 )
 from pbio_spark.tables.write.own_reads import OwnReads
-from pbio_spark.tables.write.placement import names_version, place_columns
+from pbio_spark.tables.write.rules import place_rows
 from pbio_spark.tables.write.staging import StagedFile
-from pbio_spark.tables.write.write_format import (
-    files_there,
-    format_to_write,
-    formats_of,
-    index_target,
-    name_replaced,
-    name_there,
-    refuse_other_types,
-    several_there,
-)
+from pbio_spark.tables.write.target import Mode, files_there, formats_of, read_target, refuse_other_types, several_there
 from pbio_spark.wire.hints.sidecar import sidecar_path
 from pbio_spark.wire.writer import codec_to_write
 
@@ -131,6 +120,7 @@ class WriteJob:
         *,
         earlier: Sequence[ListedFile] = (),
         reads: Sequence[ReadListing] = (),
+        gaps: Mapping[str, pa.Array] = NOTHING,
     ) -> None:
         """
         Args:
@@ -138,16 +128,16 @@ class WriteJob:
                 `partitionOverwriteMode` is dynamic. With None, the session's setting counts too.
             earlier: files that the same write has added before, which stand in for a look at the folder.
             reads: what the query of the rows has listed, as far as that is known.
+            gaps: see `place_rows`.
 
         Raises:
-            PbioError: PBIO_CHANNEL_SPACE; what `format_to_write`, `name_there` and both of `refuse_other_types` raise;
+            PbioError: PBIO_CHANNEL_SPACE; what `place_rows` and both of `refuse_other_types` raise;
                 PBIO_BAD_OPTION and what `format_to_encoder` raises for a schema that cannot be written.
         """
         if options.checksums and options.index != "sidecar":
             reason = f"checksums are in the small file beside each file, which index={options.index} does not write"
             raise PbioError("PBIO_BAD_OPTION", reason, hint="leave out index, or checksums")
         codec = codec_to_write(options.compression, indexed=options.index == "ffs")
-        self.suffix = ".ffs" if codec is None else f".ffs{codec.suffixes[0]}"
         self.path = path
         self.options = options
         self.overwrite = overwrite
@@ -157,21 +147,17 @@ class WriteJob:
         self._is_new = False
         files, present = (earlier, ()) if earlier else self._check_folder()
         self._own_reads = OwnReads(path, options, reads if overwrite else (), present)
+        self.suffix = f"{self._own_reads.mark}.ffs{codec.suffixes[0] if codec else ''}"
         if overwrite:
             self.folders = self.folders.with_spellings(present)
-        file_indexes = index_target(files, options, self.folders.rest)
-        held, self._placement = indexes_to_formats(file_indexes), None
-        if options.write_format is not None:
-            self.format = format_to_write(options, self.folders.rest, path, () if overwrite else held)
-        else:
-            there = list(formats_with_records(file_indexes))
-            self._placement = place_columns(self._with_name(there), self.folders.rest, held, is_append=not overwrite)
-            self.format = self._placement.to_format(nulls_of(options), machine_of(options))
-            if not overwrite and not self.format.history:
-                refuse_other_types(path, self.format, there)
-            if not options.transforms:
-                check_meanings(self.folders.rest, self.format, held, there, replaces_all=self._may_replace_all)
-        self.encoder = self._encoder(self.format)
+        mode = Mode.REPLACE_ALL if self._may_replace_all else Mode.REPLACE_SOME if overwrite else Mode.APPEND
+        target = read_target(mode, path, files, options, self.folders.rest)
+        is_up_to_session = bool(self.folders.names) and (options.partition_overwrite_mode, replaced) == (None, None)
+        self.placement = place_rows(options, self.folders.rest, replace(target, may_stay=is_up_to_session), gaps)
+        self.encoder = PlacedEncoder(self.placement, options)
+        self.format = self.encoder.format
+        if not overwrite and options.write_format is None:
+            refuse_other_types(path, self.format, target.stored)
         self.ranges = ranges_kernel() if options.index == "sidecar" else None
         self.id = uuid.uuid4().hex
         self.staging = f"_staging-{self.id}"
@@ -181,16 +167,9 @@ class WriteJob:
     def _may_replace_all(self) -> bool:
         return self.overwrite and self.options.partition_overwrite_mode != "dynamic" and self.replaced in (None, TRUE)
 
-    def _with_name(self, there: Sequence[Format]) -> Options:
-        """The options, with the name that the records take from those of the folder."""
-        if self.options.format_name:
-            return self.options
-        name = name_replaced(self.options, there) if self._may_replace_all else name_there(self.path, there)
-        return replace(self.options, format_name=(name,) if name else ())
-
     def _check_folder(self) -> tuple[Sequence[ListedFile], Sequence[str]]:
         """Refuse a folder that cannot take the files; returns those that bear on their format, and the paths of all."""
-        path, options = self.path, self.options
+        path = self.path
         fs, root = locate(path)
         refuse_spaces(fs, root)
         place = find_entry(fs, root)
@@ -205,34 +184,12 @@ class WriteJob:
             return (), ()
         if self._may_replace_all:
             present = [full_path(fs, file) for file in replaced_files(fs, root)]
-            is_needed = names_version(options, self.folders.rest) or list_claims(self.folders.rest)
-            return files_there(path) if is_needed else (), present
+            return files_there(path), present
         refuse_other_columns(fs, root, self.folders.names)
         files = files_there(path)
         if not self.overwrite:
             self.folders.refuse_other_types(files, path)
         return files, [file.path for file in files]
-
-    def _encoder(self, form: Format) -> Encoder:
-        return format_to_encoder(
-            form,
-            self.folders.rest,
-            null_value=self.options.null_value,
-            wrap=True,
-            is_complete=self.options.write_format is not None,
-        ).checked()
-
-    def start_encoder(self) -> MaskingEncoder:
-        """The encoder of one task, which compiles only after a null."""
-
-        def make_twin() -> Format:
-            assert self._placement is not None
-            return self._placement.to_format("mask", machine_of(self.options))
-
-        def encoder_of(form: Format) -> Encoder:
-            return self.encoder if form is self.format else self._encoder(form)
-
-        return MaskingEncoder(self.format, self.options, make_twin, encoder_of)
 
     def write(self, batches: Iterable[pa.RecordBatch], partition: int, attempt: int) -> tuple[StagedFile, ...]:
         """Write the rows of one attempt of a task to the staging folder."""
@@ -251,6 +208,7 @@ class WriteJob:
         fs, root = locate(self.path)
         with translated(root, fs):
             self._commit(fs, root, outputs)
+        self.placement.warn(self.path)
         if any(file.is_masked for output in outputs for file in output.files):
             warn_of_masks(self.path)
 
@@ -309,8 +267,7 @@ class WriteJob:
             names = sorted({form.name for form in there})
             if names and self.format.name not in names and not self.options.format_name:
                 raise several_there(self.path, (*names, self.format.name))
-            if not self.format.history:
-                refuse_other_types(self.path, self.format, there)
+            refuse_other_types(self.path, self.format, there)
         return replaced
 
     def _replaced_folders(self, outputs: Sequence[TaskOutput]) -> set[str] | None:
@@ -336,7 +293,8 @@ class WriteJob:
 
     def finish(self, output: OutputFile) -> StagedFile:
         """Close a file of this job."""
-        return StagedFile(output.path, output.records, output.format != self.format, output.close())
+        is_masked = count_nullable(output.format.record) > count_nullable(self.format.record)
+        return StagedFile(output.path, output.records, is_masked, output.close())
 
     def output(self, fs: AbstractFileSystem, folder: str, path: str, form: Format) -> OutputFile:
         """A new file for records of a format; it also describes the targets of its transforms."""
@@ -349,7 +307,7 @@ class _Task:
 
     def __init__(self, job: WriteJob, partition: int, attempt: int) -> None:
         self._job = job
-        self._encoder = job.start_encoder()
+        self._encoder = job.encoder.fork()
         self._partition = partition
         self._name = f"{job.prefix}-{partition:05}-{job.id[:8]}-{attempt}"
         self._rows = 0
@@ -401,7 +359,7 @@ class _Task:
                 self._finish(self._open.pop(folder))
 
     def _encode(self, rows: pa.RecordBatch) -> Encoded:
-        """From the first batch with a null on, rows go to new files, in the format with masks."""
+        """When the encoder goes on in another format, rows go to new files."""
         before, encoded = self._encoder.format, self._encoder.encode(rows)
         while self._open and self._encoder.format is not before:
             self._finish(self._open.popitem()[1])

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from posixpath import dirname
+from hashlib import sha256
+from posixpath import basename, dirname
 
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
@@ -28,6 +29,9 @@ class OwnReads:
         is_strict = self._reads and not any(read.ignore_missing_files for read in self._reads)
         self._unneeded = self._listed.difference(real_paths(present)) if is_strict else set()
         """Files that are gone already: if the query succeeds, it has their rows in a cache, or leaves them out."""
+        times = repr(sorted({read.began for read in self._reads})).encode()
+        self.mark = f"-{sha256(times).hexdigest()[:8]}" if self._reads else ""
+        """For the names of the new files: a repeated overwrite from the same reads replaces them."""
 
     def find_kept(self, replaced: Iterable[str]) -> set[str]:
         """Of the files that the overwrite would replace, those that stay, by `full_path`. Raises PBIO_FILE_CHANGED."""
@@ -45,7 +49,7 @@ class OwnReads:
                 self._path,
                 min(doubtful),
             )
-        kept = arrived - doubtful
+        kept = {path for path in arrived - doubtful if self.mark not in basename(path)}
         self._warn_of_other_names({path: file for path, file in files.items() if path not in kept})
         return {given[path] for path in kept}
 

@@ -7,7 +7,6 @@ import os
 from collections.abc import Iterable, Mapping, Sized
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 from itertools import accumulate
 from types import TracebackType
 from typing import Any, Self, TypeAlias
@@ -17,7 +16,6 @@ import pyarrow as pa
 
 from morph import units
 from pbio_spark.columns import Encoded, RowWriter, check_rows, with_row
-from pbio_spark.columns.encoders import Encoders
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import check_written_units
@@ -25,20 +23,18 @@ from pbio_spark.formats.format import check_format
 from pbio_spark.formats.python_types import is_python_type
 from pbio_spark.formats.spellings import RecordType, type_to_format
 from pbio_spark.options.from_python import options_of, options_to_strings
-from pbio_spark.options.options import Options, Scope, machine_of, name_of, option_name
+from pbio_spark.options.options import Options, Scope, machine_of, name_of, nulls_of, option_name
 from pbio_spark.options.parse import locations_of
 from pbio_spark.storage.errors import into_what_is_there
-from pbio_spark.storage.listing import find_file
+from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
-from pbio_spark.tables.files.indexing import indexes_to_formats
 from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.query.request import store_of
-from pbio_spark.tables.query.schema import formats_with_records
+from pbio_spark.tables.write.encoder import PlacedEncoder
 from pbio_spark.tables.write.job import warn_of_masks
-from pbio_spark.tables.write.masks import MaskingEncoder
 from pbio_spark.tables.write.own_reads import OwnReads
-from pbio_spark.tables.write.placement import names_version
-from pbio_spark.tables.write.write_format import files_there, format_to_write, index_target, name_replaced
+from pbio_spark.tables.write.rules import place_rows
+from pbio_spark.tables.write.target import Mode, Target, files_there, read_target
 from pbio_spark.values.frames import as_batches
 from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.wire import FileWriter
@@ -96,7 +92,8 @@ def open_writer(
     parsed = options_of(options, Scope.WRITE, ("type", "append", "indexed", "beside"), os.fsdecode(path))
     (path,) = locations_of([os.fsdecode(path)], given)
     _check_options(given, path)
-    form = _columns_to_format(type, parsed, path) if isinstance(type, pa.Schema) else _format_of(type, parsed, given)
+    is_columns = isinstance(type, pa.Schema)
+    form = _columns_to_format(type, parsed, path, append=append) if is_columns else _format_of(type, parsed, given)
     if (store := store_of(parsed)) is not None:
         store.put(form)
     formats = list(beside) if isinstance(beside, Iterable) else [beside]
@@ -125,14 +122,12 @@ def write_file(
 ) -> int:
     """Write one file, whole or not at all, with masks from the first null on. Returns the number of rows."""
     _check_options(given, path)
-    form, rows, written_units = _columns_to_format(schema, options, path), 0, dict[units.Path, str]()
-    make_twin = partial(_columns_to_format, schema, replace(options, nulls="mask"), path)
-    encoder_of = partial(Encoders().find, schema=schema, null_value=options.null_value)
-    encoder = MaskingEncoder(form, options, make_twin, encoder_of)
+    placement = place_rows(options, schema, _read_target(path, options, schema))
+    encoder, rows, written_units = PlacedEncoder(placement, options), 0, dict[units.Path, str]()
     file = open_items(path, options.compression, is_hidden=True)
     try:
         for batch in batches:
-            check_written_units(batch.schema, form.record, written_units)
+            check_written_units(batch.schema, encoder.format.record, written_units)
             encoded = encoder.encode(batch)
             file.check_room()
             file.add_items(encoder.format, memoryview(encoded.buffer), encoded.offsets.data)
@@ -143,7 +138,8 @@ def write_file(
         file.abandon()
         raise
     RecordWriter(path, encoder.format, file, options).close()
-    if encoder.format is not form:
+    placement.warn(path)
+    if encoder.has_masked:
         warn_of_masks(path)
     return rows
 
@@ -307,13 +303,21 @@ def _copied(value: Any) -> Any:
     return value.copy() if isinstance(value, np.ndarray | bytearray) else value
 
 
-def _columns_to_format(schema: pa.Schema, options: Options, path: str) -> Format:
-    """`to` and a claim may name the versions of the file that is continued or replaced."""
-    is_needed = names_version(options, schema) and find_file(*locate(path)) is not None
-    file_indexes = index_target(files_there(path), options, schema) if is_needed else []
-    if not options.format_name and (name := name_replaced(options, formats_with_records(file_indexes))):
-        options = replace(options, format_name=(name,))
-    return format_to_write(options, schema, None, indexes_to_formats(file_indexes))
+def _columns_to_format(schema: pa.Schema, options: Options, path: str, *, append: bool) -> Format:
+    target = replace(_read_target(path, options, schema), takes_twins=False)
+    if append:
+        options = replace(options, format_name=tuple(filter(None, [target.find_name(options)])))
+        target = replace(target, mode=Mode.STORE, stored=())
+    placement = place_rows(options, schema, target)
+    placement.warn(path)
+    return placement.to_format(nulls_of(options), machine_of(options))
+
+
+def _read_target(path: str, options: Options, schema: pa.Schema) -> Target:
+    """The file that is continued or replaced. It may hold records of any names, so it gives new ones none."""
+    entry = find_entry(*locate(path))
+    files = files_there(path) if entry is not None and entry.kind == "file" else ()
+    return read_target(Mode.REPLACE_ALL, None, files, options, schema)
 
 
 def _format_of(type_: RecordType, options: Options, given: Mapping[str, str]) -> Format:

@@ -25,7 +25,7 @@ import msgspec
 
 from morph import MorphError
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.arrow.claims import find_claim
+from pbio_spark.formats.arrow.claims import list_claims
 from pbio_spark.storage.atomic import create_file, may_create
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import make_folder, opened_in, remove_files, remove_folder
@@ -35,7 +35,8 @@ from pbio_spark.tables.files.unfinished import list_marks, list_stagings
 from pbio_spark.tables.write.commit import end_writes
 from pbio_spark.tables.write.job import WriteJob, refuse_spaces, warn_of_masks
 from pbio_spark.tables.write.staging import StagedFile, place_files
-from pbio_spark.tables.write.write_format import files_there
+from pbio_spark.tables.write.target import files_there
+from pbio_spark.tables.write.write_format import find_label
 from pbio_spark.versions import RECEIPT
 from pbio_spark.wire.hints.sidecar import file_index_from_json, file_index_to_json
 from pbio_spark.wire.hints.summary import add_to_summary
@@ -100,6 +101,7 @@ def plan_batch(path: str, options: Options, schema: pa.Schema) -> WriteJob:
             with suppress(PbioError, MorphError):  # `to` may name a version of other files
                 job = WriteJob(path, options, schema, overwrite=False, earlier=files_there(last_file))
                 if _shape(job) == last.shape:
+                    job.placement = replace(job.placement, warning="")  # the first such batch gave it
                     return job
     with translated(root, fs):
         end_writes(fs, list_stagings(root, list_marks(fs, root)))
@@ -156,8 +158,8 @@ def discard_batch(path: str, staged: StagedBatch) -> None:
 def _shape(job: WriteJob) -> str:
     columns = [(name, str(column.type)) for name, column in zip(job.folders.names, job.folders.columns, strict=True)]
     named = [text.target for text in job.options.transforms]
-    claim = find_claim(job.folders.rest) or b""
-    return hashlib.sha256(job.format.id + claim + json.dumps([*columns, *named]).encode()).hexdigest()[:32]
+    named += filter(None, [find_label(job.options), *(key for _, key in list_claims(job.folders.rest))])
+    return hashlib.sha256(job.format.id + json.dumps([*columns, *named]).encode()).hexdigest()[:32]
 
 
 def _entries(fs: AbstractFileSystem, root: str) -> dict[str, PathEntry]:

@@ -20,7 +20,8 @@ from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import parse_options
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import FilePart
-from pbio_spark.tables.write.write_format import format_to_write
+from pbio_spark.tables.write.rules import place_rows
+from pbio_spark.tables.write.target import Mode, Target
 from pbio_spark.wire import FileWriter, encode
 from tests.plans import plan_of
 
@@ -56,7 +57,7 @@ def file(tmp_path: Path) -> Path:
 
 
 def formats(schema: pa.Schema, *, target: Path | None = None, **options: str) -> tuple[Format, ...]:
-    form = format_to_write(parse_options(options, Scope.WRITE), schema, None if target is None else str(target))
+    form = place_rows(parse_options(options, Scope.WRITE), schema, Target(Mode.APPEND, target and str(target))).exact
     return form, *form.history
 
 

@@ -6,6 +6,7 @@ import json
 import logging
 import random
 import shutil
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -223,7 +224,13 @@ def test_a_writer_finds_the_same_ranges(tmp_path: Path, monkeypatch: pytest.Monk
     schema = pa.schema([("a", pa.int32()), ("x", pa.float64()), ("s", pa.string())])
     form = record_to_format(columns_to_record(schema, "r", "mask"))
     file = output.OutputFile(
-        FS, str(tmp_path), "a.ffs", [form, FORMATS[3]], indexed=False, summed=False, ranged=ranges_kernel()
+        FS,
+        str(tmp_path),
+        "a.ffs",
+        replace(form, history=(FORMATS[3],)),
+        indexed=False,
+        summed=False,
+        ranged=ranges_kernel(),
     )
     encoder = format_to_encoder(form, schema, wrap=True)
     chance = random.Random(5)
@@ -236,5 +243,5 @@ def test_a_writer_finds_the_same_ranges(tmp_path: Path, monkeypatch: pytest.Monk
     assert written.points == file_index.points
     assert len(file_index.points) > 10
     assert [form.id for form in file_index.formats] == [form.id, FORMATS[3].id]
-    assert written.ranges == file_index.ranges[0]
+    assert written.ranges == file_index.ranges
     assert not file_index.ranges[1].records.any()

@@ -1,0 +1,208 @@
+"""`Candidates`: which versions of a history some columns can be, and in which type each would store them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, KeysView, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from functools import lru_cache
+from typing import NamedTuple
+
+import pyarrow as pa
+
+from ecode.types import Record
+from morph.twins import count_nullable, without_nulls
+from morph.units import NO_UNITS, Path, record_to_fields, record_to_leaves
+from morph.versions import Version
+from pbio_spark.columns.encode.planner import format_to_encode_plan
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.claims import list_claims
+from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.formats.arrow.written import columns_to_record, plain_schema
+from pbio_spark.formats.known_versions import KnownVersions
+from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.merge import extends, find_wider, merge
+from pbio_spark.tables.write.casts import cast_column, cast_schema
+from pbio_spark.tables.write.placement import Placement, is_same_type, with_units
+
+
+class Dispute(NamedTuple):
+    """A column has two meanings in two versions."""
+
+    path: Path
+    first: Version
+    second: Version
+
+
+class Candidates:
+    """
+    Args:
+        claimable: by the IDs that columns may claim, the formats that these stand for among the known ones.
+
+    Attributes:
+        record: the type that the columns have by themselves.
+        claims: for the outermost columns that have one, its format.
+        versions: of the records' name. Beside a history, unlinked types are none: readers join them to it.
+    """
+
+    def __init__(self, schema: pa.Schema, name: str, known: KnownVersions, claimable: Mapping[bytes, Format]) -> None:
+        self.schema, self.known, self._history = schema, known, known.history
+        self.record = columns_to_record(schema, name)
+        self.paths, self._units = record_to_fields(self.record).keys(), NO_UNITS.stated_by(self.record)
+        claimed = ((path, claimable.get(bytes.fromhex(key))) for path, key in list_claims(schema))
+        self.claims = {path: form for path, form in claimed if form and path in record_to_fields(form.record)}
+        self.claimed = {path: self._history.version_of(form.id.hex()) for path, form in self.claims.items()}
+        named = [version for version in self._history.versions if version.name == self.record.name]
+        self.versions = [version for version in named if version in self._history.linked] or named
+
+    def list_fitting(self) -> list[Version]:
+        """The versions whose fields the columns all have, and that no claim or unit contradicts; exact names first."""
+        filled = [version for version in self.versions if self.list_paths(version) <= self.paths]
+        return self.list_exact(filter(self._is_allowed, filter(self.has_names, filled))) or list(
+            filter(self._is_allowed, filled)
+        )
+
+    def list_paths(self, version: Version) -> KeysView[Path]:
+        """The columns of a version, with their parts."""
+        record = self._record_of(version)
+        return record_to_fields(read_as(record) or record).keys()
+
+    def _record_of(self, version: Version) -> Record:
+        return self._history.graph.known(version.key)
+
+    def has_names(self, version: Version) -> bool:
+        return self.list_paths(version) == self.paths
+
+    def is_related(self, version: Version) -> bool:
+        """Whether most of the columns are fields of a version, or the reverse."""
+        paths = self.list_paths(version)
+        return 2 * len(paths & self.paths) > min(len(paths), len(self.paths))
+
+    def list_exact(self, versions: Iterable[Version]) -> list[Version]:
+        """Those with the columns' names. Extensions alone do not count: a job may add a column to any version."""
+        exact = list(filter(self.has_names, versions))
+        return exact if any(version.base is None for version in exact) else []
+
+    def _is_allowed(self, version: Version) -> bool:
+        return not (self._units.conflict(version.shape) or self.find_contradiction(version))
+
+    def find_contradiction(self, version: Version) -> Dispute | None:
+        """A column that was read as a version in which it means something else."""
+        for claimed in dict.fromkeys(self.claimed.values()):
+            paths = (path for path in record_to_leaves(claimed.shape) if self.claimed.get(path[:1]) is claimed)
+            if path := self.known.find_redefined(claimed, version, paths):
+                return Dispute(path, claimed, version)
+        return None
+
+    def find_dispute(self, versions: Iterable[Version]) -> Dispute | None:
+        """A column on whose meaning some versions disagree, apart from those that a unit contradicts."""
+        allowed = [version for version in versions if not self._units.conflict(version.shape)]
+        paths = list(self.paths)
+        for number, first in enumerate(allowed):
+            for second in allowed[number + 1 :] if paths else ():
+                if path := self.known.find_redefined(first, second, paths):
+                    return Dispute(path, first, second)
+            paths = [path for path in paths if path not in record_to_fields(first.shape)]
+        return None
+
+    def has_types(self, version: Version) -> bool:
+        """Whether the columns that are fields of a version have the types that a read of it gives."""
+        read = read_as(self._record_of(version))
+        if read is None or not extends(self.record, read):
+            return False
+        return self.list_paths(version).isdisjoint(find_wider(self.record, read))
+
+    def list_unstated(self, version: Version) -> set[tuple[Path, str]]:
+        """The units of a version that its columns lack."""
+        stated = dict(self._units.wanted)
+        units = NO_UNITS.stated_by(version.shape).wanted
+        return {(path, unit) for path, unit in units if path in self.paths and path not in stated}
+
+    def close_gaps(self, gaps: Mapping[str, pa.Array], versions: Sequence[Version]) -> pa.Schema:
+        """The columns, with the types of some versions for those that are floats only for their gaps."""
+        readable = [version for version in reversed(versions) if gaps and read_as(self._record_of(version))]
+        fields = [
+            field for version in readable for field in record_to_arrow(self._record_of(version)) if field.name in gaps
+        ]
+
+        def retype(column: pa.Field) -> pa.Field:
+            types = [field.type for field in fields if field.name == column.name]
+            if not types or any(map(pa.types.is_floating, types)):
+                return column
+            values = gaps[column.name]
+            if values.null_count == len(values):
+                return column.with_type(types[0])
+            for type_ in (*types, pa.int64()) if all(map(pa.types.is_integer, types)) else ():
+                with suppress(PbioError):  # a fraction, or too large
+                    return column.with_type(cast_column(values, column.with_type(type_)).type)
+            return column
+
+        return pa.schema(map(retype, self.schema))
+
+    def place_as(self, version: Version) -> Placement:
+        """The columns, cast to a version."""
+        twins = self.known.formats_of(version)
+        model = next((form for form in self.claims.values() if form in twins), twins[-1])
+        record = min((twin.record for twin in (model, *twins)), key=count_nullable)
+        family = set(self._history.find_family([version]))
+        relatives = tuple(form for form in self.known.formats if self.known.version_of(form) in family)
+        return Placement(self._cast(record), version.name, record, model, relatives)
+
+    def place_in(self, versions: Collection[Version]) -> Placement | None:
+        """The columns as the nearest of some versions that agree on their meaning, or as an extension of it."""
+        numbered = set[Path]().union(
+            *(self.list_paths(version) for version in self.versions if self._is_declared(version))
+        )
+        # A reader would fill the field of another version by the steps, and not from the column.
+        extensible = [version for version in versions if numbered.isdisjoint(self.paths - self.list_paths(version))]
+        for version in sorted(extensible, key=self._rank, reverse=True):
+            with suppress(PbioError):  # their types do not go together
+                return self._extend(version)
+        return None
+
+    def _is_declared(self, version: Version) -> bool:
+        return version.base is None and version in self._history.linked
+
+    def _rank(self, version: Version) -> tuple[int, ...]:
+        is_own_type, read = self._has_type(self._record_of(version)), read_as(self._record_of(version))
+        return (
+            len(self.list_paths(version)),
+            is_own_type or (read is not None and extends(read, self.record)),
+            {*self.claimed.values()} == {version},
+            is_own_type,
+            len(NO_UNITS.stated_by(version.shape).wanted),
+            version is self._history.find_version(self.record),
+            len(version.ancestors),
+        )
+
+    def _extend(self, version: Version) -> Placement:
+        """Raises PBIO_CANNOT_MERGE, and what `format_to_encode_plan` raises."""
+        placement = self.place_as(version)
+        assert placement.record is not None
+        read = read_as(placement.record) or placement.record
+        record, new_units = placement.record, {*self._units.wanted} - {*NO_UNITS.stated_by(read).wanted}
+        if wider := {path[0] for path in (*find_wider(self.record, read), *dict(new_units))}:
+            columns = pa.schema(column for column in self.schema if column.name in wider)
+            record = merge([without_nulls(record), columns_to_record(columns, version.name)])
+        placement = replace(placement, schema=self._cast(record), record=record)
+        if placement.widen() is not placement:
+            format_to_encode_plan(record_to_format(record), placement.schema)
+        return placement
+
+    def _has_type(self, record: Record) -> bool:
+        return is_same_type(with_units(self.record, record), record)
+
+    def _cast(self, record: Record) -> pa.Schema:
+        if self._has_type(record) or read_as(record) is None:
+            return self.schema
+        return cast_schema(plain_schema(self.schema), record_to_arrow(record))
+
+
+@lru_cache(maxsize=1 << 10)
+def read_as(record: Record) -> Record | None:
+    """The type of the columns that a read gives; None if options decide them, as for a recursive type."""
+    try:
+        return columns_to_record(record_to_arrow(record), record.name)
+    except PbioError:
+        return None

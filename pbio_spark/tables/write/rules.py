@@ -1,0 +1,250 @@
+"""`place_rows`: which version the rows of a write are. Every entry asks here, and the first that can say decides:
+
+1. the writer, by `writeFormat`;
+2. the writer, by a step in `transforms`;
+3. the rows, by the version that their columns were read as;
+4. the target of an append, by the names of the columns;
+5. nobody: the rows have the type of their columns.
+
+No rule chooses between two meanings. The fifth applies instead, with a warning.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from functools import cached_property
+
+import pyarrow as pa
+
+from morph.units import NO_UNITS
+from morph.versions import Version
+from pbio_spark.errors import PbioError, path_to_text
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.claims import find_claim, list_carried, list_claims
+from pbio_spark.formats.arrow.mapping import NOTHING
+from pbio_spark.formats.arrow.written import columns_to_record
+from pbio_spark.formats.history import base_id
+from pbio_spark.formats.known_versions import KnownVersions
+from pbio_spark.formats.spellings import DEFAULT_NAME
+from pbio_spark.options.options import Options, machine_of, name_of, nulls_of
+from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.reading.version_names import LATEST, is_end
+from pbio_spark.tables.query.request import options_to_catalogue, store_of
+from pbio_spark.tables.write.candidates import Candidates
+from pbio_spark.tables.write.doubts import (
+    check_read_back,
+    describe_dispute,
+    find_disturbance,
+    find_loss,
+    find_lost_end,
+    find_stray,
+)
+from pbio_spark.tables.write.placement import Placement, is_same_type
+from pbio_spark.tables.write.steps import list_results, place_steps
+from pbio_spark.tables.write.target import Mode, Target
+from pbio_spark.tables.write.write_format import find_exact_format, find_label
+
+_DECLARE = 'say how the rows follow from the stored ones with transforms=[{"to": "latest", "changes": {...}}]'
+
+
+def place_rows(
+    options: Options, schema: pa.Schema, target: Target, gaps: Mapping[str, pa.Array] = NOTHING
+) -> Placement:
+    """
+    Args:
+        gaps: the values of the columns that may be floats only because pandas has no other type with nulls.
+
+    Raises:
+        PbioError: PBIO_CANNOT_MERGE if a column would change its meaning; PBIO_UNKNOWN_FORMAT, PBIO_SEVERAL_FORMATS and
+            PBIO_NO_SCHEMA for a version that is not found; PBIO_BAD_OPTION; what `find_exact_format`, `place_steps` and
+            `Placement.to_format` raise.
+    """
+    write = _Write(options, schema, target, gaps)
+    if label := find_label(options):
+        return write.place_by_label(label)
+    if options.write_format is not None:
+        form = find_exact_format(options, target.path, target.described if target.mode is Mode.APPEND else ())
+        return Placement(schema, form.name, exact=form)
+    if options.transforms:
+        return write.place_by_steps(target.find_name(options) or name_of(options))
+    return write.place_by_columns()
+
+
+class _Write:
+    def __init__(self, options: Options, schema: pa.Schema, target: Target, gaps: Mapping[str, pa.Array]) -> None:
+        self._options, self._schema, self._target, self._gaps = options, schema, target, gaps
+
+    @cached_property
+    def _given(self) -> KnownVersions:
+        """The formats of the target and of the options."""
+        return KnownVersions(options_to_catalogue(self._options, self._target.described).with_stored())
+
+    @cached_property
+    def _brought(self) -> KnownVersions:
+        """The versions that the columns were read as, with their histories."""
+        ids = dict.fromkeys(bytes.fromhex(key) for _, key in list_claims(self._schema))
+        known = KnownVersions((*self._given.formats, *list_carried(self._schema)) if ids else ())
+        return KnownVersions(known.with_ancestors(known.by_id[id_]) for id_ in ids if id_ in known.by_id)
+
+    def _meet(self, name: str, formats: Sequence[Format]) -> Candidates:
+        """The columns among some formats and those that they bring, which take the name of the records."""
+        brought = self._brought
+        claimable = brought.by_id if any(form.name == name for form in brought.formats) else brought.rename(name)
+        return Candidates(self._schema, name, KnownVersions((*formats, *claimable.values())), claimable)
+
+    def _to_format(self, placement: Placement) -> Format:
+        return placement.to_format(nulls_of(self._options), machine_of(self._options))
+
+    # The writer says
+
+    def place_by_label(self, label: str) -> Placement:
+        options, name = self._options, self._find_labelled_name(label)
+        if options.transforms:
+            return self._confirm_steps(label, name)
+        lasting = KnownVersions((*self._target.described, *(store_of(options) or ())))
+        columns = self._meet(name, lasting.formats)
+        form, warning = self._look_up(label, name, lasting, columns.known)
+        version = columns.known.history.version_of(form.id.hex())
+        if dispute := columns.find_contradiction(version):
+            read_as = columns.known.history.label(dispute.first.stem)
+            reason = f"the column was read as {read_as}, and has another meaning in {label}"
+            hint = "name the same version in readerFormat and writeFormat"
+            raise PbioError("PBIO_CANNOT_MERGE", reason, field=path_to_text(dispute.path), hint=hint)
+        placement = columns.place_as(version)
+        if options.nulls == "pointer" and placement.widen() is not placement:
+            raise PbioError("PBIO_BAD_OPTION", f"{label} cannot be written with nulls=pointer", hint="use nulls=mask")
+        if form.id not in lasting.by_id and (change := find_disturbance(self._to_format(placement), self._target)):
+            reason = f"the target does not have {label}, and with its history {change}"
+            raise PbioError("PBIO_CANNOT_MERGE", reason, file=self._target.path, hint=_DECLARE)
+        if label.lower() == LATEST:
+            warning = describe_dispute(columns.find_dispute([*columns.list_fitting(), version]), columns)
+        return replace(placement, warning=warning)
+
+    def _find_labelled_name(self, label: str) -> str:
+        options = self._options
+        if not is_end(label):
+            name = label.rpartition("@")[0]
+            if options.format_name and name != name_of(options):
+                reason = f"option 'formatName' contradicts writeFormat={label}"
+                raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
+            return name
+        formats = self._target.described or self._given.formats or self._brought.formats
+        return name_of(options) if options.format_name else Catalogue(formats).find(label, self._target.stored).name
+
+    def _look_up(self, label: str, name: str, lasting: KnownVersions, every: KnownVersions) -> tuple[Format, str]:
+        """A format of a version, and a warning if its number may move. What the rows bring counts last."""
+        for known in (lasting, every):
+            named = [form for form in known.formats if form.name == name]
+            if is_end(label) and named:
+                stored = [form for form in self._target.stored if form.name == name]
+                return Catalogue(known.formats).find(label, stored or named), ""
+            for version in known.history.fixed_numbers:
+                if known.history.label(version) == label:
+                    return known.formats_of(version)[-1], ""
+        catalogue = Catalogue(form for form in lasting.formats if form.name == name or not is_end(label))
+        return catalogue.find(label), "".join(catalogue.warnings.values())
+
+    def _confirm_steps(self, label: str, name: str) -> Placement:
+        """With both options, the version must be the result of the steps."""
+        placement = self.place_by_steps(name)
+        form = self._to_format(placement)
+        known = KnownVersions((*self._given.formats, form))
+        version = known.history.version_of(form.id.hex())
+        if version not in known.history.fixed_numbers or known.history.label(version) != label:
+            reason = f"these columns and the option 'transforms' do not make the version {label} of writeFormat"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
+        return placement
+
+    def place_by_steps(self, name: str) -> Placement:
+        options, known, schema = self._options, self._given, self._schema
+        if not any(form.name == name for form in known.formats):
+            known = KnownVersions((*known.formats, *self._meet(name, ()).known.formats))
+        if self._gaps:
+            results = [version for text in options.transforms for version, _ in list_results(text, known)]
+            schema = Candidates(schema, name, known, {}).close_gaps(self._gaps, results)
+        placement = place_steps(options, Candidates(schema, name, known, {}), self._target.described)
+        return replace(placement, warning=placement.warning or find_lost_end(self._to_format(placement), self._target))
+
+    # The rows or the target say, or nobody
+
+    def place_by_columns(self) -> Placement:
+        target = self._target
+        name = target.find_name(self._options)
+        columns = self._meet(name or self._find_given_name() or DEFAULT_NAME, target.described)
+        decided, warning = self._decide(columns)
+        placement = decided or self._place_by_type(name or DEFAULT_NAME)
+        form = self._to_format(placement)
+        is_bare = decided is None or not (base_id(form) or _is_model(decided, form))
+        if is_bare or not _was_read_as(placement, columns):
+            mixed = check_read_back(columns, form, target)
+            warning = warning or mixed
+        if is_bare:
+            warning = warning or self._find_ambiguity(form.name) or find_loss(columns, target)
+        return replace(placement, warning=warning or find_lost_end(form, target) or find_stray(columns, form, target))
+
+    def _find_given_name(self) -> str | None:
+        """Rows keep the name of their version where the target or the options know it."""
+        claimed = (self._given.by_id.get(bytes.fromhex(key)) for _, key in list_claims(self._schema))
+        names = {form.name for form in claimed if form}
+        return names.pop() if len(names) == 1 else None
+
+    def _decide(self, columns: Candidates) -> tuple[Placement | None, str]:
+        """The placement by the rows or the target, if they leave one meaning; and a warning about the target."""
+        history, target = columns.known.history, self._target
+        held = {history.version_of(form.id.hex()) for form in target.described}
+        open_ = held if target.mode is Mode.APPEND else set()
+        if not (columns.claims or open_) or columns.find_dispute(fitting := columns.list_fitting()):
+            return None, ""
+        if self._gaps and open_:
+            columns = Candidates(columns.close_gaps(self._gaps, fitting), columns.record.name, columns.known, {})
+        family = history.find_family(columns.claimed.values())
+        claimed = [version for version in fitting if version in family and self._follows_claims(columns, version, held)]
+        placement = columns.place_in([version for version in fitting if version in open_ or version in claimed])
+        if placement is None:
+            return None, ""
+        is_given = (claim := find_claim(self._schema)) and self._given.by_id.get(claim) == placement.model
+        is_kept = is_given and self._brought.has_steps
+        if self._options.nulls == "pointer" or not (target.takes_twins or is_kept):
+            placement = placement.widen()
+        if not (change := find_disturbance(self._to_format(placement), target)):
+            return placement, ""
+        if is_kept:
+            return placement, f"the rows bring their history, with which {change}; if that is wrong, {_DECLARE}"
+        return None, f"the rows are written without their history, with which {change}; {_DECLARE}"
+
+    def _follows_claims(self, columns: Candidates, version: Version, held: set[Version]) -> bool:
+        """Whether the rows alone make a version theirs. Their values may have changed, so nothing is cast."""
+        if version not in held:
+            has_name = any(form.name == version.name for form in self._target.remaining)
+            is_alone = version not in columns.known.history.linked
+            if not self._target.keeps_formats or (is_alone and (has_name or not columns.has_names(version))):
+                return False
+        units = {unit for other in held for unit in NO_UNITS.stated_by(other.shape).wanted}
+        return columns.has_types(version) and columns.list_unstated(version) <= units
+
+    def _place_by_type(self, name: str) -> Placement:
+        """A bare type is the earliest version that has it, whose history an append carries on."""
+        if self._target.mode is not Mode.APPEND:
+            return Placement(self._schema, name)
+        own = Candidates(self._schema, name, KnownVersions(self._target.described), {})
+        version = own.known.history.find_version(columns_to_record(self._schema, name, nulls_of(self._options)))
+        if version is not None and version.parents:
+            return own.place_as(version)
+        gaps = NOTHING if self._gaps and own.find_dispute(own.versions) else self._gaps
+        return Placement(own.close_gaps(gaps, own.versions), name)
+
+    def _find_ambiguity(self, name: str) -> str:
+        """A bare type does not say what its columns were read as."""
+        bare = Candidates(self._schema, name, KnownVersions(self._target.remaining), {})
+        return describe_dispute(bare.find_dispute(bare.list_exact(bare.versions) or bare.versions), bare)
+
+
+def _is_model(placement: Placement, form: Format) -> bool:
+    return placement.model is not None and is_same_type(placement.model.record, form.record)
+
+
+def _was_read_as(placement: Placement, columns: Candidates) -> bool:
+    """Whether the claims are all of the version that is written, so that computed columns follow them."""
+    version = columns.known.version_of(placement.model) if placement.model else None
+    return version is not None and {claimed.stem for claimed in columns.claimed.values()} == {version.stem}

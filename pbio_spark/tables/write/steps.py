@@ -1,0 +1,181 @@
+"""A writer's option `transforms`: the parents that `to` names, and whether the step has been taken before."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from ecode import Program
+from ecode.limits import Limits
+from ecode.syntax.lexer import Lexer
+from ecode.types import Record
+from morph import MorphError, compile_transform
+from morph.effects import Computed, Linear, programs_to_effects
+from morph.evolution.complete import complete_transform, write_program
+from morph.history import History
+from morph.twins import count_nullable
+from morph.units import NO_UNITS
+from morph.versions import Version, record_to_shape
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.written import columns_to_record
+from pbio_spark.formats.history import prior_ids
+from pbio_spark.formats.known_versions import KnownVersions
+from pbio_spark.formats.merge import extends
+from pbio_spark.formats.transform_text import TransformText
+from pbio_spark.options.options import Options, nulls_of
+from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.reading.version_names import LATEST
+from pbio_spark.tables.write.candidates import Candidates
+from pbio_spark.tables.write.placement import Placement, extend, is_same_type
+
+log = logging.getLogger("pbio_spark.source")
+
+
+def place_steps(options: Options, columns: Candidates, held: Sequence[Format]) -> Placement:
+    """The rows as the result of their steps. Raises what `find_parent` raises, and MORPH_BAD_CHANGES.
+
+    Args:
+        held: the formats that the target describes.
+    """
+    known, name = columns.known, columns.record.name
+    record = columns_to_record(columns.schema, name, nulls_of(options))
+    read = [form for form in held or known.formats if form.name == name] or held
+    try:
+        steps = tuple((find_parent(text, record, known, read), text) for text in options.transforms)
+    except PbioError as error:
+        if error.code in ("PBIO_NO_SCHEMA", "PBIO_SEVERAL_FORMATS"):
+            error.hint = 'in the option transforms, let "to" be the number, the ID or the record type of the parent'
+        raise
+    known = KnownVersions((*known.formats, *(parent for parent, _ in steps)))
+    columns = Candidates(columns.schema, name, known, {})
+    for parent, text in steps:
+        is_own_type = text.target.lower() == LATEST and is_same_type(parent.record, record)
+        if is_own_type and not any(find_taken(text, record, known)):
+            version = known.history.version_of(parent.id.hex())
+            if len(steps) == 1 and text.is_idle:
+                return columns.place_as(version)
+            raise _has_other_changes(version, known.history)
+    return _place_step(*steps[0], columns) if len(steps) == 1 else Placement(columns.schema, name, steps=steps)
+
+
+def _place_step(parent: Format, text: TransformText, columns: Candidates) -> Placement:
+    """Columns that add to the result of an existing step extend it, and make no branch."""
+    known, history, record = columns.known, columns.known.history, columns.record
+    version, units = history.version_of(parent.id.hex()), {*NO_UNITS.stated_by(record).wanted}
+
+    def is_extended(other: Version) -> bool:
+        return {*NO_UNITS.stated_by(other.shape).wanted} <= units and extends(record, history.graph.known(other.key))
+
+    def take(start: Format, base: Version | None) -> Placement:
+        model = _choose_twin(base, known) if base else None
+        return Placement(columns.schema, record.name, None, model, known.formats if base else (), ((start, text),))
+
+    results = list(list_results(text, known, is_extended))
+    children = [result for result, prior in results if known.version_of(prior) is version]
+    if same := [child for child in children if child.shape == record_to_shape(record)]:
+        return take(parent, min(same, key=lambda child: child.base is not None).base)
+    if children:
+        return take(parent, children[0])
+    if text.is_idle:
+        is_passed = version.stem in history.superseded and is_extended(version)
+        return (columns.place_in([version]) if is_passed else None) or take(parent, None)
+    if text.target.lower() != LATEST or not results:
+        return take(parent, None)
+    result, prior = results[0]
+    try:
+        complete_transform(parent.record, record, text.changes, text.ecode, text.upgrade)
+    except MorphError:
+        return take(known.with_ancestors(prior), result)
+    earlier, label = history.labels[prior.id.hex()], history.label(version)
+    warning = (
+        f"these changes already lead from {history.label(result.stem)} to {earlier}, and now apply once more, since "
+        f'the columns are new. In the option transforms, let "to" be {earlier} to apply them once, or {label} to '
+        "confirm this"
+    )
+    return replace(take(parent, None), warning=warning)
+
+
+def _has_other_changes(latest: Version, history: History) -> MorphError:
+    reason = f"the latest version, {history.label(latest)}, has the type of these columns, but not these changes"
+    hint = 'let "to" name the parent by its number or ID'
+    if latest.parents:
+        hint += f"; to correct the changes of the latest version, name {history.label(latest.parents[0])}"
+    return MorphError("MORPH_BAD_CHANGES", reason, latest.name, hint)
+
+
+def find_parent(text: TransformText, record: Record, known: KnownVersions, read: Sequence[Format]) -> Format:
+    """The older format of a step from a record type, with its whole history.
+
+    A write moves `latest`, and makes a plain name ambiguous. So if the step has been taken before, they mean what they
+    meant then.
+
+    Args:
+        read: the formats whose history `latest` and `oldest` refer to; none for all.
+
+    Raises what `Catalogue.find` raises.
+    """
+    taken = find_taken(text, record, known)
+    parent = next((prior for prior in taken if text.target.lower() == LATEST or prior.is_called([text.target])), None)
+    if parent is None:
+        catalogue = Catalogue(known.formats)
+        parent = catalogue.find(text.target, read)
+        for warning in catalogue.warnings.values():
+            log.warning("%s", warning)
+    if text.ecode is None and not text.is_spelled_out and text.target.lower() != parent.id.hex():
+        # Neither a program nor a type says how the parent stores nulls.
+        parent = _choose_twin(known.history.version_of(parent.id.hex()), known)
+    if text.target.lower() == LATEST and not known.find_carriers(parent):
+        parent = _link_latest(parent, known)
+    return known.with_ancestors(parent) if prior_ids(parent) else known.inherit(parent, parent)
+
+
+def _choose_twin(version: Version, known: KnownVersions) -> Format:
+    """The same one whatever nulls have come since, so that a job keeps the ID of its format."""
+    return min(reversed(known.formats_of(version)), key=lambda twin: (not prior_ids(twin), count_nullable(twin.record)))
+
+
+def _link_latest(latest: Format, known: KnownVersions) -> Format:
+    """A type that is the latest only by its fields must not become the root of a second history."""
+    joined = known.find_joined(latest.id.hex())
+    return latest if joined is known.version_of(latest) else extend(latest, _choose_twin(joined, known))
+
+
+def find_taken(text: TransformText, record: Record, known: KnownVersions) -> Iterator[Format]:
+    """The formats to which known ones of a type have a step with the same changes, the latest first."""
+    shape = record_to_shape(record)
+    return (prior for _, prior in list_results(text, known, lambda version: version.shape == shape))
+
+
+def list_results(
+    text: TransformText, known: KnownVersions, is_wanted: Callable[[Version], bool] = bool
+) -> Iterator[tuple[Version, Format]]:
+    """The versions that have a step with the same changes, the latest first, each with the format that it leads to."""
+    for version in filter(is_wanted, reversed(known.history.versions if known.has_steps else ())):
+        for form in filter(prior_ids, known.formats_of(version)):
+            for step in form.transforms:
+                prior = known.by_id.get(step.prior)
+                if prior is not None and _is_program_of(text, step.ecode, form.record, prior.record):
+                    yield version, prior
+
+
+def _is_program_of(text: TransformText, stored: str, new: Record, old: Record) -> bool:
+    """Releases up to 1.1.0 stored expressions as they were given, so either text counts."""
+    with suppress(MorphError):  # the changes are about other fields
+        meaning = _describe_program(compile_transform(stored, new, old))
+        exact = compile_transform(complete_transform(old, new, text.changes, text.ecode).ecode, new, old)
+        return meaning == _describe_program(exact) or (
+            text.changes is not None
+            and meaning == _describe_program(write_program(old, new, text.changes, text.ecode)[0])
+        )
+    return False
+
+
+def _describe_program(program: Program) -> object:
+    """What two spellings of a transform share: its effects if they tell all, or else its tokens."""
+    effects = programs_to_effects([program])
+    if any(isinstance(effect, Computed) for effect in effects.values()):
+        return [lexeme.text for lexeme in Lexer(program.source, (), Limits().nesting)]
+    return effects, {path: (e.factor, e.offset) for path, e in effects.items() if isinstance(e, Linear)}

@@ -1,0 +1,161 @@
+"""`Target`: what a folder, a file or a store holds before a write."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import TYPE_CHECKING
+
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.claims import are_columns_of, had_steps
+from pbio_spark.formats.arrow.schema import shown
+from pbio_spark.formats.history import base_id
+from pbio_spark.options.options import Options, name_of
+from pbio_spark.tables.files.indexing import (
+    index_heads,
+    indexes_to_formats,
+    sample_files,
+)
+from pbio_spark.tables.files.listing import ListedFile, list_files
+from pbio_spark.tables.query.schema import check_names, formats_with_records, infer_schema
+from pbio_spark.tables.write.write_format import find_label, is_there
+
+if TYPE_CHECKING:
+    import pyarrow as pa
+
+
+class Mode(Enum):
+    APPEND = auto()
+    REPLACE_SOME = auto()
+    REPLACE_ALL = auto()
+    STORE = auto()
+    """The format is added to others that need not be one table, as in a store of formats."""
+
+
+@dataclass(frozen=True, slots=True)
+class Target:
+    """
+    Attributes:
+        path: of a folder.
+        described: its formats, the oldest first; `stored` are those that have records.
+        takes_twins: whether the writer can go on in another format when a value needs that.
+        keeps_formats: whether readers get the format from it.
+        may_stay: whether Spark's session may yet limit an overwrite of all files to some partitions.
+    """
+
+    mode: Mode
+    path: str | None = None
+    described: tuple[Format, ...] = ()
+    stored: tuple[Format, ...] = ()
+    takes_twins: bool = True
+    keeps_formats: bool = True
+    may_stay: bool = False
+
+    @property
+    def remaining(self) -> tuple[Format, ...]:
+        """The formats that readers may meet beside the new one."""
+        return () if self.mode is Mode.REPLACE_ALL else self.described
+
+    def find_name(self, options: Options) -> str | None:
+        """The name of new records: the given one, or that of the records which they join, or which `to` continues.
+
+        Raises PBIO_SEVERAL_FORMATS if they would join several.
+        """
+        if options.format_name:
+            return name_of(options)
+        names = sorted({form.name for form in self.stored})
+        if self.mode is Mode.REPLACE_ALL:
+            is_continued = not all(text.is_spelled_out for text in options.transforms)
+            return names[0] if len(names) == 1 and is_continued else None
+        if len(names) > 1:
+            raise several_there(self.path, names)
+        return names[0] if names else None
+
+
+def files_there(path: str, without: Collection[str] = ()) -> list[ListedFile]:
+    """The files that a query of a folder reads; none if it is missing, or unreadable as a whole.
+
+    Args:
+        without: paths of files to ignore.
+
+    """
+    if not is_there(path):
+        return []
+    try:
+        return [file for file in list_files((path,), Options()) if file.path not in without]
+    except PbioError as error:
+        if error.code not in ("PBIO_CHANNEL_SPACE", "PBIO_BAD_PARTITIONS", "PBIO_NOT_FFS"):
+            raise
+        return []
+
+
+def formats_of(files: Iterable[ListedFile], options: Options) -> list[Format]:
+    """The formats of the records in files; of many files, only some are read."""
+    return list(formats_with_records(index_heads(sample_files(files), options)))
+
+
+def read_target(
+    mode: Mode, path: str | None, files: Sequence[ListedFile], options: Options, schema: pa.Schema
+) -> Target:
+    """The formats of some files, as far as a write of some columns needs them.
+
+    A sample will do if it has their type, since each file carries its history. Only all files tell what a name means.
+    """
+    files = sorted(files, key=lambda file: file.modified)
+    if names_version(options, schema):
+        file_indexes = index_heads(files, options, all_formats=True)
+    else:
+        file_indexes = index_heads(sample_files(files), options)
+        has_type = (are_columns_of(schema, form.record) for form in indexes_to_formats(file_indexes))
+        is_enough = len(file_indexes) == len(files) or options.write_format is not None or mode is Mode.REPLACE_ALL
+        if not (is_enough or any(has_type)):
+            file_indexes = index_heads(files, options)
+    return Target(mode, path, indexes_to_formats(file_indexes), tuple(formats_with_records(file_indexes)))
+
+
+def names_version(options: Options, schema: pa.Schema) -> bool:
+    """Whether an option or a claim refers to a version of a history, which may be in any file of the target."""
+    return bool(find_label(options) if options.write_format else options.transforms or had_steps(schema))
+
+
+def refuse_other_types(path: str, form: Format, there: Iterable[Format]) -> None:
+    """Raise PBIO_CANNOT_MERGE or PBIO_NAME_COLLISION if records of a format would make a folder unreadable as a table.
+
+    Formats of other names do not count, nor do formats that cannot be a table anyway. Steps make one of any types.
+    """
+    if form.history and (form.transforms or not base_id(form)):
+        return
+    versions = [known for known in there if known.name == form.name and known.record != form.record]
+    if not versions or not _is_table(versions) or not _is_table([form]):
+        return
+    try:
+        check_names(infer_schema([*versions, form], Options()))
+    except PbioError as error:
+        raise PbioError(
+            error.code,
+            f"the new records and those of the folder would not be one table: {error.reason}",
+            file=path,
+            format=form.name,
+            field=error.field,
+            hint="cast or rename the column as in the folder, choose another folder, or give the new records a name of "
+            "their own with the option formatName",
+        ) from None
+
+
+def _is_table(formats: Sequence[Format]) -> bool:
+    try:
+        check_names(infer_schema(formats, Options()))
+    except PbioError:
+        return False
+    return True
+
+
+def several_there(path: str | None, names: Collection[str]) -> PbioError:
+    return PbioError(
+        "PBIO_SEVERAL_FORMATS",
+        f"the folder would hold records of several types: {', '.join(map(shown, names))}",
+        file=path,
+        hint=f"name the new records with the option formatName={shown(next(iter(names)))}",
+    )

@@ -46,6 +46,7 @@ from pbio_spark.formats.history import with_history
 from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.options.options import Options, machine_of, nulls_of, options_to_key
+from pbio_spark.spark.adapter.metrics import report_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.compat import DataSourceStreamArrowWriter
 from pbio_spark.spark.errors import says_reason_first
@@ -121,6 +122,8 @@ class _Writer:
         assert context is not None
         batches = (receive_batch(batch, self.schema) for batch in iterator)
         packed = self._tasks.write(batches, self._state, context.partitionId(), is_numbered=self._has_number)
+        sizes = (file.bytes for part in packed for file in part.files)
+        report_written((int(part.own.rows["count"].sum()) for part in packed), sizes)
         return TaskEvents(self._space, context.getLocalProperty("sql.streaming.queryId"), tuple(packed))
 
     def _publish(self, messages: Sequence[WriterCommitMessage | None], transaction: tuple[str, int] | None) -> None:

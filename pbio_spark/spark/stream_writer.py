@@ -11,6 +11,7 @@ from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
 from pbio_spark.options.options import Options
 from pbio_spark.spark.adapter.guards import refusal
+from pbio_spark.spark.adapter.metrics import report_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.compat import DataSourceStreamArrowWriter
 from pbio_spark.spark.errors import says_reason_first
@@ -39,6 +40,8 @@ class _Writer:
         assert number is not None
         batches = (receive_batch(batch, self._schema) for batch in iterator)
         staged = stage_batch(self._job, batches, query, int(number), context.partitionId(), context.taskAttemptId())
+        files = staged.receipt.files
+        report_written((file.records for file in files), (file.size for file in files))
         return BatchMessage(staged.query, staged.number, staged.receipt)
 
     def commit(self, messages: Sequence[WriterCommitMessage | None], batch_id: int | None = None) -> None:

@@ -11,6 +11,7 @@ from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
 from pbio_spark.options.options import Options
 from pbio_spark.pushdown.predicates import Predicate
+from pbio_spark.spark.adapter.metrics import report_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.overwrite_guard import files_read
@@ -47,6 +48,7 @@ class PbioWriter(DataSourceArrowWriter):
         assert context is not None
         batches = (receive_batch(batch, self._schema) for batch in iterator)
         files = self.job.write(batches, context.partitionId(), context.taskAttemptId())
+        report_written((file.records for file in files), (file.size for file in files))
         read = files_read(self.job.path) if self.job.overwrite else ()
         return TaskMessage(files, context.getLocalProperty(OVERWRITES), read)
 

@@ -15,7 +15,7 @@ from pbio_spark.reading.counters import COUNTERS
 T = TypeVar("T")
 
 
-def report_counts(side: Literal["read", "write"], counts: Mapping[str, int]) -> None:
+def _report(side: Literal["read", "write"], counts: Mapping[str, int]) -> None:
     """Does nothing without the adapter."""
     context = TaskContext.get()
     if context is not None and (path := context.getLocalProperty(f"pbio.counts.{side}")):
@@ -23,8 +23,13 @@ def report_counts(side: Literal["read", "write"], counts: Mapping[str, int]) -> 
             json.dump(counts, file)
 
 
+def report_written(records: Iterable[int], sizes: Iterable[int]) -> None:
+    """Report the records and the bytes of the files that a task has written."""
+    _report("write", {"recordsWritten": sum(records), "bytesWritten": sum(sizes)})
+
+
 def with_counts(read: Callable[[], Iterable[T]]) -> Iterator[T]:
     """Pass on the batches of a task, and then report what it has read and left out."""
     before = COUNTERS.copy()
     yield from read()
-    report_counts("read", COUNTERS - before)
+    _report("read", COUNTERS - before)

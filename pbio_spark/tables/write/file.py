@@ -110,6 +110,11 @@ class OutputFile:
         samples, sums = self._sampler.samples, tuple(self._sums) if self._summed else ()
         return FileIndex(self._size, 0, formats, counts, points, True, samples, sums, ranges, self._items.frames)
 
+    @property
+    def size(self) -> int:
+        """The stored bytes of the closed file."""
+        return self._size if self._items.frames is None else self._items.frames.stored
+
     def discard(self) -> None:
         """Abandon the file; it is removed with its folder."""
         abandon(self._file)

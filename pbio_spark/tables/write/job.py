@@ -294,7 +294,7 @@ class WriteJob:
     def finish(self, output: OutputFile) -> StagedFile:
         """Close a file of this job."""
         is_masked = count_nullable(output.format.record) > count_nullable(self.format.record)
-        return StagedFile(output.path, output.records, is_masked, output.close())
+        return StagedFile(output.path, output.records, is_masked, output.close(), output.size)
 
     def output(self, fs: AbstractFileSystem, folder: str, path: str, form: Format) -> OutputFile:
         """A new file for records of a format; it also describes the targets of its transforms."""

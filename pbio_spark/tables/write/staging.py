@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from pbio_spark.storage.buckets import bucket_of
@@ -28,12 +28,14 @@ class StagedFile:
         path: below the staging folder, which is also its place in the target.
         is_masked: whether nulls made the task leave the job's format.
         index: but for the time, which a move may change; None if it gets none.
+        size: its stored bytes, for the metrics of its task.
     """
 
     path: str
     records: int
     is_masked: bool = False
     index: FileIndex | None = None
+    size: int = field(default=0, compare=False)
 
     @property
     def sidecar(self) -> FileIndex | None:

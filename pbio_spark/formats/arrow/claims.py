@@ -35,6 +35,8 @@ EVOLVED_KEY: Final = b"pbio.evolved"
 """Marks each column of a history with steps, so that a write knows when it loses one."""
 HISTORY_KEY: Final = b"pbio.history"
 """`SIZE:DATA`: the IDs and bodies of formats in MessagePack, compressed by zstd, in base64."""
+STORED_KEY: Final = b"pbio.stored"
+"""Marks the columns of a stream's stored schema. They are a type of their own, whichever version has their names."""
 MOST_CARRIED = 48 << 10
 """The most bytes of histories in one schema, since schemas go into catalogs and Parquet files."""
 _MOST_UNPACKED = 64 << 20
@@ -57,6 +59,14 @@ def with_claims(schema: pa.Schema, claimed: Mapping[str, Format], *, has_steps: 
         for column in schema
     )
     return pa.schema(columns, schema.metadata)
+
+
+def mark_as_stored(schema: pa.Schema) -> pa.Schema:
+    return pa.schema(column.with_metadata((column.metadata or {}) | {STORED_KEY: "true"}) for column in schema)
+
+
+def are_stored(columns: Iterable[pa.Field]) -> bool:
+    return any(_read_metadata(column, STORED_KEY) for column in columns)
 
 
 def had_steps(columns: Iterable[pa.Field]) -> bool:

@@ -24,6 +24,7 @@ from morph.planning.binding import Pin
 from morph.units import Path, record_to_leaves
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.claims import mark_as_stored
 from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow, shown
 from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
 from pbio_spark.versions import STORED_SCHEMA
@@ -76,7 +77,7 @@ class StoredSchema:
         folders = [{"name": c.column[0], "type": c.type, "nullable": True} for c in self.columns if not c.format]
         fields = *record_to_arrow(self.to_record(), presentation), *spark_json_to_arrow({"fields": folders})
         order = list(dict.fromkeys(shown(column.column[0]) for column in self.columns))
-        return pa.schema(sorted(map(_allow_nulls, fields), key=lambda field: order.index(field.name)))
+        return mark_as_stored(pa.schema(sorted(map(_allow_nulls, fields), key=lambda field: order.index(field.name))))
 
 
 def _allow_nulls(field: pa.Field) -> pa.Field:

@@ -12,7 +12,7 @@ from morph.units import Path, record_to_fields, record_to_leaves
 from morph.versions import Version
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import had_steps, list_claims
+from pbio_spark.formats.arrow.claims import are_stored, had_steps, list_claims
 from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.merge import extends
 from pbio_spark.formats.spellings import DEFAULT_NAME
@@ -77,6 +77,16 @@ def check_read_back(columns: Candidates, form: Format, target: Target) -> str:
             f"the version with {remedy}"
         )
     return ""
+
+
+def check_stored(columns: Candidates, target: Target) -> None:
+    """The columns of a stored schema mix versions, so their names do not tell one.
+
+    Raises PBIO_CANNOT_MERGE if the target's history has two meanings for one of them.
+    """
+    if target.remaining and are_stored(columns.schema) and (dispute := columns.find_dispute(columns.versions)):
+        hint = "or give a stream with schemaLocation a folder of its own"
+        raise PbioError("PBIO_CANNOT_MERGE", describe_dispute(dispute, columns), file=target.path, hint=hint)
 
 
 def find_loss(columns: Candidates, target: Target) -> str:

@@ -34,6 +34,7 @@ from pbio_spark.tables.query.request import options_to_catalogue, store_of
 from pbio_spark.tables.write.candidates import Candidates
 from pbio_spark.tables.write.doubts import (
     check_read_back,
+    check_stored,
     describe_dispute,
     find_disturbance,
     find_loss,
@@ -172,6 +173,7 @@ class _Write:
         target = self._target
         name = target.find_name(self._options)
         columns = self._meet(name or self._find_given_name() or DEFAULT_NAME, target.described)
+        check_stored(columns, target)
         decided, warning = self._decide(columns)
         placement = decided or self._place_by_type(name or DEFAULT_NAME)
         form = self._to_format(placement)

@@ -10,10 +10,11 @@ import pytest
 from pyspark.sql.types import StructType
 
 import pbio_spark as pbio
+from pbio_spark.spark.arrow import spark_to_arrow
 from pbio_spark.tables.file_stream.progress import progress_from_json
 from pbio_spark.tables.stored_schema import location
 from pbio_spark.versions import UPGRADE
-from tests.spark.by_hand import save, write_stream
+from tests.spark.by_hand import save, stage, write_stream
 from tests.spark.ingest.job import Job, typed
 
 F = typed(id="int32", temp="float64 degF")
@@ -129,6 +130,22 @@ def test_a_batch_is_replayed_with_the_columns_of_today(job):
     job.plan(job.load())
     job.land(WET, {"id": 2, "temp": 0, "wet": 0.5})
     assert [(row["id"], row["wet"]) for row in job.run()] == [(1, None), (2, 0.5)]
+
+
+def test_a_folder_gets_a_type_of_its_own_although_a_version_has_its_names(job, tmp_path):
+    euros = typed(price="float64", v="int32[1]")
+    cents = pbio.evolve(euros, typed(price="float64", v="int32[1]", tax="int32"), changes={"price": "price / 100"})
+    records = [(euros, {"price": 1}), (cents, {"price": 250, "tax": 7}), (euros, {"price": 3})]
+    for number, (form, record) in enumerate(records):
+        job.land(form, record | {"v": [number]})
+        batch = pa.RecordBatch.from_pylist(job.run(), spark_to_arrow(job.schema))
+        stage(tmp_path / "table", number, batch)()
+    table = {"price": [1, 2.5, 3], "v": [[0], [1], [2]], "tax": [None, 7, None]}
+    for options in ({}, {"readerFormat": "latest"}):
+        assert pbio.read_arrow(tmp_path / "table", **options).to_pydict() == table
+    assert pbio.read_arrow(tmp_path / "table", readerFormat="oldest")["price"].to_pylist() == table["price"]
+    with fails("PBIO_CANNOT_MERGE.*price"):
+        stage(job.folder, 0, batch)
 
 
 def test_a_channel_recognises_a_batch_that_is_replayed_with_more_columns(tmp_path):

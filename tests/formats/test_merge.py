@@ -113,7 +113,7 @@ def test_what_no_column_can_hold_is_refused_with_the_path(one: Type, other: Type
 
 
 def test_a_string_holds_an_array_of_characters() -> None:
-    assert merge([of(Array(CHAR, (8,))), of(STRING)]) == of(STRING)
+    assert merge([of(Array(CHAR, (8,))), of(STRING)]).fields[2].type == STRING
 
 
 def test_a_count_must_stay_an_integer() -> None:

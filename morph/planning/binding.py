@@ -122,7 +122,7 @@ class Binder:
         record = graph.known(key)
         distances = {
             version: (pair.comparison.missing, pair.comparison.diff, self._count_retyped(record, version))
-            for version, pair in self._compare(record, self._history.linked, PAPER, NO_UNITS).items()
+            for version, pair in self._compare(record, self._joinable, PAPER, NO_UNITS).items()
             if pair.verdict is Verdict.ACCEPTED
         }
         least = min(distances.values(), default=None)
@@ -136,6 +136,13 @@ class Binder:
         entry = graph.copy_by_name(key, nearest[0].key)
         graph.program(entry)
         return (entry,)
+
+    @cached_property
+    def _joinable(self) -> list[Version]:
+        """The versions of declared steps. A mere extension must not change the meaning of other files."""
+        linked = self._history.linked
+        parents = {parent for version in linked if version.base is None for parent in version.parents}
+        return [version for version in linked if version.base is None or version in parents]
 
     @cached_property
     def _read(self) -> dict[Version, None]:

@@ -285,6 +285,14 @@ def test_an_old_job_in_euros_adds_a_column(tmp_path, fields):
     assert read(tmp_path).column_names == [*{"id": 0, "price": 0} | fields]
 
 
+def test_the_first_version_is_written_after_its_files_have_expired(tmp_path):
+    old, new = ({"s": {"id": "int64", "t": unit}} for unit in (FAHRENHEIT, CELSIUS))
+    third = pbio.evolve(pbio.evolve(old, new, changes={}), {"s": new["s"] | {"n": "int8"}}, changes={})
+    write(tmp_path / "3.ffs", third, {"id": 1, "t": 100.0, "n": 0})
+    append(tmp_path, read(tmp_path, "oldest"))
+    assert column(tmp_path, "t", "latest") == [100, 100]
+
+
 def test_an_append_widens(tmp_path):
     append(tmp_path, {"id": pa.array([1], "int32")})
     append(tmp_path, {"id": [2**40]})

@@ -52,7 +52,7 @@ from pbio_spark.tables.write.overwrite import (
 from pbio_spark.tables.write.own_reads import OwnReads
 from pbio_spark.tables.write.rules import place_rows
 from pbio_spark.tables.write.staging import StagedFile
-from pbio_spark.tables.write.target import Mode, files_there, formats_of, read_target, refuse_other_types, several_there
+from pbio_spark.tables.write.target import Mode, files_there, read_target, refuse_other_types, several_there
 from pbio_spark.wire.hints.sidecar import sidecar_path
 from pbio_spark.wire.writer import codec_to_write
 
@@ -157,7 +157,7 @@ class WriteJob:
         self.encoder = PlacedEncoder(self.placement, options)
         self.format = self.encoder.format
         if not overwrite and options.write_format is None:
-            refuse_other_types(path, self.format, target.stored)
+            refuse_other_types(target, self.format)
         self.ranges = ranges_kernel() if options.index == "sidecar" else None
         self.id = uuid.uuid4().hex
         self.staging = f"_staging-{self.id}"
@@ -263,11 +263,11 @@ class WriteJob:
         files = files_there(self.path, {full_path(fs, path) for path in replaced})
         self.folders.refuse_other_types(files, self.path)
         if self.options.write_format is None:
-            there = formats_of(files, self.options)
-            names = sorted({form.name for form in there})
+            target = read_target(Mode.REPLACE_SOME, self.path, files, self.options, self.folders.rest)
+            names = sorted({form.name for form in target.stored})
             if names and self.format.name not in names and not self.options.format_name:
                 raise several_there(self.path, (*names, self.format.name))
-            refuse_other_types(self.path, self.format, there)
+            refuse_other_types(target, self.format)
         return replaced
 
     def _replaced_folders(self, outputs: Sequence[TaskOutput]) -> set[str] | None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 from typing import TYPE_CHECKING
@@ -91,11 +91,6 @@ def files_there(path: str, without: Collection[str] = ()) -> list[ListedFile]:
         return []
 
 
-def formats_of(files: Iterable[ListedFile], options: Options) -> list[Format]:
-    """The formats of the records in files; of many files, only some are read."""
-    return list(formats_with_records(index_heads(sample_files(files), options)))
-
-
 def read_target(
     mode: Mode, path: str | None, files: Sequence[ListedFile], options: Options, schema: pa.Schema
 ) -> Target:
@@ -120,23 +115,23 @@ def names_version(options: Options, schema: pa.Schema) -> bool:
     return bool(find_label(options) if options.write_format else options.transforms or had_steps(schema))
 
 
-def refuse_other_types(path: str, form: Format, there: Iterable[Format]) -> None:
+def refuse_other_types(target: Target, form: Format) -> None:
     """Raise PBIO_CANNOT_MERGE or PBIO_NAME_COLLISION if records of a format would make a folder unreadable as a table.
 
     Formats of other names do not count, nor do formats that cannot be a table anyway. Steps make one of any types.
     """
     if form.history and (form.transforms or not base_id(form)):
         return
-    versions = [known for known in there if known.name == form.name and known.record != form.record]
+    versions = [known for known in target.stored if known.name == form.name and known.record != form.record]
     if not versions or not _is_table(versions) or not _is_table([form]):
         return
     try:
-        check_names(infer_schema([*versions, form], Options()))
+        check_names(infer_schema([*versions, form], Options(), target.described))
     except PbioError as error:
         raise PbioError(
             error.code,
             f"the new records and those of the folder would not be one table: {error.reason}",
-            file=path,
+            file=target.path,
             format=form.name,
             field=error.field,
             hint="cast or rename the column as in the folder, choose another folder, or give the new records a name of "

@@ -143,15 +143,23 @@ def test_a_job_may_name_the_result_of_its_step(orders):
 @pytest.mark.parametrize(("to", "name"), [("record@1", "price"), ("latest", "net")])
 def test_a_job_that_gains_columns_applies_its_change_once(tmp_path, caplog, warnings, to, name):
     append(tmp_path, {"id": [1], "price": [110.0]})
-    for more in ({}, {"shop": ["a"]}, {"shop": ["b"]}, {"shop": ["c"], "till": pa.nulls(1, "int8")}, {}):
+    for more in (
+        {},
+        {"shop": [None]},
+        {"shop": ["a"]},
+        {"shop": ["b"]},
+        {"shop": ["c"], "till": pa.nulls(1, "int8")},
+        {},
+    ):
         append(
             tmp_path, {"id": [2], name: [300.0], "tax": [30.0]} | more, transforms=step(to, {"price": f"{name} + tax"})
         )
     assert not warnings()
     caplog.clear()
-    assert column(tmp_path, "price") == [110] + [330] * 5
+    assert column(tmp_path, "price") == [110] + [330] * 6
     assert read(tmp_path, "record@2").column_names == ["id", name, "tax"]
-    assert sorted(filter(None, column(tmp_path, "shop", "latest"))) == ["a", "b", "c"]
+    for version in (None, "latest"):
+        assert sorted(filter(None, column(tmp_path, "shop", version))) == ["a", "b", "c"]
     assert "number" not in caplog.text
 
 
@@ -169,7 +177,39 @@ def test_an_old_job_says_which_version_it_extends(orders, warnings):
     assert (column(orders, "price", "latest"), warnings()) == ([150, 250, 350], [])
 
 
+def test_an_old_job_without_units_extends_its_version(sensors, warnings):
+    append(sensors, {"id": [3], "t": [50.0], "site": ["a"]}, transforms=step("s@1", {}))
+    assert (column(sensors, "temp", "latest"), warnings()) == ([100, 20, 10], [])
+
+
+def test_a_version_of_another_name_does_not_split_a_folder(orders, tmp_path):
+    append(tmp_path / "table", read(orders))
+    with pytest.raises(pbio.PbioError, match="PBIO_SEVERAL_FORMATS"):
+        append(tmp_path / "table", read(orders), writeFormat="order@2")
+    append(tmp_path / "table", read(orders), writeFormat="record@2")
+    assert column(tmp_path / "table", "price") == [1.5, 1.5, 2.5, 2.5]
+
+
 # The rows say
+
+
+def test_a_computed_column_does_not_fall_back_to_an_older_version_in_silence(tmp_path, warnings):
+    rows = read(make_orders(tmp_path, gear="int32")).drop_columns("gear")
+    append(tmp_path, compute(rows, price=[150.0, 250.0]))
+    assert ["'price' has one meaning" in warning for warning in warnings()] == [True]
+
+
+def test_jobs_go_on_after_the_record_is_renamed(tmp_path, warnings):
+    (landing := tmp_path / "landing").mkdir()
+    write(landing / "1.ffs", EUROS, {"id": 1, "price": 1.5})
+    append(tmp_path / "table", read(landing), formatName="order")
+    sale = pbio.evolve(EUROS, {"sale": {"id": "int64", "cents": "float64"}}, changes={"price": "cents / 100"})
+    write(landing / "2.ffs", sale, {"id": 2, "cents": 250.0})
+    append(tmp_path / "table", rows := read(landing / "2.ffs"))
+    append(landing, rows)
+    append(landing, {"id": [3], "price": [3.5]})
+    assert (column(landing, "cents", "latest"), warnings()) == ([150, 250, 250, 350], [])
+    assert column(tmp_path / "table", "price") == [1.5, 2.5]
 
 
 @pytest.mark.parametrize("name", [None, "order", "copy"])

@@ -96,9 +96,12 @@ class Candidates:
         return None
 
     def find_dispute(self, versions: Iterable[Version]) -> Dispute | None:
-        """A column on whose meaning some versions disagree, apart from those that a unit contradicts."""
-        allowed = [version for version in versions if not self._units.conflict(version.shape)]
-        paths = list(self.paths)
+        """A column on whose meaning some versions disagree, apart from those that a unit contradicts.
+
+        A column with a claim has said what it means.
+        """
+        allowed = [version for version in dict.fromkeys(versions) if not self._units.conflict(version.shape)]
+        paths = [path for path in self.paths if path[:1] not in self.claims]
         for number, first in enumerate(allowed):
             for second in allowed[number + 1 :] if paths else ():
                 if path := self.known.find_redefined(first, second, paths):

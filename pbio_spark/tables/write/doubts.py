@@ -29,7 +29,7 @@ def describe_dispute(dispute: Dispute | None, columns: Candidates) -> str:
     first, second = (columns.known.history.label(version.stem) for version in dispute[1:])
     return (
         f"the column {'.'.join(dispute.path)!r} has one meaning in {first} and another in {second}, and readers may "
-        f"take the wrong one; say which the rows have, with {_suggest(dispute.first, columns)} or "
+        f"fail or take the wrong one; say which the rows have, with {_suggest(dispute.first, columns)} or "
         f"{_suggest(dispute.second, columns)}"
     )
 
@@ -57,7 +57,8 @@ def check_read_back(columns: Candidates, form: Format, target: Target) -> str:
         return next((path for path in paths if path in sources and sources[path].effect != Copy(path)), None)
 
     claims = {path: key for path, key in list_claims(columns.schema) if bytes.fromhex(key) in known.by_id}
-    fields = record_to_fields(columns.record)
+    counts = {name for struct in form.record.structs for name in struct.controls}
+    fields = {path: field for path, field in record_to_fields(columns.record).items() if path[-1] not in counts}
     claimed = [path for path in fields if path[:1] in claims]
     if path := find_changed(claimed, Wishes(columns=form.record, kept=tuple(claims.items()))):
         reason = (
@@ -105,7 +106,8 @@ def find_loss(columns: Candidates, target: Target) -> str:
         if lost := ["the history"] * (version in history.linked) + units[:1]:
             return (
                 f"the rows are written without {' and '.join(lost)} of {history.label(version.stem)} ({version.key}); "
-                f"to keep that, give {_suggest(version, columns)}"
+                f"to keep that, read them as one version with readerFormat, and name the same one in the write: for "
+                f"rows of {history.label(version.stem)}, give {_suggest(version, columns)}"
             )
     if had_steps(columns.schema) and not columns.claims:
         return (

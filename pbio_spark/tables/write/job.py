@@ -24,6 +24,7 @@ from pbio_spark.columns import Encoded
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import NOTHING
+from pbio_spark.formats.history import are_one_history
 from pbio_spark.options.options import Options
 from pbio_spark.pushdown.predicates import TRUE, Predicate, required
 from pbio_spark.reading.ranges import ranges_kernel
@@ -265,7 +266,10 @@ class WriteJob:
         if self.options.write_format is None:
             target = read_target(Mode.REPLACE_SOME, self.path, files, self.options, self.folders.rest)
             names = sorted({form.name for form in target.stored})
-            if names and self.format.name not in names and not self.options.format_name:
+            is_linked = are_one_history(
+                (*names, self.format.name), (*target.described, self.format, *self.format.history)
+            )
+            if not (is_linked or self.format.name in names or self.options.format_name):
                 raise several_there(self.path, (*names, self.format.name))
             refuse_other_types(target, self.format)
         return replaced

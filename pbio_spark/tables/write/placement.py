@@ -14,6 +14,7 @@ from morph.twins import is_nullable, with_null_bit, with_null_elements
 from morph.units import field_at, record_to_fields, struct_at
 from morph.versions import record_to_shape
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.schema import VOID
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.evolve import evolve, with_base
@@ -82,8 +83,10 @@ class Placement:
 
 def extend(form: Format, base: Format) -> Format:
     """A format as an extension of another. If no program can copy its fields, it stays bare: they match by name."""
+    own, fields = record_to_fields(form.record), record_to_fields(base.record)
+    empty = (path for path in fields if VOID in (fields[path].notes.logical, own.get(path, fields[path]).notes.logical))
     try:
-        write_program(base.record, form.record, {}, None)
+        write_program(base.record, form.record, dict.fromkeys(map(".".join, empty)), None)
     except MorphError:
         return form
     return with_base(form, base)

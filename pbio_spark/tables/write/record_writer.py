@@ -306,7 +306,7 @@ def _copied(value: Any) -> Any:
 def _columns_to_format(schema: pa.Schema, options: Options, path: str, *, append: bool) -> Format:
     target = replace(_read_target(path, options, schema), takes_twins=False)
     if append:
-        options = replace(options, format_name=tuple(filter(None, [target.find_name(options)])))
+        options = replace(options, format_name=tuple(filter(None, [target.find_name(options, schema)])))
         target = replace(target, mode=Mode.STORE, stored=())
     placement = place_rows(options, schema, target)
     placement.warn(path)

@@ -24,7 +24,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.claims import find_claim, list_carried, list_claims
 from pbio_spark.formats.arrow.mapping import NOTHING
 from pbio_spark.formats.arrow.written import columns_to_record
-from pbio_spark.formats.history import base_id
+from pbio_spark.formats.history import are_one_history, base_id
 from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.options.options import Options, machine_of, name_of, nulls_of
@@ -43,10 +43,8 @@ from pbio_spark.tables.write.doubts import (
 )
 from pbio_spark.tables.write.placement import Placement, is_same_type
 from pbio_spark.tables.write.steps import list_results, place_steps
-from pbio_spark.tables.write.target import Mode, Target
+from pbio_spark.tables.write.target import Mode, Target, several_there
 from pbio_spark.tables.write.write_format import find_exact_format, find_label
-
-_DECLARE = 'say how the rows follow from the stored ones with transforms=[{"to": "latest", "changes": {...}}]'
 
 
 def place_rows(
@@ -68,7 +66,7 @@ def place_rows(
         form = find_exact_format(options, target.path, target.described if target.mode is Mode.APPEND else ())
         return Placement(schema, form.name, exact=form)
     if options.transforms:
-        return write.place_by_steps(target.find_name(options) or name_of(options))
+        return write.place_by_steps(target.find_name(options, schema) or name_of(options))
     return write.place_by_columns()
 
 
@@ -91,7 +89,11 @@ class _Write:
     def _meet(self, name: str, formats: Sequence[Format]) -> Candidates:
         """The columns among some formats and those that they bring, which take the name of the records."""
         brought = self._brought
-        claimable = brought.by_id if any(form.name == name for form in brought.formats) else brought.rename(name)
+        names = {form.name for form in brought.formats}
+        is_named = name in names and (
+            names <= {name, *(form.name for form in formats)} or brought.formats[0].name == name
+        )
+        claimable = brought.by_id if is_named else brought.rename(name)
         return Candidates(self._schema, name, KnownVersions((*formats, *claimable.values())), claimable)
 
     def _to_format(self, placement: Placement) -> Format:
@@ -105,6 +107,13 @@ class _Write:
             return self._confirm_steps(label, name)
         lasting = KnownVersions((*self._target.described, *(store_of(options) or ())))
         columns = self._meet(name, lasting.formats)
+        names = sorted({form.name for form in self._target.stored}) if self._target.remaining else []
+        if names and not (
+            options.format_name or name in names or are_one_history([*names, name], columns.known.formats)
+        ):
+            error = several_there(self._target.path, [*names, name])
+            error.hint = f"name a version of {names[0]} in writeFormat, or confirm the new name with formatName={name}"
+            raise error
         form, warning = self._look_up(label, name, lasting, columns.known)
         version = columns.known.history.version_of(form.id.hex())
         if dispute := columns.find_contradiction(version):
@@ -112,12 +121,15 @@ class _Write:
             reason = f"the column was read as {read_as}, and has another meaning in {label}"
             hint = "name the same version in readerFormat and writeFormat"
             raise PbioError("PBIO_CANNOT_MERGE", reason, field=path_to_text(dispute.path), hint=hint)
+        for path in sorted(columns.paths - columns.list_paths(version))[:1]:
+            hint = f'drop it; or give transforms=[{{"to": "{label}", "changes": {{}}}}] in place of writeFormat'
+            raise PbioError("PBIO_UNKNOWN_COLUMN", f"{label} has no such field", field=path_to_text(path), hint=hint)
         placement = columns.place_as(version)
         if options.nulls == "pointer" and placement.widen() is not placement:
             raise PbioError("PBIO_BAD_OPTION", f"{label} cannot be written with nulls=pointer", hint="use nulls=mask")
         if form.id not in lasting.by_id and (change := find_disturbance(self._to_format(placement), self._target)):
             reason = f"the target does not have {label}, and with its history {change}"
-            raise PbioError("PBIO_CANNOT_MERGE", reason, file=self._target.path, hint=_DECLARE)
+            raise PbioError("PBIO_CANNOT_MERGE", reason, file=self._target.path, hint=_suggest_step(name, self._target))
         if label.lower() == LATEST:
             warning = describe_dispute(columns.find_dispute([*columns.list_fitting(), version]), columns)
         return replace(placement, warning=warning)
@@ -171,7 +183,7 @@ class _Write:
 
     def place_by_columns(self) -> Placement:
         target = self._target
-        name = target.find_name(self._options)
+        name = target.find_name(self._options, self._schema)
         columns = self._meet(name or self._find_given_name() or DEFAULT_NAME, target.described)
         check_stored(columns, target)
         decided, warning = self._decide(columns)
@@ -196,8 +208,12 @@ class _Write:
         history, target = columns.known.history, self._target
         held = {history.version_of(form.id.hex()) for form in target.described}
         open_ = held if target.mode is Mode.APPEND else set()
-        if not (columns.claims or open_) or columns.find_dispute(fitting := columns.list_fitting()):
+        if not (columns.claims or open_) or not (fitting := columns.list_fitting()):
             return None, ""
+        renamed = [v for v in history.find_family(fitting) if v.name != columns.record.name and columns.has_names(v)]
+        others = columns.claimed.values() if columns.claims or self._options.format_name else renamed
+        if dispute := columns.find_dispute([*fitting, *others]):
+            return None, describe_dispute(dispute, columns) if target.remaining else ""
         if self._gaps and open_:
             columns = Candidates(columns.close_gaps(self._gaps, fitting), columns.record.name, columns.known, {})
         family = history.find_family(columns.claimed.values())
@@ -211,9 +227,10 @@ class _Write:
             placement = placement.widen()
         if not (change := find_disturbance(self._to_format(placement), target)):
             return placement, ""
+        remedy = _suggest_step(placement.name, target)
         if is_kept:
-            return placement, f"the rows bring their history, with which {change}; if that is wrong, {_DECLARE}"
-        return None, f"the rows are written without their history, with which {change}; {_DECLARE}"
+            return placement, f"the rows bring their history, with which {change}; if that is wrong, {remedy}"
+        return None, f"the rows are written without their history, with which {change}; {remedy}"
 
     def _follows_claims(self, columns: Candidates, version: Version, held: set[Version]) -> bool:
         """Whether the rows alone make a version theirs. Their values may have changed, so nothing is cast."""
@@ -240,6 +257,13 @@ class _Write:
         """A bare type does not say what its columns were read as."""
         bare = Candidates(self._schema, name, KnownVersions(self._target.remaining), {})
         return describe_dispute(bare.find_dispute(bare.list_exact(bare.versions) or bare.versions), bare)
+
+
+def _suggest_step(name: str, target: Target) -> str:
+    history = KnownVersions(target.described).history
+    number = max((number for version, number in history.fixed_numbers.items() if version.name == name), default=1)
+    step = f'{{"to": "{name}@{number}", "changes": {{...}}}}'
+    return f"say how the stored fields follow from these columns, with transforms=[{step}]"
 
 
 def _is_model(placement: Placement, form: Format) -> bool:

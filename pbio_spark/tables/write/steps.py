@@ -80,7 +80,7 @@ def _place_step(parent: Format, text: TransformText, columns: Candidates) -> Pla
     if children:
         return take(parent, children[0])
     if text.is_idle:
-        is_passed = version.stem in history.superseded and is_extended(version)
+        is_passed = version.stem in history.superseded and extends(record, parent.record)
         return (columns.place_in([version]) if is_passed else None) or take(parent, None)
     if text.target.lower() != LATEST or not results:
         return take(parent, None)

@@ -9,9 +9,11 @@ from typing import TYPE_CHECKING
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import are_columns_of, had_steps
+from pbio_spark.formats.arrow.claims import are_columns_of, had_steps, list_claims
+from pbio_spark.formats.arrow.mapping import visible_fields
 from pbio_spark.formats.arrow.schema import shown
-from pbio_spark.formats.history import base_id
+from pbio_spark.formats.history import are_one_history, base_id
+from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.options.options import Options, name_of
 from pbio_spark.tables.files.indexing import (
     index_heads,
@@ -58,10 +60,10 @@ class Target:
         """The formats that readers may meet beside the new one."""
         return () if self.mode is Mode.REPLACE_ALL else self.described
 
-    def find_name(self, options: Options) -> str | None:
+    def find_name(self, options: Options, schema: pa.Schema) -> str | None:
         """The name of new records: the given one, or that of the records which they join, or which `to` continues.
 
-        Raises PBIO_SEVERAL_FORMATS if they would join several.
+        Raises PBIO_SEVERAL_FORMATS if they would join several that no history links.
         """
         if options.format_name:
             return name_of(options)
@@ -69,9 +71,19 @@ class Target:
         if self.mode is Mode.REPLACE_ALL:
             is_continued = not all(text.is_spelled_out for text in options.transforms)
             return names[0] if len(names) == 1 and is_continued else None
-        if len(names) > 1:
+        if len(names) <= 1:
+            return names[0] if names else None
+        if not are_one_history(names, self.described):
             raise several_there(self.path, names)
-        return names[0] if names else None
+        claims, history = {key for _, key in list_claims(schema)}, KnownVersions(self.described).history
+
+        def rank(form: Format) -> tuple[object, ...]:
+            """A step has renamed the records: the version that the columns are decides, or else the latest."""
+            fields = {field.name for field in visible_fields(form.record.structs[0])}
+            is_filled = not options.transforms and fields <= {*schema.names}
+            return is_filled, is_filled and form.id.hex() in claims, len(history.version_of(form.id.hex()).ancestors)
+
+        return max(self.stored, key=rank).name
 
 
 def files_there(path: str, without: Collection[str] = ()) -> list[ListedFile]:

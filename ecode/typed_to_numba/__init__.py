@@ -8,7 +8,6 @@ presence  the nulls of an input, however they are stored
 code      the state of writing a program; operands in order
 emitter   lines, temporaries, traps, names
 numbers   arithmetic as text; `fitting` says which numbers fit where
-fills     arrays that one loop fills
 stored    the program's own storage: Python variables where possible, else memory
 state     static variables and state parameters
 nodes     nodes of the typed tree -> text

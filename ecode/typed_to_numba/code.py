@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from ecode.analysis.work import Work
 from ecode.errors import TrapKind
@@ -13,9 +12,6 @@ from ecode.typed_to_numba.bindings import Reader, Site
 from ecode.typed_to_numba.emitter import Emitter
 from ecode.typed_to_numba.stored import MemoryBlock, Stored, StoredSite, plus
 from ecode.types import INT64, Field
-
-if TYPE_CHECKING:
-    from ecode.typed_to_numba.fills import FillText
 
 # The value of an expression: one piece of text for a number or handle, two for a string, three for a pointer.
 Parts = tuple[str, ...]
@@ -61,7 +57,6 @@ class Code:
         sites: the fields of bound parameters that are located when the event begins, by path.
         preloaded: names of the variables with their numbers.
         ranges: of the variables of the enclosing loops.
-        fills: loops that fill an array of an output, by the identity of their node.
         shown: the offset of the source line that was last written as a comment.
         charges_input: whether `input_left` limits the copies of inputs that are being written.
         finish: writes what happens when the program returns these parts (None: no value).
@@ -80,7 +75,6 @@ class Code:
     preloaded: dict[tuple[str, ...], str] = field(default_factory=dict)
     loops: list[LoopText] = field(default_factory=list)
     ranges: dict[Variable, Range] = field(default_factory=dict)
-    fills: dict[int, FillText] = field(default_factory=dict)
     shown: int = -1
     charges_input: bool = False
     work: Work = field(init=False)

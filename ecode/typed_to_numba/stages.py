@@ -15,7 +15,6 @@ from ecode.environment import Mode
 from ecode.errors import NotCompilable, ParameterError
 from ecode.in_a_row import Absences, Inputs
 from ecode.limits import Limits
-from ecode.passes.fills import takes_once
 from ecode.semantics.arithmetic import plain
 from ecode.typed import Structs, TypedProgram, ValueType
 from ecode.typed_to_numba import numbers
@@ -74,19 +73,6 @@ class StageSink:
         (self.input,) = (param.name for param in program.params if param.mode is Mode.IN)
         self._written = 0
         self.absences: Absences = {}
-
-    def takes_once(self, type_: ValueType, structs: Structs, array: str) -> bool:
-        """Whether the next program reads each element of an array in the earlier program's output, a record of this
-        type, at most once, and no other program reads it."""
-        input_type = self.program.param_types[self.input]
-        if self.input in self.sinks or not isinstance(type_, Ref) or not isinstance(input_type, Ref):
-            return False
-        struct, names = structs[type_.name], []
-        for field in self.program.structs[input_type.name].fields:
-            found = self.find(struct, field.name, (field.name,))
-            if found is not None and found.name == array:
-                names.append(field.name)
-        return takes_once(self.program, self.input, names)
 
     def write(self, emitter: Emitter, source: Reader, site: Site, written: WrittenFields) -> None:
         before = emitter.program

@@ -116,15 +116,11 @@ class Stored:
 
     Attributes:
         homes: for each array of an output, by the variable of its address: a function that finds its final place.
-        filled: the arrays of an output, by the same key, that a loop fills after sizing them: they are not zeroed.
-        deferred: those whose elements are not kept: a function that writes the value of an element.
     """
 
     def __init__(self, structs: Structs, frame: MemoryBlock, output_bytes: int) -> None:
         self.structs, self.frame, self.output_bytes = structs, frame, output_bytes
         self.homes: dict[str, Callable[[Emitter], Home]] = {}
-        self.filled: set[str] = set()
-        self.deferred: dict[str, Callable[[Emitter, str], str]] = {}
 
     # Making room
 
@@ -175,14 +171,11 @@ class Stored:
         return InMemory(field.type, plus(site.address, offset))
 
     def element(self, emitter: Emitter, site: StoredSite, array: Array, index: str) -> StoredSite:
-        if isinstance(site, Scattered) and site.names[0] in self.deferred:
-            return Scattered(array.element, (self.deferred[site.names[0]](emitter, index),))
         size = MEMORY_LAYOUT.size(array.element, self.structs)
         return InMemory(array.element, plus(self.address(site), f"{size} * ({index})" if index != "0" else 0))
 
     def elements(self, emitter: Emitter, site: StoredSite) -> str | None:
-        is_deferred = isinstance(site, Scattered) and site.names[0] in self.deferred
-        return None if is_deferred else self.address(site)
+        return self.address(site)
 
     def address(self, site: StoredSite) -> str:
         """The address of an array's first element."""
@@ -262,17 +255,13 @@ class Stored:
         with emitter.block(f"if {new} > {capacity}:"):
             grown = emitter.temp(f"max_int64({new}, 2 * {capacity})")
             spend(grown)
-            if name in self.deferred:
-                self.reserve(emitter, grown, size, at, is_limited=True)
-                return
             find = self.homes.get(name)
             home = None if find is None else find(emitter)
             is_first = f"{capacity} == 0"
             moved = self.allocate(emitter, grown, size, at, is_limited=True, home=home, is_first=is_first)
             with emitter.block(f"if {capacity} != 0:"):
                 emitter.line(f"copy({moved}, {address}, {size} * {capacity})")
-            if name not in self.filled:
-                emitter.line(f"zero({moved} + {size} * {capacity}, {size} * ({grown} - {capacity}))")
+            emitter.line(f"zero({moved} + {size} * {capacity}, {size} * ({grown} - {capacity}))")
             if isinstance(site, Scattered):
                 emitter.line(f"{site.names[0]} = {moved}", f"{site.names[1]} = {grown}")
             else:

@@ -107,10 +107,6 @@ def _loop(code: Code, node: Loop) -> None:
     known = _range(code, node)
     if node.counted is not None and node.is_charged_before:
         _charge(code, node.counted, node.work, node.at)
-    fill = code.fills.get(id(node))
-    if fill is not None and fill.is_deferred:
-        fill.instead(code, _bound(code, fill.fill.counted))
-        return
     with emitter.captured() as test_lines:
         test = "True" if node.condition is None else condition(code, node.condition)
     is_simple = node.tests_first and not test_lines
@@ -139,12 +135,6 @@ def _loop(code: Code, node: Loop) -> None:
             del code.ranges[known.variable]
         code.loops.pop()
         end_round()
-    if fill is not None:
-        fill.rest(code, _bound(code, fill.fill.counted))
-
-
-def _bound(code: Code, counted: Counted) -> str:
-    return code.emitter.named(single(code, counted.bound))
 
 
 def _step(code: Code, node: Loop, step: Expression) -> None:
@@ -192,7 +182,7 @@ def _charge(code: Code, counted: Counted, work: int, at: int) -> None:
     site = code.variables[counted.variable]
     assert isinstance(site, Scattered)
     assert isinstance(counted.variable.type, Basic)
-    start, bound = site.names[0], _bound(code, counted)
+    start, bound = site.names[0], code.emitter.named(single(code, counted.bound))
     is_up = counted.step > 0
     with emitter.block(f"if {start} {counted.op} {bound}:"):
         low, high = limits(counted.variable.type)

@@ -1,8 +1,7 @@
-"""Arrays that one loop fills: not zeroed first, and not made in a row of transforms; compared with the interpreter."""
+"""Loops that fill arrays, in a row of transforms, compared with the interpreter."""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from contextlib import suppress
 from random import Random
@@ -78,7 +77,7 @@ SIZINGS = ("old.n = new.n;",) * 6 + (
 
 
 def transform(random: Random, types: dict[str, Any], limits: ecode.Limits, often: float) -> ecode.Program:
-    """A program between two records of a size, an array of that size, and a number; so often no array need be made."""
+    """A program between two records of a size, an array of that size, and a number; so often it is a plain loop."""
     is_plain = random.random() < often
     value, text = random.choice(VALUES[:7] if is_plain else VALUES), random.choice(FILLS[:5] if is_plain else FILLS)
     fill = text.format(value=value, long=value.replace("[i]", "[l]").replace("i *", "l *").replace("- i", "- l"))
@@ -177,19 +176,14 @@ def chain(value: str, hops: int = 4, fill: str = FILLS[0]) -> list[ecode.Program
     return [ecode.compile(source, params, None) for _ in range(hops)]
 
 
-@pytest.mark.parametrize(
-    ("value", "loops"), [("new.v[i] + 1", 1), ("new.v[i] * scale", 1), ("new.v[i] + new.v[i]", 4), ("new.v[0]", 4)]
-)
-def test_transforms_in_a_row_become_one_loop_where_each_reads_an_element_once(value: str, loops: int) -> None:
+@pytest.mark.parametrize("value", ["new.v[i] + 1", "new.v[i] * scale", "new.v[i] + new.v[i]", "new.v[0]"])
+def test_each_transform_reads_the_array_of_the_one_before(value: str) -> None:
     events = [{"a": 1, "n": n, "v": [float(n)] * n} for n in (0, 1, 3, 50)]
     programs = chain(value)
-    found, source = compiled(programs, 4, events)
-    assert found == outcomes(Row(programs, morphs=4), events)
-    assert source.count("while (i") == loops
-    assert len(re.findall(r"zero\(t\d", source)) == len(programs), "only where an array shrinks, which none does"
+    assert compiled(programs, 4, events)[0] == outcomes(Row(programs, morphs=4), events)
 
 
-def test_a_deferred_array_does_not_repeat_work() -> None:
+def test_a_long_row_does_not_repeat_work() -> None:
     """Each of twelve transforms reads each element twice: were they put into each other, 4,096 loads."""
     programs = chain("new.v[i] + new.v[i]", 12)
     found, source = compiled(programs, 12, [{"a": 0, "n": 2, "v": [1.0, 2.0]}])

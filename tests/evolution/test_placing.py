@@ -370,6 +370,16 @@ def test_two_meanings_get_one_warning_each_day(orders, warnings, more):
     assert column(orders, "price", None) == [1.5, 2.5, 3.5, 3.5]
 
 
+def test_a_restarted_stream_keeps_its_version_while_its_columns_stay(orders, tmp_path, warnings):
+    (cents,) = read(orders / "2.ffs").to_batches()
+    stage(tmp_path / "table", 0, cents)()
+    third = pbio.evolve(pbio.read_formats(orders / "2.ffs")[0], EUROS, changes=TO_EUROS)
+    write(orders / "3.ffs", third, {"id": 3, "price": 0.0})
+    for number in (1, 2):
+        stage(tmp_path / "table", number, pa.record_batch(cents.columns, schema=read(orders).schema))()
+    assert (column(tmp_path / "table", "price"), len(warnings())) == ([2.5] * 3, 1)
+
+
 def test_a_stream_warns_once(orders, warnings):
     for number in range(3):
         stage(orders, number, pa.record_batch({"id": [3], "price": [3.5]}))()

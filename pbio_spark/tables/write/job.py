@@ -122,6 +122,7 @@ class WriteJob:
         earlier: Sequence[ListedFile] = (),
         reads: Sequence[ReadListing] = (),
         gaps: Mapping[str, pa.Array] = NOTHING,
+        continues_stream: bool = False,
     ) -> None:
         """
         Args:
@@ -129,7 +130,7 @@ class WriteJob:
                 `partitionOverwriteMode` is dynamic. With None, the session's setting counts too.
             earlier: files that the same write has added before, which stand in for a look at the folder.
             reads: what the query of the rows has listed, as far as that is known.
-            gaps: see `place_rows`.
+            gaps, continues_stream: see `place_rows` and `Target`.
 
         Raises:
             PbioError: PBIO_CHANNEL_SPACE; what `place_rows` and both of `refuse_other_types` raise;
@@ -154,7 +155,8 @@ class WriteJob:
         mode = Mode.REPLACE_ALL if self._may_replace_all else Mode.REPLACE_SOME if overwrite else Mode.APPEND
         target = read_target(mode, path, files, options, self.folders.rest)
         is_up_to_session = bool(self.folders.names) and (options.partition_overwrite_mode, replaced) == (None, None)
-        self.placement = place_rows(options, self.folders.rest, replace(target, may_stay=is_up_to_session), gaps)
+        target = replace(target, may_stay=is_up_to_session, continues_stream=continues_stream)
+        self.placement = place_rows(options, self.folders.rest, target, gaps)
         self.encoder = PlacedEncoder(self.placement, options)
         self.format = self.encoder.format
         if not overwrite and options.write_format is None:

@@ -21,7 +21,7 @@ from morph.units import NO_UNITS
 from morph.versions import Version
 from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import find_claim, list_carried, list_claims
+from pbio_spark.formats.arrow.claims import are_columns_of, find_claim, list_carried, list_claims
 from pbio_spark.formats.arrow.mapping import NOTHING
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import are_one_history, base_id
@@ -186,6 +186,8 @@ class _Write:
         name = target.find_name(self._options, self._schema)
         columns = self._meet(name or self._find_given_name() or DEFAULT_NAME, target.described)
         check_stored(columns, target)
+        if target.continues_stream and (continued := self._continue_stream(columns)):
+            return continued
         decided, warning = self._decide(columns)
         placement = decided or self._place_by_type(name or DEFAULT_NAME)
         form = self._to_format(placement)
@@ -196,6 +198,16 @@ class _Write:
         if is_bare:
             warning = warning or self._find_ambiguity(form.name) or find_loss(columns, target)
         return replace(placement, warning=warning or find_lost_end(form, target) or find_stray(columns, form, target))
+
+    def _continue_stream(self, columns: Candidates) -> Placement | None:
+        """Spark infers columns without the checkpoint. After a restart, they may claim a new version of their type,
+        while the rows keep their meaning."""
+        held = set(map(columns.known.version_of, self._target.described))
+        alike = [form for form in self._target.stored if are_columns_of(self._schema, form.record)]
+        version = columns.known.version_of(alike[-1]) if alike else None
+        if version is None or (dispute := columns.find_contradiction(version)) is None or dispute.first in held:
+            return None
+        return replace(columns.place_as(version), warning=describe_dispute(dispute, columns))
 
     def _find_given_name(self) -> str | None:
         """Rows keep the name of their version where the target or the options know it."""

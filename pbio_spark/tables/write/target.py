@@ -45,6 +45,7 @@ class Target:
         takes_twins: whether the writer can go on in another format when a value needs that.
         keeps_formats: whether readers get the format from it.
         may_stay: whether Spark's session may yet limit an overwrite of all files to some partitions.
+        continues_stream: whether the rows are a batch of a stream, and a stream has written there before.
     """
 
     mode: Mode
@@ -54,6 +55,7 @@ class Target:
     takes_twins: bool = True
     keeps_formats: bool = True
     may_stay: bool = False
+    continues_stream: bool = False
 
     @property
     def remaining(self) -> tuple[Format, ...]:

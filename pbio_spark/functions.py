@@ -39,7 +39,7 @@ from pbio_spark.tables.query.schema import check_names, claim_version, infer_sch
 from pbio_spark.tables.write.encoder import PlacedEncoder
 from pbio_spark.tables.write.placement import Placement
 from pbio_spark.tables.write.rules import place_rows
-from pbio_spark.tables.write.target import Mode, Target
+from pbio_spark.tables.write.target import WriteMode, WriteTarget
 from pbio_spark.tables.write.write_format import find_label
 
 if TYPE_CHECKING:
@@ -122,7 +122,9 @@ def to_pbio(data: Column | str, schema: StructType | str, options: Mapping[str, 
     parsed = parse_options(options_to_strings(options), Scope.TO)
     arrow = spark_to_arrow(_struct(schema))
     store = store_of(parsed)
-    target = Target(Mode.STORE, described=tuple(store or ()), takes_twins=False, keeps_formats=store is not None)
+    target = WriteTarget(
+        WriteMode.STORE, described=tuple(store or ()), takes_twins=False, keeps_formats=store is not None
+    )
     placement = place_rows(parsed, arrow, target)
     placement.warn("to_pbio")
     if store is None or not find_label(parsed):  # tasks store no formats, so the first one is the only one

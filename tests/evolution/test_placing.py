@@ -11,7 +11,7 @@ import pbio_spark as pbio
 from pbio_spark.formats.arrow.claims import HISTORY_KEY, MOST_CARRIED
 from pbio_spark.formats.store import FolderStore
 from tests.evolution.test_tables import write
-from tests.evolution.test_writes import column, labels, step
+from tests.evolution.test_writes import column, frame, labels, step
 from tests.spark.by_hand import stage
 
 EUROS = {"order": {"id": "int64", "price": "float64"}}
@@ -371,12 +371,12 @@ def test_two_meanings_get_one_warning_each_day(orders, warnings, more):
 
 
 def test_a_restarted_stream_keeps_its_version_while_its_columns_stay(orders, tmp_path, warnings):
-    (cents,) = read(orders / "2.ffs").to_batches()
+    cents = frame(orders / "2.ffs")
     stage(tmp_path / "table", 0, cents)()
     third = pbio.evolve(pbio.read_formats(orders / "2.ffs")[0], EUROS, changes=TO_EUROS)
     write(orders / "3.ffs", third, {"id": 3, "price": 0.0})
     for number in (1, 2):
-        stage(tmp_path / "table", number, pa.record_batch(cents.columns, schema=read(orders).schema))()
+        stage(tmp_path / "table", number, pa.record_batch(cents.columns, schema=frame(orders / "3.ffs").schema))()
     assert (column(tmp_path / "table", "price"), len(warnings())) == ([2.5] * 3, 1)
 
 
@@ -388,10 +388,10 @@ def test_a_stream_warns_once(orders, warnings):
 
 @pytest.mark.parametrize("file", ["", "2.ffs"])
 def test_an_overwrite_says_how_to_keep_the_history(sensors, warnings, file):
-    frame = read(sensors).to_pandas()
-    pbio.write(frame, sensors / file, mode="overwrite", writeFormat="s@2")
+    rows = read(sensors).to_pandas()
+    pbio.write(rows, sensors / file, mode="overwrite", writeFormat="s@2")
     assert (column(sensors / file, "t"), warnings()) == ([212, 68], [])
-    pbio.write(frame, sensors / file, mode="overwrite")
+    pbio.write(rows, sensors / file, mode="overwrite")
     assert ["writeFormat=s@2" in warning for warning in warnings()] == [True]
 
 

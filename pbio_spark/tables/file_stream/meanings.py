@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
-from contextlib import suppress
 
-from morph import MorphError
-from morph.namesakes import Kinship, find_kinships
+import pyarrow as pa
+
 from morph.planning.binding import fold
 from morph.units import Path, record_to_leaves
 from pbio_spark.formats import Format
-from pbio_spark.formats.formats_to_graph import formats_to_history
+from pbio_spark.formats.arrow.claims import list_carried, list_claims
+from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.reading.names import warn_of_dropped
 from pbio_spark.tables.file_stream.progress import Progress
 
@@ -47,10 +47,23 @@ def warn_of_changes(before: Progress, after: Progress, known: Sequence[Format]) 
             log.warning(message, ".".join(path), form.id.hex(), new[path].id.hex())
 
 
+def warn_of_claims(schema: pa.Schema, progress: Progress, known: Sequence[Format]) -> None:
+    """Spark infers columns without the checkpoint, so they may claim a version whose meaning the rows do not have."""
+    carried = {form.id.hex(): form for form in (*known, *list_carried(schema))}
+    claimed = {path: carried[key] for path, key in list_claims(schema) if key in carried}
+    for path, form in find_meanings(progress, known).items():
+        if _is_redefined(path, form, claimed.get(path[:1], form), list(carried.values())):
+            log.warning(
+                "the column %r keeps the meaning of %s in this stream, but its metadata names another version, which "
+                "a write may believe; give that ID as readerFormat, or use schemaLocation",
+                ".".join(path),
+                form.id.hex(),
+            )
+
+
 def _is_redefined(path: Path, old: Format, new: Format, known: Sequence[Format]) -> bool:
-    if old != new:
-        history = formats_to_history(tuple({form.id: form for form in (*known, old, new)}.values()))
-        with suppress(MorphError):  # the route reports it
-            route = history.find_routes(new.id.hex()).get(history.version_of(old.id.hex()), ())
-            return Kinship.REDEFINED in find_kinships(history.graph, route, [path]).values()
-    return False
+    if old == new:
+        return False
+    versions = KnownVersions((*known, old, new))
+    ends = (versions.history.version_of(form.id.hex()) for form in (new, old))
+    return versions.find_redefined(next(ends), next(ends), [path]) is not None

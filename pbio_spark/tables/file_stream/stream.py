@@ -29,7 +29,7 @@ from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.base import UNREAD, Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.file_stream.follower import FileFollower, refuse_loss
 from pbio_spark.tables.file_stream.matching import Comparer, match
-from pbio_spark.tables.file_stream.meanings import find_meanings, warn_of_changes
+from pbio_spark.tables.file_stream.meanings import find_meanings, warn_of_changes, warn_of_claims
 from pbio_spark.tables.file_stream.migration import migrate
 from pbio_spark.tables.file_stream.progress import (
     FileProgress,
@@ -126,6 +126,7 @@ class FileStream(Follower):
         latest = self._add_what_lasts(before, latest)
         if self._latest is None or latest.units.wanted != before.units.wanted:
             warn_of_changes(before, latest, self._catalogue.formats)
+            warn_of_claims(self._schema, latest, self._catalogue.formats)
         self._renamed = self._report_renamed(before)
         renamed = (*before.renamed, *(form.id.hex() for form in self._renamed))
         self._latest = progress_to_json(replace(latest, renamed=renamed))

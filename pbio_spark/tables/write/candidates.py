@@ -14,7 +14,7 @@ from ecode.types import Record
 from morph.twins import count_nullable, without_nulls
 from morph.units import NO_UNITS, Path, record_to_fields, record_to_leaves
 from morph.versions import Version
-from pbio_spark.columns.encode.planner import format_to_encode_plan
+from pbio_spark.columns import format_to_encode_plan
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.claims import list_claims

@@ -18,7 +18,7 @@ from pbio_spark.formats.merge import extends
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.reading.version_names import LATEST, OLDEST, find_end
 from pbio_spark.tables.write.candidates import Candidates, Dispute, read_as
-from pbio_spark.tables.write.target import Mode, Target
+from pbio_spark.tables.write.target import WriteMode, WriteTarget
 
 _READ_AS_ONE = "read the rows, or create the table, as one version, such as with readerFormat=latest"
 
@@ -43,7 +43,7 @@ def _suggest(version: Version, columns: Candidates) -> str:
     return f'transforms=[{{"to": "{label}", "changes": {changes}}}]'
 
 
-def check_read_back(columns: Candidates, form: Format, target: Target) -> str:
+def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> str:
     """The columns of a read without `readerFormat` may have the names of one version and the meanings of others.
 
     Raises PBIO_CANNOT_MERGE if their claims prove that, unless the history goes with the replaced files.
@@ -65,7 +65,7 @@ def check_read_back(columns: Candidates, form: Format, target: Target) -> str:
             f"the column {'.'.join(path)!r} has its meaning in {known.history.labels[claims[path[:1]]]}, but together "
             "the columns are a version that gives it another"
         )
-        if target.mode not in (Mode.APPEND, Mode.REPLACE_SOME):
+        if target.mode not in (WriteMode.APPEND, WriteMode.REPLACE_SOME):
             return f"{reason}, which it takes if files of that version come again; {_READ_AS_ONE}"
         raise PbioError("PBIO_CANNOT_MERGE", reason, format=form.name, field=f"$.{'.'.join(path)}", hint=_READ_AS_ONE)
     unstated = [path for path, field in fields.items() if path[:1] not in columns.claims and not field.notes.units]
@@ -80,7 +80,7 @@ def check_read_back(columns: Candidates, form: Format, target: Target) -> str:
     return ""
 
 
-def check_stored(columns: Candidates, target: Target) -> None:
+def check_stored(columns: Candidates, target: WriteTarget) -> None:
     """The columns of a stored schema mix versions, so their names do not tell one.
 
     Raises PBIO_CANNOT_MERGE if the target's history has two meanings for one of them.
@@ -90,11 +90,11 @@ def check_stored(columns: Candidates, target: Target) -> None:
         raise PbioError("PBIO_CANNOT_MERGE", describe_dispute(dispute, columns), file=target.path, hint=hint)
 
 
-def find_loss(columns: Candidates, target: Target) -> str:
+def find_loss(columns: Candidates, target: WriteTarget) -> str:
     """For rows that are written as no version: the history or the unit that they had, or that they replace."""
     history = columns.known.history
     held = {history.version_of(form.id.hex()) for form in target.described}
-    stays = target.mode in (Mode.APPEND, Mode.STORE)
+    stays = target.mode in (WriteMode.APPEND, WriteMode.STORE)
     claimed = [version for version in columns.claimed.values() if not (stays and version in held)]
     replaced = [
         version
@@ -117,7 +117,7 @@ def find_loss(columns: Candidates, target: Target) -> str:
     return ""
 
 
-def find_disturbance(form: Format, target: Target) -> str:
+def find_disturbance(form: Format, target: WriteTarget) -> str:
     """How the history of a format would change the meaning of stored rows, of `oldest`, or of a number."""
     staying = target.described if target.may_stay else target.remaining
     before, after = KnownVersions(staying), KnownVersions((*staying, form))
@@ -142,7 +142,7 @@ def find_disturbance(form: Format, target: Target) -> str:
     return ""
 
 
-def find_stray(columns: Candidates, form: Format, target: Target) -> str:
+def find_stray(columns: Candidates, form: Format, target: WriteTarget) -> str:
     """The rows bring a type that the readers of the target's versions, or their next steps, may not be able to follow.
 
     Records that have neither a name nor a history are frames, whose columns may vary as in Parquet.
@@ -174,7 +174,7 @@ def find_stray(columns: Candidates, form: Format, target: Target) -> str:
     return ""
 
 
-def find_lost_end(form: Format, target: Target) -> str:
+def find_lost_end(form: Format, target: WriteTarget) -> str:
     """`latest` or `oldest` resolves in the target, and no longer would."""
     keys = [stored.id.hex() for stored in target.stored if stored.name == form.name]
     if not (keys and target.remaining) or form in target.remaining:

@@ -53,7 +53,7 @@ from pbio_spark.tables.write.overwrite import (
 from pbio_spark.tables.write.own_reads import OwnReads
 from pbio_spark.tables.write.rules import place_rows
 from pbio_spark.tables.write.staging import StagedFile
-from pbio_spark.tables.write.target import Mode, files_there, read_target, refuse_other_types, several_there
+from pbio_spark.tables.write.target import WriteMode, files_there, read_target, refuse_other_types, several_there
 from pbio_spark.wire.hints.sidecar import sidecar_path
 from pbio_spark.wire.writer import codec_to_write
 
@@ -119,18 +119,17 @@ class WriteJob:
         overwrite: bool,
         replaced: Predicate | None = None,
         *,
-        earlier: Sequence[ListedFile] = (),
+        earlier: Sequence[ListedFile] | None = None,
         reads: Sequence[ReadListing] = (),
         gaps: Mapping[str, pa.Array] = NOTHING,
-        continues_stream: bool = False,
     ) -> None:
         """
         Args:
             replaced: on partition columns, selects the folders that an overwrite replaces, unless the option
                 `partitionOverwriteMode` is dynamic. With None, the session's setting counts too.
-            earlier: files that the same write has added before, which stand in for a look at the folder.
+            earlier: None, unless a stream continues: then any of its files, which stand in for a look at the folder.
             reads: what the query of the rows has listed, as far as that is known.
-            gaps, continues_stream: see `place_rows` and `Target`.
+            gaps: see `place_rows`.
 
         Raises:
             PbioError: PBIO_CHANNEL_SPACE; what `place_rows` and both of `refuse_other_types` raise;
@@ -152,10 +151,16 @@ class WriteJob:
         self.suffix = f"{self._own_reads.mark}.ffs{codec.suffixes[0] if codec else ''}"
         if overwrite:
             self.folders = self.folders.with_spellings(present)
-        mode = Mode.REPLACE_ALL if self._may_replace_all else Mode.REPLACE_SOME if overwrite else Mode.APPEND
+        mode = (
+            WriteMode.REPLACE_ALL
+            if self._may_replace_all
+            else WriteMode.REPLACE_SOME
+            if overwrite
+            else WriteMode.APPEND
+        )
         target = read_target(mode, path, files, options, self.folders.rest)
         is_up_to_session = bool(self.folders.names) and (options.partition_overwrite_mode, replaced) == (None, None)
-        target = replace(target, may_stay=is_up_to_session, continues_stream=continues_stream)
+        target = replace(target, may_stay=is_up_to_session, continues_stream=earlier is not None)
         self.placement = place_rows(options, self.folders.rest, target, gaps)
         self.encoder = PlacedEncoder(self.placement, options)
         self.format = self.encoder.format
@@ -266,7 +271,7 @@ class WriteJob:
         files = files_there(self.path, {full_path(fs, path) for path in replaced})
         self.folders.refuse_other_types(files, self.path)
         if self.options.write_format is None:
-            target = read_target(Mode.REPLACE_SOME, self.path, files, self.options, self.folders.rest)
+            target = read_target(WriteMode.REPLACE_SOME, self.path, files, self.options, self.folders.rest)
             names = sorted({form.name for form in target.stored})
             is_linked = are_one_history(
                 (*names, self.format.name), (*target.described, self.format, *self.format.history)

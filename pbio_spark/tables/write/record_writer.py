@@ -34,7 +34,7 @@ from pbio_spark.tables.write.encoder import PlacedEncoder
 from pbio_spark.tables.write.job import warn_of_masks
 from pbio_spark.tables.write.own_reads import OwnReads
 from pbio_spark.tables.write.rules import place_rows
-from pbio_spark.tables.write.target import Mode, Target, files_there, read_target
+from pbio_spark.tables.write.target import WriteMode, WriteTarget, files_there, read_target
 from pbio_spark.values.frames import as_batches
 from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.wire import FileWriter
@@ -307,17 +307,17 @@ def _columns_to_format(schema: pa.Schema, options: Options, path: str, *, append
     target = replace(_read_target(path, options, schema), takes_twins=False)
     if append:
         options = replace(options, format_name=tuple(filter(None, [target.find_name(options, schema)])))
-        target = replace(target, mode=Mode.STORE, stored=())
+        target = replace(target, mode=WriteMode.STORE, stored=())
     placement = place_rows(options, schema, target)
     placement.warn(path)
     return placement.to_format(nulls_of(options), machine_of(options))
 
 
-def _read_target(path: str, options: Options, schema: pa.Schema) -> Target:
+def _read_target(path: str, options: Options, schema: pa.Schema) -> WriteTarget:
     """The file that is continued or replaced. It may hold records of any names, so it gives new ones none."""
     entry = find_entry(*locate(path))
     files = files_there(path) if entry is not None and entry.kind == "file" else ()
-    return read_target(Mode.REPLACE_ALL, None, files, options, schema)
+    return read_target(WriteMode.REPLACE_ALL, None, files, options, schema)
 
 
 def _format_of(type_: RecordType, options: Options, given: Mapping[str, str]) -> Format:

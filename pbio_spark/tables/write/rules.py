@@ -43,12 +43,12 @@ from pbio_spark.tables.write.doubts import (
 )
 from pbio_spark.tables.write.placement import Placement, is_same_type
 from pbio_spark.tables.write.steps import list_results, place_steps
-from pbio_spark.tables.write.target import Mode, Target, several_there
+from pbio_spark.tables.write.target import WriteMode, WriteTarget, several_there
 from pbio_spark.tables.write.write_format import find_exact_format, find_label
 
 
 def place_rows(
-    options: Options, schema: pa.Schema, target: Target, gaps: Mapping[str, pa.Array] = NOTHING
+    options: Options, schema: pa.Schema, target: WriteTarget, gaps: Mapping[str, pa.Array] = NOTHING
 ) -> Placement:
     """
     Args:
@@ -63,7 +63,7 @@ def place_rows(
     if label := find_label(options):
         return write.place_by_label(label)
     if options.write_format is not None:
-        form = find_exact_format(options, target.path, target.described if target.mode is Mode.APPEND else ())
+        form = find_exact_format(options, target.path, target.described if target.mode is WriteMode.APPEND else ())
         return Placement(schema, form.name, exact=form)
     if options.transforms:
         return write.place_by_steps(target.find_name(options, schema) or name_of(options))
@@ -71,7 +71,7 @@ def place_rows(
 
 
 class _Write:
-    def __init__(self, options: Options, schema: pa.Schema, target: Target, gaps: Mapping[str, pa.Array]) -> None:
+    def __init__(self, options: Options, schema: pa.Schema, target: WriteTarget, gaps: Mapping[str, pa.Array]) -> None:
         self._options, self._schema, self._target, self._gaps = options, schema, target, gaps
 
     @cached_property
@@ -219,7 +219,7 @@ class _Write:
         """The placement by the rows or the target, if they leave one meaning; and a warning about the target."""
         history, target = columns.known.history, self._target
         held = {history.version_of(form.id.hex()) for form in target.described}
-        open_ = held if target.mode is Mode.APPEND else set()
+        open_ = held if target.mode is WriteMode.APPEND else set()
         if not (columns.claims or open_) or not (fitting := columns.list_fitting()):
             return None, ""
         renamed = [v for v in history.find_family(fitting) if v.name != columns.record.name and columns.has_names(v)]
@@ -256,7 +256,7 @@ class _Write:
 
     def _place_by_type(self, name: str) -> Placement:
         """A bare type is the earliest version that has it, whose history an append carries on."""
-        if self._target.mode is not Mode.APPEND:
+        if self._target.mode is not WriteMode.APPEND:
             return Placement(self._schema, name)
         own = Candidates(self._schema, name, KnownVersions(self._target.described), {})
         version = own.known.history.find_version(columns_to_record(self._schema, name, nulls_of(self._options)))
@@ -271,7 +271,7 @@ class _Write:
         return describe_dispute(bare.find_dispute(bare.list_exact(bare.versions) or bare.versions), bare)
 
 
-def _suggest_step(name: str, target: Target) -> str:
+def _suggest_step(name: str, target: WriteTarget) -> str:
     history = KnownVersions(target.described).history
     number = max((number for version, number in history.fixed_numbers.items() if version.name == name), default=1)
     step = f'{{"to": "{name}@{number}", "changes": {{...}}}}'

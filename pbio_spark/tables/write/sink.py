@@ -18,7 +18,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from copy import copy
 from dataclasses import dataclass, replace
-from functools import lru_cache, partial
+from functools import lru_cache
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -94,19 +94,18 @@ def plan_batch(path: str, options: Options, schema: pa.Schema) -> WriteJob:
         hint = "write to a folder or a channel on a disk, or in a bucket of S3, Azure or Google Cloud Storage"
         raise PbioError("PBIO_USE_A_CHANNEL", reason, file=path, hint=hint)
     receipts = [entry for name, entry in _entries(fs, root).items() if name.endswith(".json")]
-    plan = partial(WriteJob, path, options, schema, overwrite=False, continues_stream=bool(receipts))
     with suppress(FileNotFoundError):  # another query has gone on
         last = _read(fs, max(receipts, key=lambda entry: entry.version.modified).path) if receipts else None
         if last is not None and last.files and find_file(fs, f"{root}/{last.files[0].path}") is not None:
             last_file = like(f"{path}/{last.files[0].path}", path)
             with suppress(PbioError, MorphError):  # `to` may name a version of other files
-                job = plan(earlier=files_there(last_file))
+                job = WriteJob(path, options, schema, overwrite=False, earlier=files_there(last_file))
                 if _shape(job) == last.shape:
                     job.placement = replace(job.placement, warning="")  # the first such batch gave it
                     return job
     with translated(root, fs):
         end_writes(fs, list_stagings(root, list_marks(fs, root)))
-    return plan()
+    return WriteJob(path, options, schema, overwrite=False, earlier=() if receipts else None)
 
 
 def stage_batch(

@@ -1,4 +1,4 @@
-"""`Target`: what a folder, a file or a store holds before a write."""
+"""`WriteTarget`: what a folder, a file or a store holds before a write."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
 
-class Mode(Enum):
+class WriteMode(Enum):
     APPEND = auto()
     REPLACE_SOME = auto()
     REPLACE_ALL = auto()
@@ -37,7 +37,7 @@ class Mode(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Target:
+class WriteTarget:
     """
     Attributes:
         path: of a folder.
@@ -48,7 +48,7 @@ class Target:
         continues_stream: whether the rows are a batch of a stream, and a stream has written there before.
     """
 
-    mode: Mode
+    mode: WriteMode
     path: str | None = None
     described: tuple[Format, ...] = ()
     stored: tuple[Format, ...] = ()
@@ -60,7 +60,7 @@ class Target:
     @property
     def remaining(self) -> tuple[Format, ...]:
         """The formats that readers may meet beside the new one."""
-        return () if self.mode is Mode.REPLACE_ALL else self.described
+        return () if self.mode is WriteMode.REPLACE_ALL else self.described
 
     def find_name(self, options: Options, schema: pa.Schema) -> str | None:
         """The name of new records: the given one, or that of the records which they join, or which `to` continues.
@@ -70,7 +70,7 @@ class Target:
         if options.format_name:
             return name_of(options)
         names = sorted({form.name for form in self.stored})
-        if self.mode is Mode.REPLACE_ALL:
+        if self.mode is WriteMode.REPLACE_ALL:
             is_continued = not all(text.is_spelled_out for text in options.transforms)
             return names[0] if len(names) == 1 and is_continued else None
         if len(names) <= 1:
@@ -106,8 +106,8 @@ def files_there(path: str, without: Collection[str] = ()) -> list[ListedFile]:
 
 
 def read_target(
-    mode: Mode, path: str | None, files: Sequence[ListedFile], options: Options, schema: pa.Schema
-) -> Target:
+    mode: WriteMode, path: str | None, files: Sequence[ListedFile], options: Options, schema: pa.Schema
+) -> WriteTarget:
     """The formats of some files, as far as a write of some columns needs them.
 
     A sample will do if it has their type, since each file carries its history. Only all files tell what a name means.
@@ -118,10 +118,10 @@ def read_target(
     else:
         file_indexes = index_heads(sample_files(files), options)
         has_type = (are_columns_of(schema, form.record) for form in indexes_to_formats(file_indexes))
-        is_enough = len(file_indexes) == len(files) or options.write_format is not None or mode is Mode.REPLACE_ALL
+        is_enough = len(file_indexes) == len(files) or options.write_format is not None or mode is WriteMode.REPLACE_ALL
         if not (is_enough or any(has_type)):
             file_indexes = index_heads(files, options)
-    return Target(mode, path, indexes_to_formats(file_indexes), tuple(formats_with_records(file_indexes)))
+    return WriteTarget(mode, path, indexes_to_formats(file_indexes), tuple(formats_with_records(file_indexes)))
 
 
 def names_version(options: Options, schema: pa.Schema) -> bool:
@@ -129,7 +129,7 @@ def names_version(options: Options, schema: pa.Schema) -> bool:
     return bool(find_label(options) if options.write_format else options.transforms or had_steps(schema))
 
 
-def refuse_other_types(target: Target, form: Format) -> None:
+def refuse_other_types(target: WriteTarget, form: Format) -> None:
     """Raise PBIO_CANNOT_MERGE or PBIO_NAME_COLLISION if records of a format would make a folder unreadable as a table.
 
     Formats of other names do not count, nor do formats that cannot be a table anyway. Steps make one of any types.

@@ -21,7 +21,7 @@ from pbio_spark.options.parse import parse_options
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import FilePart
 from pbio_spark.tables.write.rules import place_rows
-from pbio_spark.tables.write.target import Mode, Target
+from pbio_spark.tables.write.target import WriteMode, WriteTarget
 from pbio_spark.wire import FileWriter, encode
 from tests.plans import plan_of
 
@@ -57,7 +57,9 @@ def file(tmp_path: Path) -> Path:
 
 
 def formats(schema: pa.Schema, *, target: Path | None = None, **options: str) -> tuple[Format, ...]:
-    form = place_rows(parse_options(options, Scope.WRITE), schema, Target(Mode.APPEND, target and str(target))).exact
+    form = place_rows(
+        parse_options(options, Scope.WRITE), schema, WriteTarget(WriteMode.APPEND, target and str(target))
+    ).exact
     return form, *form.history
 
 

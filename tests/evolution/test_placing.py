@@ -221,6 +221,13 @@ def test_a_daily_copy_follows_the_sender(tmp_path, warnings, name):
     assert (labels(tmp_path / "table"), warnings()) == ([f"{name or 'record'}@{n}" for n in (1, 2)], [])
 
 
+def test_the_history_comes_from_a_channel(tmp_path):
+    space = pbio.ChannelSpace.create(tmp_path / "space")
+    space.create_channel("orders", pbio.evolve(EUROS, EUROS, changes=TO_EUROS)).submit({"id": 1, "price": 250.0})
+    append(tmp_path / "table", read(space.root, "order@2", channel="orders"), writeFormat="order@2")
+    assert column(tmp_path / "table", "price") == [2.5]
+
+
 def test_the_history_passes_through_parquet(orders, tmp_path):
     pq.write_table(read(orders), tmp_path / "a.parquet")
     append(tmp_path / "table", pq.read_table(tmp_path / "a.parquet"))

@@ -11,6 +11,7 @@ import pyarrow as pa
 
 from pbio_spark.channels import EVENT_TYPE, OF_BATCHES, EventRange, Position
 from pbio_spark.errors import PbioError
+from pbio_spark.formats.spellings import is_label
 from pbio_spark.options.options import Options
 from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.reading.catalogue import Catalogue
@@ -22,7 +23,7 @@ from pbio_spark.tables.channels.log import ChannelLog, channels_hint, read_forma
 from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.request import options_to_request
-from pbio_spark.tables.query.schema import infer_schema, with_special_columns
+from pbio_spark.tables.query.schema import claim_version, infer_schema, with_special_columns
 from pbio_spark.tables.stored_schema.tracker import SchemaTracker, refuse_given_columns
 from pbio_spark.tables.task_sizes import gains_by_threads
 
@@ -73,7 +74,10 @@ class ChannelTable:
             )
         catalogue = Catalogue((*options.format_bodies, *formats), space.formats)
         self._types = replace(self._types, inferred=self._types.look_up(catalogue, formats))
-        return with_special_columns(infer_schema(formats, options), options, EVENT_TYPE)
+        columns = infer_schema(formats, options)
+        if any(map(is_label, options.reader_format)):  # otherwise a checkpoint may keep another version
+            columns = claim_version(columns, formats, options, ())
+        return with_special_columns(columns, options, EVENT_TYPE)
 
     def scan(
         self,

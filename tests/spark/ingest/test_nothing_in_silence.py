@@ -69,6 +69,13 @@ def test_a_restart_names_the_columns_that_it_drops_or_rescales(job, caplog):
     assert "'volts'" in rescaled
 
 
+def test_a_restart_says_that_its_columns_name_a_later_version(job, caplog):
+    job.run(readerFormat="latest")
+    job.land(pbio.evolve(BOTH, BOTH, changes={"volts": "volts / 1000"}), {"id": 2, "volts": 2000})
+    assert job.run(readerFormat="latest", onNewFormat="ignore") == [{"id": 2, "volts": 2}]
+    assert ["'volts' keeps the meaning" in message for message in caplog.messages] == [True]
+
+
 def test_a_restart_names_the_column_that_a_channel_has_lost(tmp_path, caplog):
     space = pbio.ChannelSpace.create(tmp_path)
     space.create_channel("sensors", BOTH)

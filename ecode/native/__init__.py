@@ -15,6 +15,7 @@ This package knows nothing about E-code: the decoders, encoders and index walker
     compile.py   text -> `Kernel`, through the cache
     wrapping.py  numba with arithmetic that wraps, so that no check is dropped: the compiler of all kernels
     internals.py the private names of numba, each in one function
+    guard.py     keeps signals and forks out of numba and LLVM
     cache.py     the private folder of kernels compiled earlier
     arithmetic.py  C's division and conversions, and <math.h>
     runtime.py   what machine code calls beyond the C library

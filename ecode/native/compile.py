@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from ecode.native import cache
+from ecode.native.guard import COMPILER, guarding
 from ecode.native.identity import identity
 from ecode.native.kernel import Kernel
 from ecode.native.runtime import add_runtime
@@ -38,7 +39,8 @@ def compile_kernel(source: str, name: str = "kernel") -> Kernel:
     key = _key(source, name)
     kernel = _compiled.get(key) or cache.load(key, name, source)
     if kernel is None:
-        kernel = _compile(source, name, key)
+        with guarding(COMPILER):
+            kernel = _compile(source, name, key)
         cache.save(key, kernel)
     _compiled[key] = kernel
     return kernel

@@ -6,9 +6,9 @@ import ctypes
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import cache, partial
-from threading import Lock
 from typing import TYPE_CHECKING
 
+from ecode.native.guard import LINKER, guarding
 from ecode.native.identity import identity
 from ecode.native.runtime import add_runtime
 
@@ -23,7 +23,6 @@ _addresses: dict[str, int] = {}
 """The addresses of loaded kernels."""
 
 _loaded: dict[str, EntryPoint] = {}
-_loading = Lock()
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,12 +60,11 @@ class Kernel:
 
     def load(self) -> EntryPoint:
         """The entry as a function of a count and the address of a table; the first call loads the machine code."""
-        with _loading:  # LLVM's linker is not thread-safe
-            entry = _loaded.get(self.symbol)
-            if entry is None:
-                _addresses[self.symbol], entry = _entry(self._here())
-                _loaded[self.symbol] = entry
-        return entry
+        if self.symbol not in _loaded:
+            with guarding(LINKER):  # which is not thread-safe
+                if self.symbol not in _loaded:
+                    _addresses[self.symbol], _loaded[self.symbol] = _entry(self._here())
+        return _loaded[self.symbol]
 
     def bind(self, count: int, table: Table) -> tuple[Callable[[], int], ctypes.c_int64]:
         """A call whose arguments are converted once, and where it leaves its status.

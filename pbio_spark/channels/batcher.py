@@ -9,6 +9,7 @@ from concurrent.futures import Future
 from dataclasses import dataclass, field
 from typing import Generic, TypeVar
 
+from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.errors import PbioError
 
 Item = TypeVar("Item")
@@ -66,6 +67,7 @@ class Batcher(Generic[Item]):
         self._count, self._size, self._capacity = count, min(size, capacity), capacity
         self._lock = threading.Lock()
         self._changed = threading.Condition(self._lock)
+        self._committing = fork_safe(threading.RLock(), is_awaited=True)
         self._batch: _Batch[Item] = _Batch()
         self._last = _future()
         """Of the last batch that has items."""
@@ -141,7 +143,8 @@ class Batcher(Generic[Item]):
             batch.taken.set_result(None)
             try:
                 self.check()
-                self._commit(batch.items)
+                with self._committing:
+                    self._commit(batch.items)
             except BaseException as error:
                 self._failure = error
                 batch.committed.set_exception(error)

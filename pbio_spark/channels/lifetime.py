@@ -11,11 +11,14 @@ import sys
 import threading
 import time
 import weakref
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable
+from contextlib import AbstractContextManager, suppress
 from enum import IntEnum
-from types import FrameType, MethodType
+from types import MethodType
 from typing import Any, TextIO, TypeVar
+
+# Its hook for forks must be the older one, and so run after that of this module: a commit may need the compiler.
+from ecode.native.guard import deferring
 
 log = logging.getLogger("pbio_spark.channels")
 
@@ -80,31 +83,14 @@ def is_ending() -> bool:
     return threading.current_thread() is threading.main_thread() and not threading.main_thread().is_alive()
 
 
-@contextmanager
-def deferring_interrupt() -> Iterator[None]:
-    """Let Ctrl-C take effect after a block whose steps belong together. A second Ctrl-C does not wait."""
-    handler = signal.getsignal(signal.SIGINT)
-    if threading.current_thread() is not threading.main_thread() or not callable(handler):
-        yield
-        return
-    frames: list[FrameType | None] = []
-
-    def defer(number: int, frame: FrameType | None) -> None:
-        frames.append(frame)
-        signal.signal(number, handler)
-
-    try:
-        signal.signal(signal.SIGINT, defer)
-        yield
-    finally:
-        signal.signal(signal.SIGINT, handler)
-        if frames:
-            handler(signal.SIGINT, frames[0])
+def deferring_interrupt() -> AbstractContextManager[None]:
+    """Let Ctrl-C take effect after a block whose steps belong together."""
+    return deferring(signal.SIGINT)
 
 
 def _before_fork() -> None:
     deadline, _forking.held = time.monotonic() + _LONGEST_COMMIT, []
-    for lock in (reference() for reference in _locks.keyrefs()):
+    for lock in (reference() for reference in reversed(_locks.keyrefs())):  # a sender before its space
         if lock is not None and _locks[lock] and lock.acquire(timeout=max(deadline - time.monotonic(), 0)):
             _forking.held.append(lock)
 

@@ -97,10 +97,12 @@ class Spot:
         return self.holder.enter(field)
 
     def index(self, counters: list[str]) -> Spot:
-        """An element of this array, with a counter for each dimension."""
+        """An element of this array, with a counter for each dimension; with fewer, a row."""
         assert isinstance(self.core, Array)
         indexes = "".join(f"[{counter}]" for counter in counters)
-        element = replace(self, text=self.value + indexes, type=self.core.element, presence="", nulling=None)
+        rest = self.core.dims[len(counters) :]
+        type_ = Array(self.core.element, rest) if rest else self.core.element
+        element = replace(self, text=self.value + indexes, type=type_, presence="", nulling=None)
         if isinstance(element.type, Pointer):
             return replace(element, presence=element.text, nulling="")
         if self.notes.null_items is not None:

@@ -36,7 +36,7 @@ from morph.in_place import in_place
 from morph.policy import NOMINAL_SIZE, PAPER
 from morph.shortform.inverse import invert_transform
 from morph.shortform.writer import ProgramDraft
-from morph.twins import count_nullable, with_masks, without_nulls
+from morph.twins import FOR_NULLABLE_TWINS, count_nullable, to_nullable_twin, with_masks, without_nulls
 from morph.units import Path
 
 Key: TypeAlias = str
@@ -153,6 +153,8 @@ def compile_transform(text: str, new: Record, old: Record, *, is_own: bool = Fal
     """
     if not text.lstrip().startswith(("{", "#", "//", "/*")):
         text = f"{{{text}\n}}"
+    if text.startswith(FOR_NULLABLE_TWINS):
+        new, old = to_nullable_twin(new), to_nullable_twin(old)
     first: tuple[ecode.EcodeError, tuple[str, str]] | None = None
     for source, target in _likely(text) if is_own else (FFS_NAMES,):
         for record in dict.fromkeys((new, with_masks(new), in_place(new)) if is_own else (new,)):

@@ -10,6 +10,7 @@ True
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import replace
 from functools import lru_cache
 
@@ -33,6 +34,47 @@ from morph.analysis.slots import list_fields
 from morph.in_place import in_place
 from morph.units import Path, field_at
 
+FOR_NULLABLE_TWINS = "// for the nullable twins of both types\n"
+"""The first line of a program whose parameters are `to_nullable_twin` of its two types."""
+
+
+@lru_cache(maxsize=1 << 10)
+def to_nullable_twin(record: Record) -> Record:
+    """The twin with a bit or a mark for each null that any twin may have. A program can fill all of it, since only
+    structures that contain themselves stay behind pointers. Stored programs depend on it (docs/spec/ffs.md)."""
+    inner = {name for s in record.structs for f in s.fields for name in references(f.type)}
+    recursive = {
+        name for name in inner for s in record.subrecord(name).structs for f in s.fields if name in references(f.type)
+    }
+    entries = {
+        name for s in record.structs for f in s.fields if f.notes.logical == "map" for name in references(f.type)
+    }
+
+    def mask(struct: Struct) -> Struct:
+        fields, bits = list[Field](), 0
+        for field in (field for field in struct.fields if field.name not in struct.null_marks):
+            type_, notes = _without_pointers(field.type, inner - recursive), replace(field.notes, null_items=None)
+            is_key = struct.name in entries and field.name == "key"
+            if not (
+                notes.hidden or is_key or field.name in struct.controls or type_ == STRING or isinstance(type_, Pointer)
+            ):
+                notes, bits = replace(notes, null_bit=bits), bits + 1
+            else:
+                notes = replace(notes, null_bit=None)
+            if (
+                isinstance(type_, Array)
+                and len(type_.dims) == 1
+                and notes.logical not in ("map", "item")
+                and (_is_number(type_.element) or isinstance(type_.element, Ref))
+            ):
+                notes = replace(notes, null_items=(marks := field.notes.null_items or f"nulls of {field.name}"))
+                fields.append(Field(marks, Array(UINT8, type_.dims), Notes(hidden=True)))
+            fields.append(Field(field.name, type_, notes))
+        flags = Field("null bits", Array(UINT8, (-(-bits // 8),)), Notes(logical=NULL_BITS, hidden=True))
+        return Struct(struct.name, (*fields, *[flags] * bool(bits)))
+
+    return Record(tuple(map(mask, record.structs)))
+
 
 @lru_cache(maxsize=1 << 12)
 def without_nulls(record: Record) -> Record:
@@ -50,14 +92,15 @@ def without_nulls(record: Record) -> Record:
     return Record(tuple(map(strip, record.structs)))
 
 
-def _without_pointers(type_: Type) -> Type:
+def _without_pointers(type_: Type, structs: Collection[str] = ()) -> Type:
+    """Without those to numbers, to arrays, and to some structures."""
     match type_:
         case Array(element, dims):
-            inner = _without_pointers(element)
+            inner = _without_pointers(element, structs)
             return Array(inner.element, (*dims, *inner.dims)) if isinstance(inner, Array) else Array(inner, dims)
         case Pointer(target):
-            inner = _without_pointers(target)
-            return inner if isinstance(inner, Basic | Array) else Pointer(inner)
+            inner = _without_pointers(target, structs)
+            return inner if isinstance(inner, Basic | Array) or inner in map(Ref, structs) else Pointer(inner)
     return type_
 
 

@@ -20,6 +20,7 @@ from ecode.library.text import TEXT_FUNCTIONS
 
 PRINTF = service("int printf(string format, ...)", lambda form, *values: 0, "0", is_logged=True)
 
+TRUTHS = {"false": 0, "true": 1}
 LIMITS: dict[str, int] = {
     "SCHAR_MAX": 127,
     "SCHAR_MIN": -128,
@@ -45,7 +46,7 @@ def functions(includes: Iterable[str]) -> tuple[Function, ...]:
 
 
 def constants(includes: Iterable[str]) -> dict[str, int]:
-    return LIMITS if "limits.h" in includes else {}
+    return TRUTHS | LIMITS if "limits.h" in includes else TRUTHS
 
 
 def hints(includes: Iterable[str]) -> dict[str, str]:

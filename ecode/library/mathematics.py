@@ -30,6 +30,7 @@ MATH: tuple[Function, ...] = (
     *(_function(name, FLOAT64, (FLOAT64,)) for name in _ONE.split()),
     *(_function(name, FLOAT64, (FLOAT64, FLOAT64)) for name in _TWO.split()),
     *(_function(name, INT64, (FLOAT64,)) for name in ("lrint", "lround")),
+    Function("isnan", INT32, (FLOAT64,), lambda x: int(x != x), "(0 if c_fabs({}) >= 0.0 else 1)", is_pure=True),
     _function("ilogb", INT32, (FLOAT64,)),
     _function("ldexp", FLOAT64, (FLOAT64, INT32)),
     _function("scalbn", FLOAT64, (FLOAT64, INT32)),

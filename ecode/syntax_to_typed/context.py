@@ -16,8 +16,6 @@ from ecode.typed import Constant, Local, ValueType, Variable
 from ecode.types import Record, Ref
 
 _OTHERWISE = {
-    "true": "a condition is a number: write 1",
-    "false": "a condition is a number: write 0",
     **dict.fromkeys(("none", "null"), "present(input.x) says whether a field has a value"),
     "not": "E-code writes ! for 'not'",
 }

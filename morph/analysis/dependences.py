@@ -16,6 +16,7 @@ from ecode.typed import TypedProgram
 from ecode.types import STRING, Array, Pointer, Record, Type, flat
 from morph.analysis.flow import Cell, Facts, Flow, Purpose, Use, find_targets
 from morph.analysis.slots import Slot, list_fields, list_prefixes, record_to_slots, slot_to_path
+from morph.twins import FOR_NULLABLE_TWINS
 from morph.units import Path
 
 
@@ -48,8 +49,9 @@ class Dependences:
     """
 
     def __init__(self, program: TypedProgram, source: Record, target: Record) -> None:
-        self._is_nullable = record_to_slots(source)
-        self._flow = Flow(fold_constants(program), self._is_nullable)
+        slots = record_to_slots(source)
+        self._is_nullable = dict.fromkeys(slots, False) if program.source.startswith(FOR_NULLABLE_TWINS) else slots
+        self._flow = Flow(fold_constants(program), slots)
         self._reached: dict[Path, tuple[set[Cell], Facts, frozenset[Slot]]] = {
             (): ({Cell(Mode.OUT)}, frozenset(), frozenset())
         }

@@ -14,6 +14,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import NamedTuple
 
 from ecode import Program
@@ -100,7 +101,9 @@ def _to_texts(entries: Mapping[Path, Exact | None]) -> Changes:
     return {".".join(path): None if exact is None else exact.text for path, exact in entries.items()}
 
 
-def write_program(old: Record, new: Record, changes: Changes, ecode: str | None) -> tuple[Program, ProgramDraft]:
+def write_program(
+    old: Record, new: Record, changes: Changes, ecode: str | None, *, may_use_twins: bool = True
+) -> tuple[Program, ProgramDraft]:
     """The program in which expressions stand as they are given. Raises what `complete_transform` raises."""
     fills = parse_fills(changes, "changes", new, old)
     block, includes, handwritten = "", tuple[str, ...](), frozenset[Path]()
@@ -111,10 +114,11 @@ def write_program(old: Record, new: Record, changes: Changes, ecode: str | None)
         includes, handwritten = lexer.includes, written_fields(program.typed, "old")
     if () in handwritten:
         handwritten = frozenset((field.name,) for field in old.fields)
-    draft = ProgramDraft(new, old, fills, handwritten)
+    write = partial(ProgramDraft, new, old, fills, handwritten, may_use_twins=may_use_twins and ecode is None)
+    draft = write()
     check_gaps(draft.gaps, "changes", old)
     program = compile_transform(draft.render(block, includes), new, old)
     if strict := draft.find_lost_nulls(program):
-        draft = ProgramDraft(new, old, fills, handwritten, strict=strict)
+        draft = write(strict=strict)
         program = compile_transform(draft.render(block, includes), new, old)
     return program, draft

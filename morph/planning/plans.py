@@ -81,10 +81,10 @@ class FormatPlan:
         donors, nullable = {}, []
         for path, source in self.foreign.items():
             assert source.reference is not None
-            origin = field_at(self.record, source.effect.source) if isinstance(source.effect, Copy | Linear) else None
-            donor = with_null_elements(source.reference) if origin and has_null_elements(origin) else source.reference
+            origins = [origin for read in source.effect.sources if (origin := field_at(self.record, read))]
+            donor = with_null_elements(source.reference) if any(map(has_null_elements, origins)) else source.reference
             donors[path] = Donor(donor, source.field or path, source.number)
-            nullable += [path] if len(path) > 1 and origin and is_nullable(origin) else []
+            nullable += [path] if len(path) > 1 and any(map(is_nullable, origins)) else []
         reached = graft(self.record, donors) if donors else self.record
         for path in nullable:  # inside arrays, a program passes on only the nulls that it can write
             if (column := field_at(reached, path)) and not is_nullable(column):

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from fractions import Fraction
 
-from ecode.types import CHAR, INT64, Array, Basic, Kind
+from ecode.types import CHAR, INT64, Array, Basic, Kind, Type
 from morph.comparison.convertible import DECIMAL
 from morph.places import Spot
 from morph.refusals import MISFIT, TRAP, remark
@@ -21,6 +21,14 @@ _STEP = 10**16
 
 def is_wide_decimal(spot: Spot) -> bool:
     return (spot.notes.logical or "").startswith(DECIMAL) and spot.core == Array(CHAR, (16,))
+
+
+def group_digits(spot: Spot) -> Type:
+    """The type of a value; a list of wide decimals has these as its elements, not their characters."""
+    match spot.core:
+        case Array(Basic(Kind.CHAR), (length, 16)) if (spot.notes.logical or "").startswith(DECIMAL):
+            return Array(Array(CHAR, (16,)), (length,))
+    return spot.core
 
 
 def convert_decimal(source: Spot, target: Spot, scale: Scale, digits: str, carry: str, counter: str) -> list[str]:

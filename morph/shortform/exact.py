@@ -31,7 +31,6 @@ from morph.shortform import terms
 from morph.shortform.expressions import (
     HEADERS,
     NOT_FINITE,
-    Formula,
     Mention,
     NotExpressibleError,
     parse_formula,
@@ -46,9 +45,10 @@ from morph.twins import has_null_elements, is_nullable
 from morph.units import Path, field_at, record_to_fields
 
 _NULL = Term("NULL", nulls=("1",))
-_ROUNDINGS = ("round", "floor", "ceil", "trunc", "rint", "nearbyint", "lround", "lrint")
+ROUNDINGS = ("round", "floor", "ceil", "trunc", "rint", "nearbyint", "lround", "lrint")
 _RETURNS = {function.name: function.returns for function in library.functions(HEADERS)}
-_OPPOSITE = {"<": ">=", "<=": ">", ">": "<=", ">=": "<", "==": "!=", "!=": "=="}
+COMPARISONS = {"<": ">=", "<=": ">", ">": "<=", ">=": "<", "==": "!=", "!=": "=="}
+"""Each with its opposite."""
 _HEAD = "{ return "
 
 
@@ -68,11 +68,9 @@ class Exact(NamedTuple):
 
 def make_exact(text: str, source: Record, prefix: str, target: Field) -> Exact:
     """Raises NotExpressibleError."""
-    names = [name for own in (target, *record_to_fields(source).values()) for name in _list_names(own)]
-    formula = parse_formula(text, source, prefix, names)
-    if formula.copied or not isinstance(core := shape(target.type).core, Basic):
+    reader = TermReader(text, source, prefix, target)
+    if reader.formula.copied or not isinstance(core := shape(target.type).core, Basic):
         return Exact(text)
-    reader = _Reader(formula, source, prefix, target)
     term = reader.fill(reader.tree, _Use())
     if term is _NULL:
         term = replace(_NULL, nulls=()) if core == STRING else replace(_NULL, text="0")
@@ -108,10 +106,12 @@ class _Use:
     beside: Field | None = None
 
 
-class _Reader:
+class TermReader:
     """Makes terms of the syntax tree of a formula, in which `_0`, `_1`, ... stand for the fields."""
 
-    def __init__(self, formula: Formula, source: Record, prefix: str, target: Field) -> None:
+    def __init__(self, text: str, source: Record, prefix: str, target: Field) -> None:
+        names = [name for own in (target, *record_to_fields(source).values()) for name in _list_names(own)]
+        self.formula = formula = parse_formula(text, source, prefix, names)
         self._source, self._prefix, self._target = source, prefix, target
         self._mentions = {f"_{n}": part for n, part in enumerate(formula.parts) if isinstance(part, Mention)}
         text = "".join(f" _{n} " if isinstance(part, Mention) else part for n, part in enumerate(formula.parts))
@@ -130,6 +130,13 @@ class _Reader:
         self.warnings: dict[str, None] = {}
         self._tested = {mention.path for mention in formula.mentions if mention.is_tested}
         self._branches = 0
+
+    def read(self, node: syntax.Expression) -> Term:
+        """A part of the tree by itself."""
+        return self._read(node, _Use())
+
+    def names_field(self, node: syntax.Name) -> bool:
+        return node.name in self._mentions
 
     # The result
 
@@ -217,7 +224,7 @@ class _Reader:
                 parts = [terms.settle(self._read(part, alone)) for part in node.parts]
                 return combine(f"({', '.join(part.text for part in parts)})", ".", parts[-1].type, parts)
             case syntax.SizeOf(operand=inner):
-                text = _spell_type(inner) if isinstance(inner, syntax.TypeName) else self._read(inner, alone).text
+                text = spell_type(inner) if isinstance(inner, syntax.TypeName) else self._read(inner, alone).text
                 return combine(f"sizeof({text})", "!", INT32, (), low=0)
         raise NotExpressibleError("the expression does not compile", "only a named function can be called")
 
@@ -242,7 +249,7 @@ class _Reader:
         """Whether a field is as `b` in `present(a) ? a : b`, whose null counts only where it is chosen."""
         own = field_at(self._source, path)
         is_open = bool(self._tested and self._branches) and not any(path[: len(t)] == t for t in self._tested)
-        return is_open and self.has_room_for_null and own is not None and is_nullable(own)
+        return is_open and own is not None and own.type != STRING and not own.notes.hidden
 
     def _pass_null(self, argument: Term) -> Term:
         """A function would end the record for a null string."""
@@ -254,6 +261,8 @@ class _Reader:
         mentioned = [field_at(self._source, mention.path) for mention in self._mentions.values()]
         owners = [use.beside] if _list_names(use.beside) else [self._target, *mentioned]
         numbers = {_list_names(owner)[name] for owner in owners if name in _list_names(owner)}
+        if not numbers and name in library.TRUTHS:
+            return replace(terms.number_to_term(library.TRUTHS[name]), is_changed=True)
         if len(numbers) != 1:
             known = dict.fromkeys(known for owner in owners for known in _list_names(owner))
             reason = f"{name!r} has several numbers here" if numbers else f"{name!r} is no value of the field beside it"
@@ -286,7 +295,7 @@ class _Reader:
         return replace(term, nulls=(*term.nulls, *[f"!present({term.text})"] * is_masked))
 
     def _read_cast(self, node: syntax.Cast, use: _Use) -> Term:
-        words = _spell_type(node.type).split()
+        words = spell_type(node.type).split()
         size = next((size for size, word in WORDS.items() if word in words and size != 4), 4)
         type_ = Basic(Kind.UNSIGNED if "unsigned" in words else Kind.INTEGER, size)
         type_ = FLOAT64 if "double" in words else FLOAT32 if "float" in words else type_
@@ -325,7 +334,7 @@ class _Reader:
         if op in ("&&", "||"):
             left = self._read(first, _Use(use.bounds))
             return self._apply(op, left, self._read(second, self._assume(first, _Use(use.bounds), op == "&&")), use)
-        if op in _OPPOSITE:
+        if op in COMPARISONS:
             return self._apply(op, *self._read_pair(first, second, _Use(use.bounds)), use)
         inner = _Use(use.bounds, use.bits if op in terms.WRAPPING else None, use.is_cut, use.is_whole and op in "+-*")
         right = self._read(second, replace(inner, bits=None) if op == "<<" else inner)
@@ -357,7 +366,7 @@ class _Reader:
                     f"{'!' * (op == '==')}present({other.text})", terms.RANKS["!"], INT32, 0, 1, is_changed=True
                 )
             return terms.compare(op, other, Term("NULL"))
-        if op in _OPPOSITE:
+        if op in COMPARISONS:
             return terms.compare(op, left, right)
         compute = partial(
             terms.compute, op, bits=use.bits, prefers_unsigned=use.is_whole and shape(self._target.type).core == UINT64
@@ -394,7 +403,7 @@ class _Reader:
             case syntax.Binary(op="&&" | "||") if (condition.op == "&&") == holds:
                 return self._assume(condition.right, self._assume(condition.left, use, holds), holds)
             case syntax.Binary(op="<" | "<=" | ">" | ">="):
-                op = condition.op if holds else _OPPOSITE[condition.op]
+                op = condition.op if holds else COMPARISONS[condition.op]
                 sides = self._read_pair(condition.left, condition.right, _Use(use.bounds))
                 less, more = map(terms.settle, sides if "<" in op else sides[::-1])
                 if less.is_integer and more.is_integer:
@@ -429,12 +438,14 @@ def _read_literal(node: syntax.StringLiteral | syntax.CharacterLiteral | syntax.
 def _call(name: str, arguments: list[Term]) -> Term:
     returns, arguments = _RETURNS.get(name), list(map(terms.settle, arguments))
     text = f"{name}({', '.join(argument.text for argument in arguments)})"
+    if name == "isnan" and len(arguments) == 1 and arguments[0].type:  # as every release can compute it
+        return replace(terms.compare("!=", arguments[0], arguments[0]), is_changed=True)
     if name == "present":
         return Term(text, type=INT32, low=0, high=1)
     term = combine(text, ".", plain(returns) if isinstance(returns, Basic) else None, arguments)
     if term.is_float and name not in ("ldexp", "scalbn", "scalbln"):
         terms.check_remainder(*arguments)
-    if name not in _ROUNDINGS or len(arguments) != 1:
+    if name not in ROUNDINGS or len(arguments) != 1:
         errors = [error for argument in arguments for error in argument.errors]
         has_fraction = term.has_fraction and (name != "fabs" or any(argument.has_fraction for argument in arguments))
         return replace(term, errors=(*errors, *term.errors) * term.is_float, has_fraction=has_fraction)
@@ -470,7 +481,7 @@ def _list_names(own: Field | None) -> dict[str, int]:
     return {name: wrap(value, number) for name, value in (*own.notes.constants, *own.notes.symbols)}
 
 
-def _spell_type(type_: syntax.TypeName) -> str:
+def spell_type(type_: syntax.TypeName) -> str:
     return " ".join(
         [*(word.text for word in type_.specifiers.parts if isinstance(word, syntax.Word)), *"*" * type_.pointers]
     )

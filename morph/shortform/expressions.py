@@ -32,7 +32,7 @@ _HEADER_OF = {
 
 
 NOT_FINITE = {"NAN": "(0.0 / 0.0)", "INFINITY": "(1.0 / 0.0)"}
-CONSTANTS = ("NULL", *NOT_FINITE, *library.LIMITS)
+CONSTANTS = ("NULL", *NOT_FINITE, *library.LIMITS, *library.TRUTHS)
 
 
 class NotExpressibleError(Exception):

@@ -39,6 +39,12 @@ _READINGS = {
 }
 """What people may mean where Pint reads coulomb and farad, 31.5 gallons, millibarn, and `a/b c` as `a c/b`."""
 
+_PREFIXES = {"d": "0.1", "deci": "0.1", "c": "0.01", "centi": "0.01", "m": "1e-3", "milli": "1e-3"}
+_PREFIXES |= dict.fromkeys(("u", "µ", "μ", "micro"), "1e-6") | dict.fromkeys(("k", "kilo"), "1e3")
+PREFIXED_TEMPERATURE = re.compile(
+    rf"^({'|'.join(_PREFIXES)})(?=(?:(?:°|deg(?:ree)?s?_?)[CFK]|(?:deg(?:ree)?s?_?)?(?:[Cc]elsius|[Ff]ahrenheit))$)"
+)
+"""Pint takes no prefix on a unit with an offset."""
 _PAIRS_OF_A_REGISTRY = 10_000
 """Pint never forgets a unit that it has parsed, and the peers of a gateway may send any number of them."""
 
@@ -59,7 +65,10 @@ SAME = Scale()
 @lru_cache(maxsize=256)
 def units_to_scale(source: str, target: str) -> Scale:
     """What makes a number in `target` of one in `source`, however they are read. Raises NotExpressibleError."""
-    have, want = (_UNIT.fullmatch(unit.strip()) if len(unit) <= 80 else None for unit in (source, target))
+    spelled = (
+        PREFIXED_TEMPERATURE.sub(lambda prefix: f"{_PREFIXES[prefix[1]]} ", unit.strip()) for unit in (source, target)
+    )
+    have, want = (_UNIT.fullmatch(unit) if len(unit) <= 80 else None for unit in spelled)
     if have and want:
         readings = {(have[2] or "", want[2] or "")}
         for reread in (partial(re.sub, *reading) for reading in _READINGS.items()):

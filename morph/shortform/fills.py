@@ -11,6 +11,7 @@ from ecode.types import Record
 from morph.errors import MorphError
 from morph.shortform.exact import Exact, make_exact
 from morph.shortform.expressions import NotExpressibleError, parse_formula, split_list, text_to_path
+from morph.shortform.scales import warn_of_scale
 from morph.shortform.writer import NO_SOURCE, ElementList, Fill, Take
 from morph.units import Path, field_at, record_to_paths
 
@@ -45,7 +46,9 @@ def rewrite_exactly(changes: Changes, argument: str, source: Record, target: Rec
             return Exact(f"{{{', '.join(part.text for part in parts)}}}", warnings=(*warnings,))
         field = field_at(target, path)
         assert field is not None
-        return make_exact(text, source, _FILLED[argument][1], field)
+        doubts = warn_of_scale(text, source, _FILLED[argument][1], field)
+        exact = make_exact(text, source, _FILLED[argument][1], field)
+        return exact._replace(warnings=(*doubts, *exact.warnings))
 
     return _read_entries(changes, argument, source, target, rewrite)
 

@@ -42,7 +42,7 @@ from morph.shortform.expressions import Mention, parse_formula, path_to_text, st
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.fills import Changes, parse_fills
 from morph.shortform.writer import NO_SOURCE, ElementList, Fill, ProgramDraft, Take, fill_to_mentions
-from morph.twins import is_nullable
+from morph.twins import to_nullable_twin
 from morph.units import Path, field_at
 
 _NAMES = ("from", "to")
@@ -64,7 +64,7 @@ def invert_transform(
     takes = invert_effects({path: _without_guard(path, effect) for path, effect in effects.items()}, old, new)
     fills: dict[Path, Fill] = {**dict(_gather_elements(program, old, new)), **takes}
     fills = {path: fill for path, fill in fills.items() if not any(path[:n] in given for n in range(len(path)))}
-    fills = _add_structures(_leave_out(lacking, fills | given, old, new), old, new)
+    fills = add_structures(_leave_out(lacking, fills | given, old, new), old, new)
     fills |= {path: fill for path, fill in _merge_copies(effects, lacking, old, new) if path in fills.keys() - given}
     draft, source = draft_upgrade(old, new, fills)
     for path, gap in draft.gaps.items():
@@ -98,6 +98,8 @@ def draft_upgrade(
 
 def compile_upgrade(draft: ProgramDraft, source: Record, new: Record) -> ecode.Program:
     """Raises MORPH_BAD_TRANSFORM."""
+    if draft.uses_twins:
+        source, new = to_nullable_twin(source), to_nullable_twin(new)
     params = [ecode.Param(_NAMES[0], source), ecode.Param(_NAMES[1], new, ecode.Mode.OUT)]
     try:
         return ecode.compile(draft.render(), params, None)
@@ -111,7 +113,7 @@ def invert_effects(effects: Effects, old: Record, new: Record) -> dict[Path, Tak
     """For the fields of `new` that hold values, not parts, the old field that gives each back."""
     parents = {path[:-1] for path in effects}
     leaves = {path: effect for path, effect in effects.items() if path not in parents}
-    leaves = {path: effect for path, effect in leaves.items() if not find_field(old, path).notes.hidden}
+    leaves = {path: effect for path, effect in leaves.items() if (own := field_at(old, path)) and not own.notes.hidden}
     read = {source for effect in leaves.values() for source in effect.sources}
     takes: dict[Path, Take] = {}
     for path, effect in sorted(leaves.items(), key=lambda pair: _rank(*pair)):
@@ -131,7 +133,11 @@ def _gather_elements(program: ecode.Program, old: Record, new: Record) -> Iterat
     effects, arrays = programs_to_effects([program]), dict[Path, dict[int, Take]]()
     has_elements = any(isinstance(effect, Computed) and effect.sources for effect in effects.values())
     writes = (
-        [write for write in program_to_writes(program.checked) if write.path and write.element is not None]
+        [
+            write
+            for write in program_to_writes(program.checked)
+            if field_at(old, write.path) and write.element is not None
+        ]
         if has_elements
         else []
     )
@@ -156,7 +162,7 @@ def _merge_copies(effects: Effects, lacking: Collection[Path], old: Record, new:
             fields = [want, *(find_field(old, path) for path in paths)]
             sorts = {(shape(f.type), f.notes.units, f.notes.logical, f.notes.symbols) for f in fields}
             is_value = not (shape(want.type).dims or struct_of(new, want))
-            if is_value and len(sorts) == 1 and all(f.type == STRING or is_nullable(f) for f in fields):
+            if is_value and len(sorts) == 1:
                 *others, last = names = [path_to_text(path, "old") for path in paths]
                 choices = "".join(f"present({name}) ? {name} : " for name in others)
                 none = " && ".join(f"!present({name})" for name in names)
@@ -218,7 +224,7 @@ def _leave_out(lacking: Collection[Path], fills: Mapping[Path, Fill], old: Recor
     return kept
 
 
-def _add_structures(fills: dict[Path, Fill], old: Record, new: Record) -> dict[Path, Fill]:
+def add_structures(fills: dict[Path, Fill], old: Record, new: Record) -> dict[Path, Fill]:
     """The fills, with the old structure for each new one whose parts all come from it, so that its nulls stay. An
     unchanged structure is copied whole."""
     structures = {part[:depth] for part in fills for depth in range(1, len(part))} - fills.keys()

@@ -27,6 +27,7 @@ CODES = {Kind.CHAR, Kind.ENUMERATION}
 """Readers take these for unsigned numbers, and E-code for signed ones."""
 WORDS = {1: "char", 2: "short", 4: "int", 8: "long"}
 _MOMENTS = ("timestamp", "timestamp_ntz")
+_DAY = 86_400_000_000
 _DIGITS = re.compile(r"decimal\(\d{1,2}, ?(\d{1,2})\)")
 
 
@@ -50,6 +51,10 @@ def is_moment_and_number(*ends: Notes) -> bool:
     return any(end.logical in _MOMENTS for end in ends) and any(end.units and not end.logical for end in ends)
 
 
+def is_date_and_moment(*ends: Notes) -> bool:
+    return any(end.logical in _MOMENTS for end in ends) and any(end.logical == "date" for end in ends)
+
+
 def is_text_and_number(*ends: Spot) -> bool:
     kinds = {
         end.core.kind for end in ends if isinstance(end.core, Basic) and not (end.notes.logical or end.notes.symbols)
@@ -59,6 +64,8 @@ def is_text_and_number(*ends: Spot) -> bool:
 
 def notes_to_scale(source: Notes, target: Notes) -> Scale:
     """What units and the digits of decimals ask for. Raises NotExpressibleError if the values mean other things."""
+    if is_date_and_moment(source, target):
+        return Scale(Fraction(_DAY) if source.logical == "date" else Fraction(1, _DAY))
     if is_moment_and_number(source, target):
         source, target = (Notes(units="us") if notes.logical else notes for notes in (source, target))
     meanings = [None if (notes.logical or "").startswith(DECIMAL) else notes.logical for notes in (source, target)]
@@ -88,6 +95,8 @@ def convert_value(source: Spot, target: Spot, scale: Scale | None) -> str:
     is_converted = scale is None
     if scale is None:
         scale = notes_to_scale(source.notes, target.notes)
+    if is_converted and target.notes.logical == "date" and source.notes.logical in _MOMENTS:
+        return f"{source.value} / {_DAY}L - ({source.value} % {_DAY}L < 0)"  # the day that it is in, not the nearest
     if have == want and scale == SAME and (plain(have) or have.kind is Kind.STRING):
         return source.value
     if is_text_and_number(source, target) and scale == SAME and (plain(have) or plain(want)):

@@ -26,10 +26,19 @@ from morph.effects import Computed, Effect, Linear, effect_at, programs_to_effec
 from morph.errors import check_paths
 from morph.places import Spot, is_identifier
 from morph.refusals import MISFIT, NOT_NULLABLE, OVERFLOW, RESULT_MISFIT, TRAP, remark
-from morph.shortform.decimals import convert_decimal, is_wide_decimal
+from morph.shortform.decimals import convert_decimal, group_digits, is_wide_decimal
 from morph.shortform.expressions import Formula, Mention, NotExpressibleError
 from morph.shortform.factors import SAME, Scale
-from morph.shortform.numbers import convert_value, is_moment_and_number, is_text_and_number, notes_to_scale, type_to_c
+from morph.shortform.numbers import (
+    convert_value,
+    count_decimals,
+    is_date_and_moment,
+    is_moment_and_number,
+    is_text_and_number,
+    notes_to_scale,
+    type_to_c,
+)
+from morph.twins import FOR_NULLABLE_TWINS, to_nullable_twin
 from morph.units import Path
 
 _INDENT = "    "
@@ -74,8 +83,11 @@ class ProgramDraft:
         handwritten: fields that other code writes.
         names: of the arriving record, and of the record to fill.
         strict: numbers that cannot be null, for which a null ends the record.
+        may_use_twins: whether it is written for the nullable twins, where the types' own storage of nulls will not do.
+        zips_arrays: whether the parts of an element may come from several arrays, at the same index.
 
     Attributes:
+        uses_twins: whether it is.
         gaps: the fields that could not be filled, and why.
         copies: for the fields that take one field, converted at most, that field.
         reshaped: the fields that become another sort of value, as text of a number, or null of a marker. Only a
@@ -94,11 +106,20 @@ class ProgramDraft:
         by_name: bool = True,
         names: tuple[str, str] = ("new", "old"),
         strict: Collection[Path] = (),
+        may_use_twins: bool = True,
+        zips_arrays: bool = False,
     ) -> None:
         self.fills, self._handwritten, self._by_name, self._strict = fills, handwritten, by_name, strict
         self._above = {path[:depth] for path in (*fills, *handwritten) for depth in range(1, len(path))}
         self._type_names = {struct.name for struct in (*source.structs, *target.structs)}
         self._target_name = names[1]
+        self._lacks_room, self._zips_arrays = False, zips_arrays
+        self._write(source, target, names)
+        self.uses_twins = may_use_twins and self._lacks_room
+        if self.uses_twins:
+            self._write(to_nullable_twin(source), to_nullable_twin(target), names)
+
+    def _write(self, source: Record, target: Record, names: tuple[str, str]) -> None:
         # No kernel has `present` for a record into which the program keeps pointers.
         for self._may_share, by_bits in ((True, False), (False, False), (True, True)):
             self._source = Spot(source, names[0], Ref(source.name), by_bits=by_bits)
@@ -111,7 +132,7 @@ class ProgramDraft:
             self.reshaped: set[Path] = set()
             self._without_null: set[Path] = set()
             whole = Spot(target, names[1], Ref(target.name))
-            self._lines = self._fill_struct(whole, self._source if by_name else None, _Scope())
+            self._lines = self._fill_struct(whole, self._source if self._by_name else None, _Scope())
             if not (self._shared and any("present(" in line for line in self._lines)):
                 break
         if self._shared and all(spot.is_behind_pointer for spot in self._shared):
@@ -122,7 +143,7 @@ class ProgramDraft:
         head = [f"#include <{name}>" for name in sorted({*self._includes, *includes})]
         declarations = list(self._variables.values())
         body = [_INDENT + line for line in (*declarations, *self._lines, *[block] * bool(block))]
-        return "\n".join([*head, "{", *body, "}"])
+        return FOR_NULLABLE_TWINS * self.uses_twins + "\n".join([*head, "{", *body, "}"])
 
     def find_lost_nulls(self, program: Program) -> set[Path]:
         """The numbers in which a null would become zero, given the compiled draft. Readers keep the nulls of copies and
@@ -212,9 +233,8 @@ class ProgramDraft:
         if is_text_and_number(source, target):
             self._includes.add("text.h")
             conditions = [*conditions, *[source.value] * (source.core == STRING)]
-        if is_text_and_number(source, target) or (
-            take.scale is None and is_moment_and_number(source.notes, target.notes)
-        ):
+        is_moment = is_moment_and_number(source.notes, target.notes) or is_date_and_moment(source.notes, target.notes)
+        if is_text_and_number(source, target) or (take.scale is None and is_moment):
             self.reshaped.add(target.path)
         return self._guard_value(conditions, self._assign(target, value, source, scope), target, scope)
 
@@ -234,6 +254,7 @@ class ProgramDraft:
         if not wide or ((scale := take.scale or notes_to_scale(source.notes, target.notes)) == SAME and wide == 2):
             return []
         self.reshaped.add(target.path)
+        self._lacks_room |= bool(scope.loops)
         digits, carry, counter = (self._declare_next("long", extent) for extent in ("[33]", "", ""))
         lines = convert_decimal(source, target, scale, digits, carry, counter)
         return lines if is_wide_decimal(target) else [*lines, *self._assign(target, carry, None, scope)]
@@ -294,14 +315,18 @@ class ProgramDraft:
 
     def _reach(self, path: Path, scope: _Scope, *, stops_at_array: bool = False) -> tuple[Spot, list[str]]:
         """A field of the arriving record, and the conditions that it is there."""
-        spot, conditions = self._source, []
+        spot, conditions, axes = self._source, [], 0
         for name in path:
+            if isinstance(spot.core, Array) and self._zips_arrays and axes <= scope.loops:
+                spot = spot.index([self._unused(f"i{axis}") for axis in range(axes - len(spot.core.dims), axes)])
+                conditions += [spot.presence] * bool(spot.presence)
             if isinstance(spot.core, Array):
                 if stops_at_array:
                     break
                 raise NotExpressibleError(f"{'.'.join(spot.path)} is an array", "choose an element, as in v[0].x")
             member = spot.struct.find(name)
             assert member is not None
+            axes += len(shape(member.type).dims)
             spot = scope.elements.get((*spot.path, name)) or spot.enter(member)
             conditions += [spot.presence] if spot.presence and spot.presence not in scope.known else []
         return spot, conditions
@@ -324,8 +349,11 @@ class ProgramDraft:
     def _fill_array(self, target: Spot, source: Spot, fill: Fill, scope: _Scope, counts: dict[str, str]) -> list[str]:
         want, have = target.type, source.core
         if not isinstance(want, Array):
+            self._lacks_room = True
             raise NotExpressibleError("E-code cannot make the array that its pointer leads to")
-        if not isinstance(have, Array) or len(have.dims) != len(want.dims):
+        if count_decimals(source.notes) != count_decimals(target.notes) or shape(have).core != shape(want).core:
+            have, want = group_digits(source), group_digits(target)
+        if not isinstance(have, Array) or not isinstance(want, Array) or len(have.dims) != len(want.dims):
             raise _unlike(source, target)
         counters = [self._declare("long", f"i{scope.loops + axis}") for axis in range(len(want.dims))]
         elements = {**scope.elements, source.path: source.index(counters)}
@@ -364,6 +392,7 @@ class ProgramDraft:
             return self._fill_struct(target, source, scope)
         name = target.struct.name
         if not is_identifier(name):
+            self._lacks_room = True
             hint = "give the structure a name that is an identifier"
             raise NotExpressibleError(f"E-code cannot declare its structure {name!r}", hint)
         if name in hidden_structs(self._source.record, target.record):
@@ -384,6 +413,7 @@ class ProgramDraft:
             spot, needed = self._reach(part.path, replace(scope, elements=outside) if part.is_indexed else scope)
             conditions.extend([] if any(part.path[: len(path)] == path for path in tested) else needed)
             if part.is_tested:
+                self._lacks_room |= bool(scope.loops) or not (spot.presence or spot.core == STRING)
                 return _test_presence([*needed, *[spot.value] * (spot.core == STRING)])
             return spot.text if isinstance(spot.core, Ref) else spot.value
 
@@ -399,6 +429,7 @@ class ProgramDraft:
             return _guard(conditions, self._fill_text(target, f"({text})", scope), target.nulling)
         lines = self._assign(target, text, None, scope)
         if is_null:
+            self._lacks_room |= bool(scope.loops or (tested and target.nulling is None))
             refusal = f"{target.text} = {TRAP};{remark(target.path, NOT_NULLABLE)}"
             lines = _guard([f"!({is_null})"], lines, refusal if target.nulling is None else target.nulling)
         return self._guard_value(conditions, lines, target, scope)
@@ -425,7 +456,8 @@ class ProgramDraft:
     def _declare_target(self, type_: str, scope: _Scope) -> str:
         """A variable for a pointer to lead to."""
         if scope.loops:
-            hint = "declare the elements NOT NULL, or keep their type"
+            self._lacks_room = True
+            hint = "give `changes` without `ecode`, declare the elements NOT NULL, or keep their type"
             raise NotExpressibleError("E-code cannot make what the pointers in an array lead to", hint)
         return self._declare_next(type_)
 

@@ -14,6 +14,7 @@ from morph.compatibility import compatibility
 from morph.evolution.complete import complete_transform
 from morph.evolution.renames import known_renames
 from morph.evolution.suggest import changes_to_json, suggest_changes
+from morph.shortform.recover import warn_of_scales
 from morph.units import record_to_paths
 from pbio_spark.cli.console import printable, printable_lines, report
 from pbio_spark.cli.matching import (
@@ -138,6 +139,7 @@ class _Gate:
         self._formats = formats = tuple(dict.fromkeys((*new[1], *old[1])))
         self._graph = formats_to_graph(formats)
         self._old, self._new, self._allowed, self._ids = old[0], new[0], allowed, ids
+        self._warnings: list[str] = []
         self.losses, self._has_allowed_loss = 0, False
         known = {".".join(path) for form in self._old for path in record_to_paths(form.record)} if allowed else set()
         for name in sorted(set(allowed) - known):
@@ -151,7 +153,9 @@ class _Gate:
             hint = "choose them with #NAME@VERSION or #ID; `pbio formats` lists them"
             raise PbioError("PBIO_SEVERAL_FORMATS", "--transform needs one old and one new record type", hint=hint)
         source, target = (new or self._new)[0], self._old[0]
-        ecode, upgrade = complete_transform(target.record, source.record, text.changes, text.ecode, text.upgrade)
+        ecode, upgrade = complete_transform(
+            target.record, source.record, text.changes, text.ecode, text.upgrade, self._warnings.append
+        )
         transform = Transform(source.id.hex(), target.id.hex(), ecode, is_own=True, upgrade=upgrade)
         self._graph.add_transform(transform)
         self._graph.program(transform)
@@ -217,4 +221,7 @@ class _Gate:
         if found.rejection and (self.losses == before or old.name != new.name):
             self.losses += 1
             yield f"  {'LOSS':8}old readers reject the records: {printable(found.rejection)}"
+        stored = (self._graph.program(hop) for hop in found.route if not hop.is_own)
+        for warning in (*self._warnings, *(warning for program in stored for warning in warn_of_scales(program))):
+            yield f"  {'warning':8}{warning}"
         yield from (f"  {'unused':8}{problem}" for problem in found.problems)

@@ -21,12 +21,16 @@ from dataclasses import replace
 
 from ecode.syntax.lexer import INCLUDE
 from ecode.syntax_to_typed.record_types import qualify_struct
+from ecode.types import Notes
 from morph import MorphError, compile_transform
 from morph.evolution.complete import complete_transform
 from morph.namesakes import means_same
+from morph.shortform.factors import PREFIXED_TEMPERATURE
 from morph.shortform.fills import Changes, parse_fills
-from morph.shortform.inverse import draft_upgrade
+from morph.shortform.inverse import draft_upgrade, find_field
+from morph.shortform.numbers import is_date_and_moment
 from morph.shortform.writer import hidden_structs
+from morph.twins import FOR_NULLABLE_TWINS
 from morph.versions import record_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import layouts_to_body
@@ -45,6 +49,8 @@ from pbio_spark.formats.spellings import RecordType, is_nameless, type_to_format
 
 log = logging.getLogger("pbio_spark.source")
 
+_NEW_WORDS = re.compile(r'"(?:\\.|[^"\\])*"|//[^\n]*|/\*.*?\*/|(?:\.|->)\w+|\b(true|false|isnan)\b', re.DOTALL)
+"""What E-code lacked in 1.2.0, outside strings, comments and the names of fields."""
 _BASE = re.compile(r"([(* \t]*)([^)\[]*?)([ \t]*(?:[)\[].*)?)$", re.DOTALL)
 """A type string: what comes before the name of its innermost element, the name, and the rest."""
 
@@ -114,8 +120,11 @@ def with_transforms(form: Format, transforms: Sequence[FormatTransform], history
         *(block for transform in transforms for block in upgrade_to_opt_info(transform)),
     )
     form = _with_blocks(form, blocks)
-    if _redefines_ancestor(form, history) or any(_is_beyond_1_1(form, step, history) for step in transforms):
-        form = _with_blocks(form, with_versioned_notes(blocks))
+    version = max(
+        [1 + _redefines_ancestor(form, history), *(_choose_version(form, step, history) for step in transforms)]
+    )
+    if version > 1:
+        form = _with_blocks(form, with_versioned_notes(blocks, version))
     return replace(form, history=history)
 
 
@@ -143,15 +152,27 @@ def _redefines_ancestor(form: Format, ancestors: Sequence[Format]) -> bool:
         return False
 
 
-def _is_beyond_1_1(form: Format, step: FormatTransform, ancestors: Sequence[Format]) -> bool:
-    """Whether releases up to 1.1.0 cannot run a step, and would match its fields by name."""
-    for old in (ancestor.record for ancestor in ancestors if ancestor.id == step.prior and step.upgrade):
-        with suppress(MorphError):  # its readers report it
-            fills = parse_fills(dict(step.upgrade), "upgrade", old, form.record)
-            if draft_upgrade(old, form.record, fills)[0].reshaped:
-                return True
+def _choose_version(form: Format, step: FormatTransform, ancestors: Sequence[Format]) -> int:
+    """The version of notes that makes the releases refuse a format which cannot run its step, and would match its
+    fields by name: 2 for those up to 1.1.0, 3 for 1.2.0 too."""
     is_qualified = any(f"{qualify_struct('old', struct.name)} " in step.ecode for struct in form.record.structs)
-    return is_qualified or any("text.h" in names for names in INCLUDE.findall(step.ecode))
+    is_beyond_1_1 = is_qualified or any("text.h" in names for names in INCLUDE.findall(step.ecode))
+    is_beyond_1_2, words = step.ecode.startswith(FOR_NULLABLE_TWINS), set(_NEW_WORDS.findall(step.ecode)) - {""}
+    for old in (ancestor.record for ancestor in ancestors if ancestor.id == step.prior):
+        with suppress(MorphError):  # its readers report it
+            if words:
+                words -= {own.name for own in compile_transform(step.ecode, form.record, old).checked.variables}
+            if step.upgrade:
+                draft, _ = draft_upgrade(old, form.record, parse_fills(dict(step.upgrade), "upgrade", old, form.record))
+                copies = ((find_field(old, read), find_field(form.record, path)) for path, read in draft.copies.items())
+                is_beyond_1_1 |= bool(draft.reshaped)
+                is_beyond_1_2 |= draft.uses_twins or any(_is_new_copy(have.notes, want.notes) for have, want in copies)
+    return 3 if is_beyond_1_2 or words else 1 + is_beyond_1_1
+
+
+def _is_new_copy(have: Notes, want: Notes) -> bool:
+    has_prefix = any(PREFIXED_TEMPERATURE.match(notes.units or "") for notes in (have, want))
+    return is_date_and_moment(have, want) or (has_prefix and have.units != want.units)
 
 
 def _rename_structs(new: Format, old: Format) -> Format:

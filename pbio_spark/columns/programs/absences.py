@@ -76,7 +76,11 @@ class NullPassage:
         structures = {path[:-1] for path in self._inputs}
         shared: dict[Path, Inputs] = {}
         for path, own in reversed(list(list_fields(self._output))):
-            if path[0] not in names or isinstance(after[path], Unwritten) or (own.notes.hidden and own.name in marks):
+            if (
+                path[0] not in names
+                or isinstance(after.get(path), Unwritten)
+                or (own.notes.hidden and own.name in marks)
+            ):
                 continue
             # A structure is null with the one that all its parts come from.
             wholes = (cause for cause in shared.get(path, ()) if slot_to_path(cause.path) in structures)
@@ -85,6 +89,12 @@ class NullPassage:
                 shared[path[:-1]] = shared.get(path[:-1], causes) & causes
             if own.type == STRING:
                 self._strings.add(path)
+
+    @property
+    def loses_elements(self) -> bool:
+        """Whether the null of a single element may have no place in the output."""
+        refuses = NOT_NULLABLE in self._program.source and any(map(self._is_single, record_to_slots(self._input)))
+        return bool(self._lost or self._refused) or refuses
 
     @property
     def departure(self) -> HopInput:

@@ -23,6 +23,7 @@ from morph.shortform.expressions import Formula, Mention
 from morph.shortform.factors import SAME
 from morph.shortform.numbers import type_to_c
 from morph.shortform.writer import Fill, ProgramDraft, Take, fill_to_mentions
+from morph.twins import FOR_NULLABLE_TWINS, to_nullable_twin
 from morph.units import Path, field_at
 from pbio_spark.columns.programs.route import RecordRoute
 from pbio_spark.errors import PbioError
@@ -130,7 +131,7 @@ def _origin(fill: Fill) -> Path:
 
 @lru_cache(maxsize=256)
 def _write(source: Record, target: Record, fills: Sequence[tuple[Path, Fill]]) -> ecode.Program:
-    draft = ProgramDraft(source, target, dict(fills))
+    draft = ProgramDraft(source, target, dict(fills), zips_arrays=True)
     _check_gaps(draft, target)
     return compile_transform(draft.render(), source, target)
 
@@ -139,13 +140,15 @@ def _write(source: Record, target: Record, fills: Sequence[tuple[Path, Fill]]) -
 def _carry(program: ecode.Program, luggage: tuple[tuple[Path, Donor], ...]) -> ecode.Program:
     """A transform that also passes some other fields on."""
     source, target = (graft(parameter_type(program, mode), dict(luggage)) for mode in (ecode.Mode.IN, ecode.Mode.OUT))
+    if head := FOR_NULLABLE_TWINS * program.source.startswith(FOR_NULLABLE_TWINS):
+        source, target = to_nullable_twin(source), to_nullable_twin(target)
     fills = {path: Take(path, SAME) for path, _ in luggage}
     names = program.params[0].name, program.params[1].name
-    draft = ProgramDraft(source, target, fills, by_name=False, names=names)
+    draft = ProgramDraft(source, target, fills, by_name=False, names=names, may_use_twins=False)
     _check_gaps(draft, target, fills)
     lexer = Lexer(program.source, (), Limits().nesting)
     block = program.source[next(iter(lexer)).at :].rstrip()
-    return compile_transform(draft.render(f"{block}\n", lexer.includes), source, target, is_own=True)
+    return compile_transform(head + draft.render(f"{block}\n", lexer.includes), source, target, is_own=True)
 
 
 def _check_gaps(draft: ProgramDraft, target: Record, among: Mapping[Path, object] | None = None) -> None:

@@ -110,9 +110,11 @@ def _without_own_programs(
 def _group_to_converter(form: Format, route: RecordRoute, group: ColumnGroup) -> ProgramConverter:
     route, fields = conform(route, group.fields), {path[0] for path in group.fields}
     assert route.reached is not None
-    hops, presence = with_presence(route_to_hops(form.record, route, fields), fields)
+    hops = route_to_hops(form.record, route, fields)
+    filled = _output(hops[-1].program)  # which may be a twin of the type that is reached
+    hops, presence = with_presence(hops, fields)
     unwritten = unwritten_paths(programs_to_effects(route.programs), route.reached)
-    output = ProgramOutput(route.reached, group.spec, unwritten, presence)
+    output = ProgramOutput(filled, group.spec, unwritten, presence)
     programs = _programs(form, hops, len(hops), {}, has_output=True)
     return _tried(ProgramConverter(programs, output, route.text, route.target, is_optional=group.is_optional))
 

@@ -11,7 +11,9 @@ from dataclasses import dataclass, replace
 
 import pyarrow as pa
 
+from ecode.in_a_row import EACH
 from ecode.types import Array, Basic, Field, Pointer, Ref, Struct, Type
+from morph.analysis.slots import record_to_slots
 from morph.effects import Copy, Linear, Unwritten, can_trap, origins
 from morph.planning.plans import FormatPlan
 from morph.units import Path
@@ -54,20 +56,23 @@ def split_columns(form: Format, route: RecordRoute, spec: ColumnSpec) -> SplitCo
     if plan is None or plan.is_direct:
         return SplitColumns(format_to_plan(form, spec))
     tracer, direct = _Tracer(plan, route, spec), list[Path]()
-    groups: dict[tuple[object, bool], dict[Path, Path]] = {}
+    groups: dict[tuple[bool, object, bool], dict[Path, Path]] = {}
     columns = tracer.map(spec.schema)
+    has_null_items = any(is_nullable and EACH in slot for slot, is_nullable in record_to_slots(plan.record).items())
     nodes = list(map(tracer.trace, columns))
     for column, node in zip(columns, nodes, strict=True):
         for part, field in _find_parts(column, (), is_whole=bool(node or plan.route)):
             if node or (len(part) > 1 and tracer.trace(*tracer.map(pruned(spec.schema, [part])))):
                 direct.append(part)
             else:
-                groups.setdefault(_choose_group(plan, route, field), {})[part] = field
+                # The steps of an array may be written again for null elements, which no other column must prevent.
+                is_apart = has_null_items and pa.types.is_nested(column.arrow)
+                groups.setdefault((is_apart, *_choose_group(plan, route, field)), {})[part] = field
     schema = pruned(spec.schema, direct) if groups else spec.schema
     nodes = list(map(tracer.trace, tracer.map(schema))) if groups else nodes
     computed = (
         ColumnGroup(replace(spec, schema=pruned(spec.schema, parts)), tuple(parts.values()), is_optional)
-        for (_, is_optional), parts in groups.items()
+        for (_, _, is_optional), parts in groups.items()
     )
     return SplitColumns(format_to_plan(form, replace(spec, schema=schema), list(filter(None, nodes))), tuple(computed))
 

@@ -25,6 +25,7 @@ from morph.effects import (
     programs_to_effects,
 )
 from morph.shortform.numbers import notes_to_scale
+from morph.shortform.recover import rewrite_for_twins
 from morph.units import Path, record_to_fields, record_to_leaves
 from pbio_spark.columns.programs.absences import HopInput, NullPassage
 from pbio_spark.columns.programs.conform import conform
@@ -62,6 +63,8 @@ def _make_hops(record: Record, route: RecordRoute, fields: Collection[str], *, f
         if number in running:
             names = running[number]
             passage = NullPassage(program, len(hops), names, arrival, before, after)
+            if passage.loses_elements:
+                passage = NullPassage(rewrite_for_twins(program, names), len(hops), names, arrival, before, after)
             guarded = passage.guard(fills_columns=fills_columns and number == len(route.transforms) - 1)
             hops.append(Hop(name, guarded, {path: causes for path, causes in passage.null_with.items() if causes}))
             arrival = passage.departure

@@ -122,10 +122,11 @@ def notes_to_opt_info(noted: Iterable[Field], stored_names: Mapping[str, str] | 
     return (OptInfo(NOTES, text.encode("ascii")),)
 
 
-def with_versioned_notes(blocks: Collection[OptInfo]) -> tuple[OptInfo, ...]:
-    """The blocks of a structure, with notes that state their version."""
-    notes: object = next((json.loads(block.data)["fields"] for block in blocks if block.type == NOTES), {})
-    text = json.dumps(FIELD_NOTES.marked({"fields": notes}), separators=(",", ":"))
+def with_versioned_notes(blocks: Collection[OptInfo], version: int) -> tuple[OptInfo, ...]:
+    """The blocks of a structure, with notes that state at least this version."""
+    notes: dict[str, Any] = next((json.loads(block.data) for block in blocks if block.type == NOTES), {"fields": {}})
+    version = max(version, FIELD_NOTES.version_of(notes))
+    text = json.dumps({FIELD_NOTES.key: version, "fields": notes["fields"]}, separators=(",", ":"))
     return *(block for block in blocks if block.type != NOTES), OptInfo(NOTES, text.encode("ascii"))
 
 

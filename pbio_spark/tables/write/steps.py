@@ -168,7 +168,7 @@ def _is_program_of(text: TransformText, stored: str, new: Record, old: Record) -
         exact = compile_transform(complete_transform(old, new, text.changes, text.ecode).ecode, new, old)
         return meaning == _describe_program(exact) or (
             text.changes is not None
-            and meaning == _describe_program(write_program(old, new, text.changes, text.ecode)[0])
+            and meaning == _describe_program(write_program(old, new, text.changes, text.ecode, may_use_twins=False)[0])
         )
     return False
 

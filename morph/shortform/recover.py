@@ -1,0 +1,119 @@
+"""A stored program -> what fills each field, so that the step can be written again for the nullable twins.
+
+>>> from ecode.types import INT32, Field, record
+>>> old, new = (record("r", [Field(name, INT32)]) for name in "mn")
+>>> recover_expressions(compile_transform("{\\n    old.m = new.n * new.n;\\n}", new, old))
+{('m',): 'new.n * new.n'}
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import lru_cache
+
+from ecode import Mode, Program
+from ecode.analysis.slices import written_paths
+from ecode.typed import Assign, Block, Evaluate, If, Logical, Loop, Structs, Typed, walk
+from morph.analysis.assignments import is_refusal
+from morph.analysis.marks import find_nulled, find_tested
+from morph.analysis.pointees import without_pointees
+from morph.analysis.slots import record_to_slots
+from morph.effects import Unwritten, find_exact_source, parameter_type, program_to_dependences, programs_to_effects
+from morph.refusals import MISFIT, OVERFLOW, TRAP
+from morph.shortform.expressions import NotExpressibleError, parse_formula
+from morph.shortform.factors import SAME
+from morph.shortform.inverse import add_structures
+from morph.shortform.scales import warn_of_scale
+from morph.shortform.writer import NO_SOURCE, Fill, ProgramDraft, Take
+from morph.transforms import compile_transform
+from morph.twins import FOR_NULLABLE_TWINS, to_nullable_twin
+from morph.units import Path, record_to_leaves
+
+_LOOP = re.compile(r"for \((i\d+) = 0; \1 < (?:\d+|\w+[.\[][^ ;]+); \1\+\+\) ")
+_ASSIGNMENT = re.compile(r"[^=\n]*= ([^;\n]*);(  // .*)?\n")
+_ACCESS = re.compile(r'("(?:\\.|[^"\\])*")|\[i\d+\]|\(\*([^()]*)\)')
+"""A string, which stays; the index of a generated loop; a pointer that is followed."""
+
+
+@lru_cache(maxsize=256)
+def rewrite_for_twins(program: Program, names: frozenset[str]) -> Program:
+    """The program for some outermost fields that passes on the null of each element. It is the program itself if it
+    does more with them than copies and generated statements do."""
+    source, target = parameter_type(program, Mode.IN), parameter_type(program, Mode.OUT)
+    effects, texts, fills = programs_to_effects([program]), recover_expressions(program), dict[Path, Fill]()
+    for path in (path for path in record_to_leaves(target) if path[0] in names):
+        if origin := find_exact_source(effects[path]):
+            fills[path] = Take(origin, SAME)
+        elif not isinstance(effects[path], Unwritten):
+            dependence = program_to_dependences(program).fields[path]
+            expects_null = any(record_to_slots(source)[slot] for slot in dependence.read - dependence.tested)
+            try:
+                fills[path] = parse_formula("" if expects_null else texts.get(path, ""), source, program.params[0].name)
+            except NotExpressibleError:
+                return program
+    twins = to_nullable_twin(source), to_nullable_twin(target)
+    draft = ProgramDraft(*twins, add_structures(fills, *twins), by_name=False, may_use_twins=False)
+    if any(gap is not NO_SOURCE for gap in draft.gaps.values()):
+        return program
+    return compile_transform(FOR_NULLABLE_TWINS + draft.render(), source, target)
+
+
+def warn_of_scales(program: Program) -> Iterator[str]:
+    """For the expressions of a stored step. One of a single field may be a conversion that `evolve` has written."""
+    source, prefix = parameter_type(program, Mode.IN), program.params[0].name
+    fields = record_to_leaves(parameter_type(program, Mode.OUT))
+    for path, text in recover_expressions(program).items():
+        result = text.removesuffix(f" : {OVERFLOW}").partition(" ? ")[2] if text.endswith(OVERFLOW) else text
+        with suppress(NotExpressibleError):  # it reads a variable
+            if path in fields and len({*parse_formula(result, source, prefix).mentions}) > 1:
+                yield from (
+                    f"{'.'.join(path)}: {doubt}" for doubt in warn_of_scale(result, source, prefix, fields[path])
+                )
+
+
+def recover_expressions(program: Program) -> dict[Path, str]:
+    """Of the fields that one assignment fills, in no loops but generated ones, wherever its inputs are present."""
+    texts: dict[Path, str] = {}
+    if not re.search(r"\b(?:return|goto|break|continue)\b", program.source):
+        for path, text in _list_writes(without_pointees(program.checked.body), program):
+            texts[path] = "" if path in texts else text
+    return {path: text for path, text in texts.items() if text}
+
+
+def _list_writes(node: Typed, program: Program) -> Iterator[tuple[Path, str]]:
+    """The expression of each write; empty if it is not that simple."""
+    structs = program.checked.structs
+    match node:
+        case Block():
+            yield from (write for part in node.statements for write in _list_writes(part, program))
+        case Loop() if _LOOP.match(program.source, node.at):
+            yield from _list_writes(node.body, program)
+        case If() if _tests_presence(node.condition, structs) and _gives_no_value(node.otherwise, structs):
+            yield from _list_writes(node.then, program)
+        case Evaluate(expression=Assign() as assign) if parts := _ASSIGNMENT.match(program.source, node.at):
+            text = parts[1].replace(TRAP, OVERFLOW) if (parts[2] or "").endswith(MISFIT) else parts[1]
+            has_test = re.search(r"!!|present\(", text) or any(
+                isinstance(part, Logical) and find_tested(part.left, structs) for part in walk(assign.value)
+            )
+            for path in list(written_paths(assign, structs))[:1]:
+                yield path, "" if has_test else _drop_accesses(text)
+        case _:
+            yield from ((path, "") for part in walk(node) for path in written_paths(part, structs))
+
+
+def _drop_accesses(text: str) -> str:
+    return _ACCESS.sub(lambda access: access[1] or _drop_accesses(access[2] or ""), text)
+
+
+def _tests_presence(condition: Typed, structs: Structs) -> bool:
+    if isinstance(condition, Logical) and condition.op == "&&":
+        return _tests_presence(condition.left, structs) and _tests_presence(condition.right, structs)
+    return (test := find_tested(condition, structs)) is not None and test[1]
+
+
+def _gives_no_value(branch: Typed | None, structs: Structs) -> bool:
+    if isinstance(branch, Evaluate):
+        return is_refusal(branch.expression) or find_nulled(branch.expression, structs) is not None
+    return branch is None

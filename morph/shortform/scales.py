@@ -1,0 +1,197 @@
+"""Expressions see decimals and times as stored numbers. `correct_scale` finds those that overlook it.
+
+>>> from ecode.types import INT64, record
+>>> price, weight = (Field(name, INT64, Notes("decimal(12,2)")) for name in ("price", "weight"))
+>>> sale = record("sale", [price, weight])
+>>> [correct_scale(text, sale, "new", price) for text in ("price * weight", "price * weight / 100")]
+['round(price * weight / 100.0)', '']
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from fractions import Fraction
+from functools import reduce
+
+from ecode.syntax import tree as syntax
+from ecode.types import CHAR, FLOAT32, FLOAT64, Field, Notes, Record
+from morph.comparison.convertible import DECIMAL, shape
+from morph.shortform.exact import COMPARISONS, ROUNDINGS, TermReader, spell_type
+from morph.shortform.expressions import NotExpressibleError
+from morph.shortform.factors import units_to_scale
+from morph.shortform.numbers import count_decimals
+from morph.shortform.terms import RANKS, Term, join
+from morph.units import record_to_fields
+
+_ONE = Fraction(1)
+_PER_SECOND = dict.fromkeys(("timestamp", "timestamp_ntz", "interval"), Fraction(10**6)) | {"date": _ONE / 86400}
+_KEEPING = (*ROUNDINGS, "fabs", "hypot", "fmod", "remainder")
+"""Functions whose result has the scale of their arguments."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Amount:
+    """A part of an expression, with its corrected text.
+
+    Attributes:
+        scale: the stored number for one, or for one second; None if any fits, as for a constant.
+        factors: the constants that multiply it, any of which may be meant to change the scale.
+        is_stated: false for plain integers, which may count cents or minutes.
+        is_wide: whether it is a decimal of more than 18 digits.
+    """
+
+    term: Term
+    scale: Fraction | None = None
+    factors: tuple[Fraction, ...] = ()
+    is_stated: bool = False
+    is_wide: bool = False
+
+
+def warn_of_scale(text: str, source: Record, prefix: str, target: Field) -> list[str]:
+    """Raises what `correct_scale` raises."""
+    corrected = correct_scale(text, source, prefix, target)
+    warning = f"the expression sees stored numbers, whose scales do not match; did you mean {corrected!r}?"
+    return [warning] * bool(corrected)
+
+
+def correct_scale(text: str, source: Record, prefix: str, target: Field) -> str:
+    """The expression with the factors that it lacks; empty if it lacks none.
+
+    Raises NotExpressibleError, also for arithmetic on decimals of more than 18 digits.
+    """
+    if not any(_is_scaled(field.notes) for field in (target, *record_to_fields(source).values())):
+        return ""
+    reader = TermReader(text, source, prefix, target)
+    paths = [mention.path for mention in reader.formula.mentions]
+    read = (field for path, field in record_to_fields(source).items() if any(path[: len(p)] == p for p in paths))
+    meanings = {field.notes.logical for field in (target, *read) if _is_scaled(field.notes)}
+    if reader.formula.copied or not meanings:
+        return ""
+    follower = _Follower(reader, has_times=not meanings.isdisjoint(_PER_SECOND))
+    result, wanted = follower.follow(reader.tree), follower.measure(Term("", field=target))
+    _check_alike([result, wanted])
+    corrected = follower.align(result, wanted).term.text
+    if shape(target.type).core not in (FLOAT32, FLOAT64) and (" / " in corrected or ".0" in corrected):
+        corrected = f"{'floor' if target.notes.logical == 'date' else 'round'}({corrected})"
+    return corrected * follower.has_corrected
+
+
+class _Follower:
+    def __init__(self, reader: TermReader, *, has_times: bool) -> None:
+        self._reader, self._has_times, self.has_corrected = reader, has_times, False
+
+    def follow(self, node: syntax.Expression) -> _Amount:
+        match node:
+            case syntax.Binary():
+                return self._apply(node.op, self.follow(node.left), self.follow(node.right))
+            case syntax.Operations():
+                steps = ((step.op, self.follow(step.operand)) for step in node.rest)
+                return reduce(lambda left, step: self._apply(step[0], left, step[1]), steps, self.follow(node.first))
+            case syntax.Conditional():
+                return self._choose([(node.condition, node.then)], node.otherwise)
+            case syntax.Conditionals():
+                return self._choose(node.alternatives, node.otherwise)
+            case syntax.Unary() | syntax.Cast():
+                _check_narrow(amount := self.follow(node.operand))
+                op = node.op if isinstance(node, syntax.Unary) else f"({spell_type(node.type)}) "
+                term = Term(op + amount.term.after("!"), RANKS["!"])
+                return _Amount(term) if op in "!~" else replace(amount, term=term)
+            case syntax.Call(function=syntax.Name(name=name)) if node.arguments:
+                return self._call(name, list(map(self.follow, node.arguments)))
+            case syntax.Name() if not self._reader.names_field(node):
+                return _Amount(Term(node.name))
+        return self.measure(self._reader.read(node))
+
+    def measure(self, term: Term) -> _Amount:
+        """Of a field or a constant."""
+        if term.field is None:
+            is_factor = term.is_constant and 0 < term.low < math.inf
+            return _Amount(term, factors=(Fraction(repr(term.low)),) if is_factor else ())
+        notes, core = term.field.notes, shape(term.field.type).core
+        scale = _PER_SECOND.get(notes.logical or "", Fraction(10 ** count_decimals(notes)))
+        is_stated = _is_scaled(notes) or (core in (FLOAT32, FLOAT64) and not self._has_times)
+        if self._has_times and notes.units and notes.logical not in _PER_SECOND:
+            with suppress(NotExpressibleError):  # it is no time
+                scale, is_stated = scale * units_to_scale("s", notes.units).factor, True
+        return _Amount(term, scale, (), is_stated, core == CHAR and _is_scaled(notes))
+
+    def align(self, amount: _Amount, wanted: _Amount) -> _Amount:
+        """An amount in the scale of another."""
+        if amount.scale is None or wanted.scale is None or self._fits(amount, wanted):
+            return amount
+        self.has_corrected, ratio = True, wanted.scale / amount.scale
+        if self._has_times:  # a wrong prefix, as in `(end - start) / 1000` for seconds
+            ratio /= math.prod(factor for factor in amount.factors if _is_power(factor, 1000))
+        op, number = ("*", str(ratio)) if ratio.denominator == 1 else ("/", repr(float(1 / ratio)))
+        return replace(wanted, term=join(op, amount.term, Term(number), None), factors=())
+
+    def _fits(self, amount: _Amount, wanted: _Amount) -> bool:
+        scales = {amount.scale or _ONE}
+        for factor in amount.factors[:12]:
+            scales |= {scale * factor for scale in scales}
+        is_chosen = any(self._has_times or _is_power(factor, 10) for factor in amount.factors)
+        return wanted.scale in scales or (is_chosen and not (amount.is_stated and wanted.is_stated))
+
+    def _unify(self, amounts: Sequence[_Amount]) -> tuple[list[Term], _Amount]:
+        """Amounts in one scale, and the one that gives it: one that all fit, or else the finest."""
+        scaled = sorted((a for a in amounts if a.scale), key=lambda a: (not a.is_stated, -(a.scale or 0)))
+        fitting = (model for model in scaled if all(self._fits(amount, model) for amount in scaled))
+        model = next(fitting, scaled[0] if scaled else _Amount(Term("")))
+        if len({(amount.scale or _ONE) * math.prod(amount.factors) for amount in scaled}) == 1:
+            return [amount.term for amount in amounts], model
+        return [self.align(amount, model).term for amount in amounts], model
+
+    def _apply(self, op: str, left: _Amount, right: _Amount) -> _Amount:
+        _check_narrow(left, right)
+        if op in ("*", "/"):
+            power, first = (1, left.term) if op == "*" else (-1, Term(f"(double) {left.term.before('!')}", RANKS["!"]))
+            scale = (left.scale or _ONE) * (right.scale or _ONE) ** power if left.scale or right.scale else None
+            factors = (*left.factors, *(factor**power for factor in right.factors))
+            return _Amount(join(op, first, right.term, None), scale, factors, left.is_stated or right.is_stated)
+        if op not in ("+", "-", "%", *COMPARISONS):
+            return _Amount(join(op, left.term, right.term, None))
+        (first, second), model = self._unify([left, right])
+        term = join(op, first, second, None)
+        return _Amount(term) if op in COMPARISONS else replace(model, term=term)
+
+    def _choose(self, pairs: Sequence[tuple[syntax.Expression, syntax.Expression]], last: syntax.Expression) -> _Amount:
+        tests, results = ([self.follow(pair[side]) for pair in pairs] for side in (0, 1))
+        _check_narrow(*tests)
+        _check_alike(results := [*results, self.follow(last)])
+        if any("present(" in test.term.text for test in tests):
+            _check_narrow(*results)
+        (*terms, otherwise), model = self._unify(results)
+        text = "".join(f"{test.term.after('?')} ? {term.text} : " for test, term in zip(tests, terms, strict=True))
+        return replace(model, term=Term(text + otherwise.text, RANKS["?"]))
+
+    def _call(self, name: str, arguments: Sequence[_Amount]) -> _Amount:
+        _check_narrow(*arguments)
+        terms, model = [argument.term for argument in arguments], _Amount(Term(""))
+        if name in _KEEPING:
+            terms, model = self._unify(arguments)
+        elif name == "sqrt" and (scale := arguments[0].scale) and not arguments[0].factors:
+            model = replace(arguments[0], scale=Fraction(repr(math.sqrt(scale))))
+        return replace(model, term=Term(f"{name}({', '.join(term.text for term in terms)})"))
+
+
+def _is_scaled(notes: Notes) -> bool:
+    return notes.logical in _PER_SECOND or (notes.logical or "").startswith(DECIMAL)
+
+
+def _is_power(number: Fraction, base: int) -> bool:
+    return bool(Fraction(base) ** round(math.log(number, base)) == number)
+
+
+def _check_alike(amounts: Sequence[_Amount]) -> None:
+    """Wide decimals are chosen byte by byte, which is right among those of one scale, and zero."""
+    if len({(amount.is_wide, amount.scale) for amount in amounts if amount.term.text != "0"}) > 1:
+        _check_narrow(*amounts)
+
+
+def _check_narrow(*amounts: _Amount) -> None:
+    if any(amount.is_wide for amount in amounts):
+        hint = "copy or rename it, use decimals of at most 18 digits, or compute the column in Spark"
+        raise NotExpressibleError("an expression cannot compute with a decimal of more than 18 digits", hint)

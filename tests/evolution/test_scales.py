@@ -1,0 +1,98 @@
+"""Decimals, times and the other values whose stored numbers are not what people mean."""
+
+import json
+import math
+import re
+from datetime import UTC, date, datetime
+from decimal import Decimal
+from unittest.mock import patch
+
+import pytest
+
+import ecode
+import pbio_spark as pbio
+from ecode.types import FLOAT64
+from morph import MorphError
+from pbio_spark import cli
+from tests.evolution.test_nulls import as_oldest, typed
+from tests.evolution.test_tables import read, write
+
+MONEY, WIDE, SECONDS = "decimal(12,2)", "decimal(30,2)", {"type": "int64", "units": "s"}
+SALE = typed(price=MONEY, weight=MONEY, fee="decimal(12,4)", start="timestamp", end="timestamp", n="int32", big=WIDE)
+START, END = (datetime(2024, 5, 1, 23, minute, tzinfo=UTC) for minute in (0, 10))
+ROW = {"price": Decimal("2.5"), "weight": Decimal(4), "fee": Decimal("0.25"), "start": START, "end": END, "n": 600}
+
+
+@pytest.mark.parametrize(
+    ("type_", "text", "meant"),
+    [
+        (MONEY, "price * weight", Decimal(10)),
+        (MONEY, "weight / price", Decimal("1.6")),
+        (MONEY, "price > fee ? price + fee : 0", Decimal("2.75")),
+        ("float64", "price * 1.5", 3.75),
+        (SECONDS, "end - start", 600),
+        (SECONDS, "(end - start) / 1000", 600),
+        ("timestamp", "start + n", END),
+    ],
+)
+def test_the_corrected_expression_gives_what_was_meant(tmp_path, caplog, type_, text, meant):
+    pbio.evolve(typed(x=type_), SALE, changes={"x": text})
+    (corrected,) = re.findall("did you mean '(.*)'", caplog.text)
+    caplog.clear()
+    write(tmp_path / "1.ffs", pbio.evolve(typed(x=type_), SALE, changes={"x": corrected}), ROW | {"big": Decimal(1)})
+    assert not caplog.text
+    assert as_oldest(tmp_path) == [{"x": meant}]
+
+
+@pytest.mark.parametrize(
+    ("type_", "text"),
+    [
+        *((MONEY, text) for text in ("price * n / 100", "price + fee / 100", "round(price * 1.2)", "price - 1")),
+        ("int64", "(end - start) / 60000000"),
+        ("timestamp", "n * 1000"),
+        ("int8", "end > start"),
+        (WIDE, "n ? big : 0"),
+    ],
+)
+def test_matching_scales_give_no_warning(caplog, type_, text):
+    pbio.evolve(typed(x=type_), SALE, changes={"x": text})
+    assert not caplog.text
+
+
+@pytest.mark.parametrize(("type_", "text"), [(WIDE, "big + big"), (WIDE, "-big"), (WIDE, "n * 2"), ("int", "big > 0")])
+def test_wide_decimals_have_no_arithmetic(type_, text):
+    with pytest.raises(MorphError, match=r"MORPH_BAD_CHANGES.*18 digits"):
+        pbio.evolve(typed(x=type_), SALE, changes={"x": text})
+
+
+def test_check_warns_of_a_given_step_and_of_a_stored_one(tmp_path, capsys):
+    old, step = typed(x=MONEY), {"changes": {"x": "price * weight"}}
+    write(tmp_path / "1.ffs", pbio.evolve(old, SALE, **step), ROW | {"big": Decimal(1)})
+    for new in ([json.dumps(SALE), "--transform", json.dumps(step)], [str(tmp_path / "1.ffs")]):
+        with patch("sys.argv", ["pbio", "check", json.dumps(old), *new]), pytest.raises(SystemExit):
+            cli.main()
+        assert "round(price * weight / 100.0)" in capsys.readouterr().out
+
+
+def test_a_date_becomes_a_timestamp_and_a_temperature_loses_its_prefix(tmp_path):
+    old = typed(at="date", t={"type": "int16", "units": "cdegC"})
+    new = pbio.evolve(old, typed(at="timestamp", t={"type": "float64", "units": "degF"}), changes={})
+    write(tmp_path / "1.ffs", old, {"at": START.date(), "t": 2500})
+    write(tmp_path / "2.ffs", new, *({"at": END.replace(year=year), "t": 212.0} for year in (2024, 1960)))
+    assert as_oldest(tmp_path)[1:] == [{"at": date(year, 5, 1), "t": 10000} for year in (2024, 1960)]
+    assert read(tmp_path, readerFormat="latest")[0] == {"at": START.replace(hour=0), "t": pytest.approx(77)}
+    assert b'{"version":3' in new.body
+
+
+def test_truths_and_isnan_yield_to_other_meanings(tmp_path):
+    new = typed(v="float64", false="int", s={"type": "enumeration32", "symbols": {"true": 5}})
+    changes = {"a": "isnan(v) ? true : false", "b": "s == true"}
+    form = pbio.evolve(typed(a="int", b="int"), new, changes=changes)
+    write(tmp_path / "1.ffs", form, *({"v": v, "false": 7, "s": "true"} for v in (math.nan, 1.0)))
+    assert as_oldest(tmp_path) == [{"a": 1, "b": 1}, {"a": 7, "b": 1}]
+    assert b'{"version":' not in form.body
+    assert b'{"version":3' in pbio.evolve(typed(a="int"), new, "old.a = true;").body
+    text = "#include <math.h>\n{ int false = 1; return isnan(%s) ? !true : false; }"
+    assert [row["v"] for row in read(tmp_path, filter=text % "input.v")] == [1.0]
+    program = ecode.compile(text % "true", [ecode.Param("true", FLOAT64)])
+    assert [program.run({"true": v}).returned for v in (math.nan, 1.0)] == [0, 1]

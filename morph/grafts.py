@@ -95,16 +95,16 @@ class _Grafter:
 def _free_counts(struct: Struct, names: set[str]) -> Struct:
     """A structure whose arrays have hidden counts in place of the fields that are about to be replaced."""
     hidden = {name: f"stored {name}" for name in sorted(struct.controls & names)}
-    fields = (replace(f, type=_rename_counts(f.type, lambda count: hidden.get(count, count))) for f in struct.fields)
+    fields = (replace(f, type=rename_counts(f.type, lambda count: hidden.get(count, count))) for f in struct.fields)
     counts = (Field(name, INT64, Notes(hidden=True)) for name in hidden.values())
     return Struct(struct.name, (*counts, *fields)) if hidden else struct
 
 
-def _rename_counts(type_: Type, rename: Callable[[str], str]) -> Type:
+def rename_counts(type_: Type, rename: Callable[[str], str]) -> Type:
     if isinstance(type_, Array):
         dims = tuple(rename(dim) if isinstance(dim, str) else dim for dim in type_.dims)
-        return Array(_rename_counts(type_.element, rename), dims)
-    return Pointer(_rename_counts(type_.target, rename)) if isinstance(type_, Pointer) else type_
+        return Array(rename_counts(type_.element, rename), dims)
+    return Pointer(rename_counts(type_.target, rename)) if isinstance(type_, Pointer) else type_
 
 
 def _with_core(type_: Type, core: Type) -> Type:
@@ -120,7 +120,7 @@ def _with_own_counts(field: Field, holder: Struct, name: str) -> list[Field]:
     counts: dict[str, str] = {}
 
     def recount(type_: Type) -> Type:
-        return _rename_counts(type_, lambda count: counts.setdefault(count, f"{count} of {name}"))
+        return rename_counts(type_, lambda count: counts.setdefault(count, f"{count} of {name}"))
 
     marks = holder.find(field.notes.null_items or "")
     own_marks = [] if marks is None else [Field(f"nulls of {name}", recount(marks.type), marks.notes)]

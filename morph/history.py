@@ -43,6 +43,7 @@ class History:
             if new is not None and old is not None and new is not old:
                 self._steps[new].setdefault((False, old), []).append(written)
                 self._steps[old].setdefault((True, new), []).append(written.invert())
+        self._ages: dict[Version, tuple[int, ...]] = {}
         self._by_shape: dict[Record, list[Version]] = {}
         self._equals = {version: self._by_shape.setdefault(version.shape, []) for version in self.versions}
         for version, equals in self._equals.items():
@@ -102,12 +103,11 @@ class History:
 
     def age_of(self, version: Version) -> tuple[int, ...]:
         """Sorts versions from old to new. A reader's own steps order only what stored steps leave unordered."""
-        stored = len(version.ancestors) if self._finder.unordered.isdisjoint(version.keys) else 0
-        return (
-            len(self.find_family([version], [False])),
-            stored,
-            max(len(self.graph.find_priors([key])) for key in version.keys),
-        )
+        if version not in self._ages:
+            stored = len(version.ancestors) if self._finder.unordered.isdisjoint(version.keys) else 0
+            priors = max(len(self.graph.find_priors([key])) for key in version.keys)
+            self._ages[version] = len(self.find_family([version], [False])), stored, priors
+        return self._ages[version]
 
     def find_ends(self, versions: Iterable[Version], *, is_latest: bool) -> list[Version]:
         """The latest or the oldest among the relatives of some versions; several if no steps order them.
@@ -158,10 +158,14 @@ class History:
                 for (is_derived, other), hops in self._steps[version].items():
                     if is_derived not in directions or other in routes:
                         continue
-                    if usable := [hop for hop in hops if hop not in without] if without else hops:
+                    if (
+                        usable := [hop for hop in hops if not any(part in without for part in hop.hops)]
+                        if without
+                        else hops
+                    ):
                         reached += (ends := merged.get(other, [other]))
                         hop = self._choose(usable, route[-1].target if route else source, named)
-                        routes |= dict.fromkeys(ends, (*route, hop))
+                        routes |= dict.fromkeys(ends, (*route, *hop.hops))
         return routes
 
     @cached_property

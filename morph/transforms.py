@@ -17,14 +17,15 @@ machines they are laid out for. It also serves their twins (`morph.twins`).
 
 from __future__ import annotations
 
+import dataclasses
 import math
 import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from functools import lru_cache, partial
-from typing import Any, TypeAlias
+from functools import lru_cache
+from typing import Any, NamedTuple, TypeAlias
 
 import ecode
 from ecode.suggest import did_you_mean
@@ -53,8 +54,19 @@ NAMES = (FFS_NAMES, ("from", "to"), ("input", "output"))
 """The names that a reader's own transform may use for the two records."""
 
 
+BY_NAME = "// by name"
+"""In place of a program: in both directions, each field takes its namesake."""
+
 Upgrade: TypeAlias = tuple[tuple[str, str | None], ...]
 """Fields, with dots between nested names, and their expressions; None leaves a field unwritten."""
+
+
+class Link(NamedTuple):
+    """The steps that stand for a transform, each way, and the types between them, which are no versions."""
+
+    down: Route
+    up: Route
+    waypoints: Mapping[Key, Record]
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +84,7 @@ class Transform:
         lacking: for a derived transform, the fields of its source that earlier transforms of a route leave unwritten.
         meets_nulls: whether the records of a route have nulls that its source may have no place for, since they are of
             a twin of a type on the way.
+        link: if it is composed of others. It then has no program, and `ecode` only tells it from other links.
     """
 
     source: Key
@@ -82,13 +95,21 @@ class Transform:
     is_derived: bool = False
     lacking: tuple[Path, ...] = ()
     meets_nulls: bool = False
+    link: Link | None = dataclasses.field(default=None, compare=False, repr=False)
+
+    @property
+    def hops(self) -> Route:
+        """The steps that a record takes for it."""
+        return (self,) if self.link is None else self.link.up if self.is_derived else self.link.down
 
     def __str__(self) -> str:
         return f"{self.source} -> {self.target}{' (derived)' * self.is_derived}"
 
     def invert(self) -> Transform:
         """The derived transform of a written one, and the other way round."""
-        return Transform(self.target, self.source, self.ecode, self.is_own, self.upgrade, not self.is_derived)
+        return Transform(
+            self.target, self.source, self.ecode, self.is_own, self.upgrade, not self.is_derived, link=self.link
+        )
 
 
 Route: TypeAlias = tuple[Transform, ...]
@@ -174,6 +195,11 @@ def compile_transform(text: str, new: Record, old: Record, *, is_own: bool = Fal
     ) from cause
 
 
+def _write_by_name(new: Record, old: Record) -> str:
+    draft = ProgramDraft(new, old, {})
+    return (ProgramDraft(new, old, dict.fromkeys(draft.reshaped)) if draft.reshaped else draft).render()
+
+
 def _compile(text: str, records: Mapping[str, Record]) -> ecode.Program:
     """The program that fills the second record from the first. Raises the EcodeError of one that returns nothing."""
     source, target = records.items()
@@ -250,6 +276,8 @@ class TransformGraph:
         """The same lists, by each of their formats."""
         self.bases: dict[Key, Key] = {}
         """For the formats of extensions, the format that each extends."""
+        self.waypoints: dict[Key, Record] = {}
+        """The types inside links."""
         self._reported: list[Problem] = []
         self._programs: dict[Transform, ecode.Program | MorphError] = {}
         for key, record in (records or {}).items():
@@ -297,6 +325,7 @@ class TransformGraph:
             self._records.setdefault(key, None)
         known = self._transforms.setdefault((transform.source, transform.target, transform.is_own), transform)
         if known is transform:
+            self.waypoints |= transform.link.waypoints if transform.link else {}
             self.revision += 1
             self._from.setdefault(transform.source, []).append(transform)
             self._inverses.setdefault(transform.target, []).append(transform.invert())
@@ -314,8 +343,7 @@ class TransformGraph:
 
     def copy_by_name(self, source: Key, target: Key) -> Transform:
         """The step that nobody has declared: each field takes its namesake. Raises MORPH_TOO_COMPLEX."""
-        draft = partial(ProgramDraft, self.known(source), self.known(target))
-        return Transform(source, target, draft(dict.fromkeys(draft({}).reshaped)).render())
+        return Transform(source, target, _write_by_name(self.known(source), self.known(target)))
 
     def find_priors(self, keys: Iterable[Key]) -> list[Key]:
         """Some formats, and those that their own transforms name, directly or in turn."""
@@ -332,7 +360,7 @@ class TransformGraph:
 
     def record(self, key: Key) -> Record | None:
         """The record type of a format; None if its description is missing."""
-        return self._records.get(key)
+        return self._records.get(key) or self.waypoints.get(key)
 
     def known(self, key: Key) -> Record:
         """The record type of a format. Raises MORPH_UNKNOWN_FORMAT."""
@@ -428,7 +456,9 @@ class TransformGraph:
         """The problems along the routes: reported ones, and missing descriptions next to a route."""
         # The transforms that a format carries itself; if it carries none, those of its record type.
         carried = (one for key in routes for one in self.transforms_of(key) or self.transforms_from(key))
-        transforms = sorted(carried, key=lambda one: (one.source, one.target, not one.is_own))
+        transforms = sorted(
+            (hop for hop in carried if not hop.link), key=lambda one: (one.source, one.target, not one.is_own)
+        )
         places = {*routes, *map(str, transforms)}
         reported = (problem for problem in self._reported if problem.at in places)
         missing = self._missing_bodies(sorted({transform.target for transform in transforms}))
@@ -541,6 +571,8 @@ class TransformGraph:
         return program
 
     def _compile(self, transform: Transform, new: Record, old: Record) -> ecode.Program:
+        if transform.ecode == BY_NAME:
+            return compile_transform(_write_by_name(new, old), new, old)
         if transform.is_derived:
             written = self.program(transform.invert())
             return invert_transform(written, new, old, dict(transform.upgrade), transform.lacking)
@@ -570,7 +602,7 @@ class TransformGraph:
 
         Raises MORPH_UNKNOWN_FORMAT, MORPH_BAD_TRANSFORM, MORPH_TOO_COMPLEX.
         """
-        return programs_to_effects([self.program(hop) for hop in route]) if route else {}
+        return programs_to_effects([self.program(hop) for step in route for hop in step.hops]) if route else {}
 
     def can_trap(self, route: Route, paths: Iterable[Path]) -> bool:
         """Whether a route may end in a trap while it fills some fields of its last format. Raises what `effects`

@@ -6,6 +6,7 @@ renames       fields that may have changed only their names
 changes       the changes of fields, and what old readers lose by them
 suggest       two record types -> the `changes` to start from
 complete      `changes` and E-code beside them -> a complete program
+links         a reader's `entries` without types -> steps through `waypoints`
 lineages      which format can become which
 score_matrix  all against all
 """

@@ -1,110 +1,97 @@
-"""`link_types`: changes that name no types -> the steps between the types at hand.
+"""`link_types`: entries that name no types -> typed steps between the types at hand.
 
-Each two types get a direct step, so that no field is lost or rounded in a third one.
+Each two types get a link of their own, so that no field is lost or rounded in a third one. It leads through waypoints:
+into one that has room for the other fields of all types, through a step for each change, and out again. Links share
+these steps, so the number of programs grows with the types, not with their pairs.
 
 >>> from ecode.types import INT32, Field, record
 >>> from morph.transforms import TransformGraph
->>> types = {name: record("r", [Field(name, INT32)]) for name in "ca"}
->>> entries = [({"a": "b"}, {}), ({"b": "c / 2"}, {}), ({"x": "y"}, {})]
->>> links = link_types(History(TransformGraph(types)), entries, ["r"])
->>> links.steps, links.unused
-([DeclaredStep(source='c', target='a', changes={'a': 'c / 2'}, upgrade={})], ['x'])
+>>> history = History(TransformGraph({name: record("r", [Field(name, INT32)]) for name in "ca"}))
+>>> entries = tuple(((change,), ()) for change in [("a", "b"), ("b", "c / 2"), ("x", "y")])
+>>> (link,), unused, _ = link_types(history, entries, frozenset("r"))
+>>> print(link, [" ".join(hop.ecode.split()) for hop in link.hops[1:-1]], unused)
+c -> a ['{ old.b = new.c / 2; }', '{ old.a = new.b; }'] ['x']
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cache, lru_cache
+from hashlib import sha256
 from itertools import combinations, permutations, product
 from typing import NamedTuple
 
-from ecode.types import Record
+from ecode.types import Basic, Field, Kind, Record, references
+from morph.analysis.slots import list_fields, list_prefixes
+from morph.comparison.convertible import shape
 from morph.errors import MorphError
+from morph.evolution.complete import complete_transform
+from morph.evolution.entries import Entry, Rule, infer_fields, move_fields, parse_rules
+from morph.evolution.waypoints import STRUCTURE, Fields, fields_to_record, record_to_bare_fields
 from morph.history import History
-from morph.shortform.exact import make_exact
-from morph.shortform.expressions import (
-    CONSTANTS,
-    NotExpressibleError,
-    parse_formula,
-    path_to_text,
-    split_names,
-    text_to_path,
-)
-from morph.shortform.fills import Changes
-from morph.shortform.inverse import find_field
-from morph.shortform.upgrades import invert_line
 from morph.shortform.writer import ProgramDraft, Take
-from morph.transforms import Key
+from morph.transforms import BY_NAME, Key, Link, Route, Transform
 from morph.twins import count_nullable
-from morph.units import record_to_fields
-
-
-class DeclaredStep(NamedTuple):
-    source: Key
-    target: Key
-    changes: Changes
-    upgrade: Changes
+from morph.units import Path, record_to_leaves
 
 
 class Links(NamedTuple):
     """`unused` are the fields whose changes fit none of the types."""
 
-    steps: list[DeclaredStep]
+    transforms: list[Transform]
     unused: list[str]
+    warnings: list[str]
 
 
-class _Rule(NamedTuple):
-    """What fills a field. `parts` has text, and at odd places the names of fields; it is empty for None."""
+@dataclass(frozen=True, eq=False)
+class _Waypoint:
+    """`paths` also has the hidden counts."""
 
-    name: str
-    parts: tuple[str, ...]
-
-    @property
-    def reads(self) -> tuple[str, ...]:
-        return self.parts[1::2]
-
-    @property
-    def is_rename(self) -> bool:
-        return self.parts[::2] == ("", "")
+    key: Key
+    record: Record
+    fields: Fields
+    paths: frozenset[Path]
 
 
-def link_types(history: History, entries: Sequence[tuple[Changes, Changes]], names: Collection[str]) -> Links:
-    """For the `changes` and `upgrade` of some entries, among the types of each of some names.
+class _Move(NamedTuple):
+    """A step between waypoints by some rules, which is taken down or up."""
+
+    new: _Waypoint
+    old: _Waypoint
+    rules: tuple[Rule, ...]
+    is_up: bool
+
+
+class _Use(NamedTuple):
+    """A rule as it is written, or inverted."""
+
+    rule: Rule
+    reads: tuple[Path, ...]
+    fills: tuple[Path, ...]
+    is_up: bool
+
+
+@lru_cache(maxsize=8)
+def link_types(history: History, entries: tuple[Entry, ...], names: frozenset[str]) -> Links:
+    """Among the types of each of some names.
 
     Versions that steps link already keep those, and their history is joined where it is nearest. Of types that no entry
     orders, the one with more fields is the newer.
 
-    Raises MORPH_BAD_CHANGES.
+    Raises MORPH_BAD_CHANGES for the text of an entry, and MORPH_BAD_TRANSFORM for a step that it gives.
     """
     graph = history.graph
     keys = [max(version.keys, key=lambda key: count_nullable(graph.known(key))) for version in history.versions]
-    records = {key: graph.known(key) for key in keys}
-    down = [rule for changes, _ in entries for rule in _parse_rules(changes, "new", records.values())]
-    up = [rule for _, upgrade in entries for rule in _parse_rules(upgrade, "old", records.values())]
-    steps, fitting = list[DeclaredStep](), set[_Rule]()
+    rules = list(parse_rules(entries, list(map(graph.known, keys))))
+    transforms, fitting, warnings = list[Transform](), set[Rule](), list[str]()
     for name in sorted(names):
-        linker = _Linker({key: record for key, record in records.items() if record.name == name}, down, up)
-        steps += linker.link(history) if linker.fitting else ()
+        linker = _Linker(name, {key: graph.known(key) for key in keys if graph.known(key).name == name}, rules)
+        transforms += linker.link(history, f"// {_digest((entries, keys))}") if linker.fitting else ()
         fitting |= linker.fitting
-    return Links(steps, [rule.name for rule in down if rule not in fitting])
-
-
-def _parse_rules(changes: Changes, prefix: str, records: Collection[Record]) -> Iterator[_Rule]:
-    fields = {".".join(path): field for record in records for path, field in record_to_fields(record).items()}
-    notes = (field.notes for record in records for field in record_to_fields(record).values())
-    constants = {*CONSTANTS, *(name for note in notes for name, _ in note.symbols + note.constants)} - fields.keys()
-    for name, text in changes.items():
-        try:
-            rule = _Rule(
-                name, () if text is None else ("", text, "") if text in fields else split_names(text, prefix, constants)
-            )
-        except NotExpressibleError as error:
-            raise MorphError("MORPH_BAD_CHANGES", error.reason, name, error.hint) from None
-        if kept := next((read for read in rule.reads if read in changes), None):
-            reason = f"{kept!r} keeps its name and changes its meaning, so its fields do not show which a type has"
-            raise MorphError("MORPH_BAD_CHANGES", reason, name, "name the two types with `from` and `to`")
-        yield rule
+        warnings += linker.warnings
+    return Links(transforms, [".".join(r.path) for r in rules if not (r.is_upgrade or r in fitting)], warnings)
 
 
 class _Linker:
@@ -114,90 +101,169 @@ class _Linker:
         fitting: the changes that lead from one type to another, or of which each type has one side.
     """
 
-    def __init__(self, records: Mapping[Key, Record], down: Sequence[_Rule], up: Sequence[_Rule]) -> None:
-        self._records = records
-        self._up = [*up, *(_Rule(rule.reads[0], ("", rule.name, "")) for rule in down if rule.is_rename)]
-        self._down, self._given = down, set(up)
-        self.fitting = {rule for rule in down if all(_has_side(rule, record) for record in records.values())}
+    def __init__(self, name: str, records: Mapping[Key, Record], rules: Sequence[Rule]) -> None:
+        self._name, self._rules, self.warnings = name, rules, list[str]()
+        self._find_moves, self._make_move, self._write_hop = cache(self._search), cache(self._apply), cache(self._write)
+        self._fields = {key: record_to_bare_fields(record) for key, record in records.items()}
+        leaves = ((record, leaf) for record in records.values() for leaf in record_to_leaves(record).values())
+        inner = (s for record, leaf in leaves for own in references(leaf.type) for s in record.subrecord(own).structs)
+        self._recursive = list({struct.name: struct for struct in inner if struct.name != name}.values())
+        pairs = sorted(
+            (pair for own in self._fields.values() for pair in own.items()), key=lambda pair: _width(pair[1])
+        )
+        self._known, self._counts = infer_fields(dict(pairs), rules), Counter(path for path, _ in pairs)
+        self._computed = {path for rule in rules if not rule.is_rename for path in (rule.path, *rule.reads)}
+        self._uses: dict[Path, list[_Use]] = {}
+        for rule in rules:
+            self._uses.setdefault(rule.path, []).append(_Use(rule, rule.reads, (rule.path,), rule.is_upgrade))
+            for read in rule.reads * rule.may_invert:
+                self._uses.setdefault(read, []).append(_Use(rule, (rule.path,), rule.reads, True))
+        self._deepest = max(map(len, self._known), default=0)
+        self._waypoints: dict[frozenset[tuple[Path, Field]], _Waypoint] = {}
+        named = {path[0] for rule in rules for path in (rule.path, *rule.reads)}
+        others = {
+            path: replace(own, notes=replace(own.notes, default=None))
+            for path, own in dict(pairs).items()
+            if path[0] not in named
+        }
+        self._starts = {key: self._make_waypoint(others | fields) for key, fields in self._fields.items()}
+        self.fitting = {
+            r for r in rules if not r.is_upgrade and all(_has_side(r, own) for own in self._fields.values())
+        }
         self._ages = Counter[Key]()
         for new, old in permutations(records, 2):
-            used = {
-                rule for _, rules in _derive_all(down, records[new], records[old], "new").values() for rule in rules
-            }
+            down, up = (self._find_moves(self._starts[a], self._starts[b]) for a, b in ((new, old), (old, new)))
+            moves = (*(move for move in down if not move.is_up), *(move for move in up if move.is_up))
+            used = {rule for move in moves for rule in move.rules if not rule.is_upgrade}
             self.fitting |= used
             weight = bool(used) + any(not rule.is_rename for rule in used)  # only a rename also serves the other way
             self._ages.update({new: weight, old: -weight})
 
-    def link(self, history: History) -> Iterator[DeclaredStep]:
+    def link(self, history: History, identity: str) -> Iterator[Transform]:
         families: dict[object, list[Key]] = {}
-        for key in self._records:
+        for key in self._fields:
             families.setdefault(frozenset(history.find_family([history.version_of(key)])), []).append(key)
-        paths = {key: record_to_fields(record).keys() for key, record in self._records.items()}
+        paths = {key: fields.keys() for key, fields in self._fields.items()}
+        age = {key: history.age_of(history.version_of(key))[0] for key in paths}
+        waypoints = {waypoint.key: waypoint.record for waypoint in self._waypoints.values()}
+        by_name = cache(lambda source, target, is_up: Transform(source, target, BY_NAME, True, is_derived=is_up))
+
+        def find_hops(source: Key, target: Key, is_up: bool) -> Route:
+            start, end = self._starts[source], self._starts[target]
+            moves = self._find_moves(start, end)
+            last = start if not moves else moves[-1].new if moves[-1].is_up else moves[-1].old
+            if last is not end:  # units and widths may differ
+                moves += (_Move(end, last, (), True) if is_up else _Move(last, end, (), False),)
+            return by_name(source, start.key, is_up), *map(self._write_hop, moves), by_name(end.key, target, is_up)
+
         for first, second in combinations(families.values(), 2):
             pairs = (
                 sorted(pair, key=lambda key: (self._ages[key], len(paths[key]))) for pair in product(first, second)
             )
-            age = {key: history.age_of(history.version_of(key))[0] for key in (*first, *second)}
             old, new = min(pairs, key=lambda pair: (len(paths[pair[0]] ^ paths[pair[1]]), age[pair[1]] - age[pair[0]]))
-            yield self._write_step(new, old)
+            link = Link(find_hops(new, old, False), find_hops(old, new, True), waypoints)
+            yield Transform(new, old, identity, is_own=True, link=link)
 
-    def _write_step(self, source: Key, target: Key) -> DeclaredStep:
-        new, old = self._records[source], self._records[target]
-        downs = _derive_all(self._up, new, old, "new") | _derive_all(self._down, new, old, "new")
-        changes = {name: text for name, (text, _) in downs.items()}
-        # A type that has both the old field and the new one keeps each, so the change only serves the way up.
-        kept = {name: changes.pop(name) for name in list(changes) if text_to_path(name, new)}
-        ups = _derive_all(self._up, old, new, "old").items()
-        upgrade = dict(pair for name, text in kept.items() if text for pair in _invert(name, text, old, new))
-        upgrade |= {name: text for name, (text, rules) in ups if not self._given.isdisjoint(rules)}
-        crossed = _derive_all(self._down, old, new, "old").items()  # where each type has made a change of its own
-        upgrade |= {name: text for name, (text, _) in crossed}
-        upgrade = {name: text for name, text in upgrade.items() if not text_to_path(name, old)}
-        origins = {text_to_path(name, old) or (): text and text_to_path(text, new) for name, text in changes.items()}
-        gaps = ProgramDraft(new, old, {path: Take(origin) if origin else None for path, origin in origins.items()}).gaps
-        return DeclaredStep(source, target, dict.fromkeys(map(".".join, gaps)) | changes, upgrade)
+    def _search(self, start: _Waypoint, end: _Waypoint) -> tuple[_Move, ...]:
+        """The moves that give one waypoint as many fields of another as the rules can."""
+        distances, _ = self._trace(start.paths, end)
+        ranks = {
+            use: (distance, not use.is_up, bool(use.reads), self._counts[use.rule.path] * (-1) ** use.is_up)
+            for use, distance in distances.items()
+            if start.paths.issuperset(use.reads) and all(map(self._known.get, use.fills))
+        }
+        if not ranks:
+            return ()
+        # What is furthest from the end comes first; then the order in which the types have made the changes.
+        first = max(ranks, key=ranks.__getitem__)
+        groups = {(use.rule.entry, use.is_up, use.fills[0][0]) for use in ranks if ranks[use] == ranks[first]}
+        uses = tuple(use for use in ranks if (use.rule.entry, use.is_up, use.fills[0][0]) in groups)
+        added: dict[Path, Field] = {}
+        for use in sorted(uses, key=lambda use: len(use.fills[0])):
+            added |= self._list_added(use, start, end)
+        moved = [(use.reads[0], use.fills[0]) for use in uses if use.rule.is_rename]
+        reads = {read for use in uses for read in use.reads}
+        for stale in {
+            new + read[len(old) :] for old, new in moved for read in reads - {old} if read[: len(old)] == old
+        }:
+            if stale not in end.paths and all(stale not in use.fills for use in uses):
+                added = {path: field for path, field in added.items() if path[: len(stale)] != stale}
+        needed = self._trace(start.paths.union(added), end)[1]
+        spent = reads - end.paths - {prefix for path in needed for prefix in list_prefixes(path)}
+        move = self._make_move(start, uses, tuple(added.items()), frozenset(spent))
+        reached = move.new if move.is_up else move.old
+        has_advanced = all(reached.paths.issuperset(use.fills) for use in uses)
+        return (move, *self._find_moves(reached, end)) if has_advanced else ()
+
+    def _trace(self, paths: frozenset[Path], end: _Waypoint) -> tuple[dict[_Use, int], set[Path]]:
+        """The uses of rules that lead to the fields which some paths lack, each with the number of further steps; and
+        the fields that they read."""
+        waiting = [(path, 0) for path in sorted(end.fields.keys() - paths)]
+        distances, met = dict[_Use, int](), {path for path, _ in waiting}
+        for path, distance in waiting:  # grows while it is walked
+            for depth in range(1, len(path) + 1):
+                for use in self._uses.get(path[:depth], ()) if path[:depth] not in paths else ():
+                    distances.setdefault(use, distance)
+                    for read in use.reads:
+                        if (source := read + path[depth:]) not in met and len(source) <= self._deepest:
+                            met.add(source)
+                            waiting += [(source, distance + 1)] * (source not in paths)
+        return distances, met
+
+    def _list_added(self, use: _Use, start: _Waypoint, end: _Waypoint) -> dict[Path, Field]:
+        """A renamed field keeps its type up to the end, or up to an expression, which was written for its own."""
+        added = move_fields(start.fields, use.reads[0], use.fills[0]) if use.rule.is_rename else {}
+        for path in {*added, *(prefix for filled in use.fills for prefix in list_prefixes(filled))}:
+            if path not in added or path in self._computed or path in end.fields:
+                added[path] = end.fields.get(path) or self._known.get(path, STRUCTURE)
+        return {path: added[path] for path in sorted(added) if path not in start.fields}
+
+    def _apply(
+        self, start: _Waypoint, uses: tuple[_Use, ...], added: Iterable[tuple[Path, Field]], spent: frozenset[Path]
+    ) -> _Move:
+        kept = {path: field for path, field in start.fields.items() if spent.isdisjoint(list_prefixes(path))}
+        reached, rules = self._make_waypoint(kept | dict(added)), {use.rule for use in uses}
+        new, old = (reached, start) if uses[0].is_up else (start, reached)
+        upgrades = (rule for rule in self._rules if rule.is_upgrade and rule.path in new.paths - old.paths)
+        rules |= {rule for rule in upgrades if old.paths.issuperset(rule.reads)}
+        return _Move(new, old, tuple(rule for rule in self._rules if rule in rules), uses[0].is_up)
+
+    def _make_waypoint(self, fields: Fields) -> _Waypoint:
+        values = {path for path, field in fields.items() if "" not in references(field.type)}
+        values = {path for path in values if values.isdisjoint(list_prefixes(path[:-1]))}
+        fields = {prefix: fields.get(prefix, STRUCTURE) for path in values for prefix in list_prefixes(path)}
+        if (identity := frozenset(fields.items())) not in self._waypoints:
+            record = fields_to_record(self._name, fields, self._recursive)
+            paths = frozenset(path for path, _ in list_fields(record))
+            self._waypoints[identity] = _Waypoint(f"waypoint {_digest(record)}", record, fields, paths)
+        return self._waypoints[identity]
+
+    def _write(self, move: _Move) -> Transform:
+        if move.is_up:
+            return self._write_hop(move._replace(is_up=False)).invert()
+        new, old = move.new, move.old
+        down = {rule.path: rule for rule in reversed(move.rules) if not rule.is_upgrade}
+        takes = {path: Take(rule.reads[0]) if rule.is_rename else None for path, rule in down.items()}
+        changes = dict.fromkeys(map(".".join, ProgramDraft(new.record, old.record, takes).gaps))
+        changes |= {".".join(path): rule.text for path, rule in down.items()}
+        upgrade = {".".join(rule.path): rule.text for rule in reversed(move.rules) if rule.is_upgrade}
+        upgrade |= {".".join(path): ".".join(path) for path in down if path in new.paths}  # it has both, and keeps each
+        try:
+            step = complete_transform(old.record, new.record, changes, None, upgrade or None, self.warnings.append)
+        except MorphError as error:
+            reason = f"the step for {', '.join(map('.'.join, down)) or self._name} is wrong: {error.reason}"
+            raise MorphError("MORPH_BAD_TRANSFORM", reason, self._name, error.hint) from error
+        return Transform(new.key, old.key, step.ecode, is_own=True, upgrade=step.upgrade)
 
 
-def _invert(name: str, text: str, old: Record, new: Record) -> Iterator[tuple[str, str | None]]:
-    """The entry of `upgrade` for a rename or a linear function."""
-    with suppress(NotExpressibleError):
-        path, formula = text_to_path(name, old) or (), parse_formula(text, new, "new")
-        if formula.copied:
-            yield ".".join(formula.copied), name
-        elif line := make_exact(text, new, "new", find_field(old, path)).line:
-            source = formula.mentions[0].path
-            yield ".".join(source), invert_line(line, path_to_text(path, "old"), find_field(new, source)) or None
+def _has_side(rule: Rule, fields: Fields) -> bool:
+    return rule.path in fields or all(read in fields for read in rule.reads or [()])
 
 
-def _has_side(rule: _Rule, record: Record) -> bool:
-    return bool(text_to_path(rule.name, record)) or all(text_to_path(read, record) for read in rule.reads or [""])
+def _width(field: Field) -> tuple[bool, int]:
+    core = shape(field.type).core
+    return (core.kind is Kind.FLOAT, core.size) if isinstance(core, Basic) else (False, 0)
 
 
-_Derived = tuple[str | None, list[_Rule]]
-
-
-def _derive_all(rules: Sequence[_Rule], source: Record, target: Record, prefix: str) -> dict[str, _Derived]:
-    """For fields of the target, an expression over the source, and the rules that it was put together from."""
-    derived: dict[str, _Derived] = {}
-    for rule in (rule for rule in rules if text_to_path(rule.name, target)):
-        is_shared = text_to_path(rule.name, source) and all(text_to_path(read, target) for read in rule.reads)
-        if not is_shared and (expression := _derive(rule, rules, source, prefix)):
-            derived.setdefault(rule.name, expression)
-    return derived
-
-
-def _derive(rule: _Rule, rules: Sequence[_Rule], source: Record, prefix: str) -> _Derived | None:
-    parts, used, others = list(rule.parts), [rule], [other for other in rules if other.name != rule.name]
-    for place, name in list(enumerate(parts))[1::2]:
-        if path := text_to_path(name, source):
-            parts[place] = path_to_text(path, prefix)
-            continue
-        candidates = (_derive(other, others, source, prefix) for other in others if other.name == name)
-        if (inner := next(filter(None, candidates), None)) is None:
-            return None
-        text, more = inner
-        used += more
-        if text is None:
-            return None, used
-        parts[place] = text if rule.is_rename or all(other.is_rename for other in more) else f"({text})"
-    return "".join(parts) or None, used
+def _digest(value: object) -> str:
+    return sha256(ascii(value).encode()).hexdigest()[:24]

@@ -81,7 +81,8 @@ class Passages:
             history, route = self._history, self.routes[version]
             if history.has_returns:
                 passage = self._follow(self._cut_loops(route))
-                returns = any(history.is_return(history.version_of(_carrier(hop))) for hop in route)
+                carriers = set(map(_carrier, route)) - self._graph.waypoints.keys()
+                returns = any(history.is_return(history.version_of(key)) for key in carriers)
                 self._by_version[version] = replace(passage, is_detour=passage.is_detour or returns)
             else:
                 self._by_version[version] = self._follow(route)
@@ -145,7 +146,10 @@ class Passages:
         version_of = self._history.version_of
         for start, first in enumerate(route):
             for end in range(len(route), start + 1, -1):
-                if version_of(route[end - 1].target) in self._history.equals_of(version_of(first.source)):
+                are_versions = self._graph.waypoints.keys().isdisjoint((first.source, route[end - 1].target))
+                if are_versions and version_of(route[end - 1].target) in self._history.equals_of(
+                    version_of(first.source)
+                ):
                     for hop in route[start:end]:
                         self._check(hop)
                     kinships = find_kinships(self._graph, route[start:end])
@@ -166,7 +170,7 @@ class Passages:
             route,
             self._graph.known(hop.target),
             compose_effects(passage.effects, program) if passage.route else programs_to_effects([program]),
-            passage.is_detour or hop.is_derived != route[0].is_derived,
+            passage.is_detour or (hop.is_derived != route[0].is_derived and hop.source not in self._graph.waypoints),
             passage.can_run and not (self._flaws and hop in self._flaws),
         )
 

@@ -156,18 +156,16 @@ def _link(
     entries: Sequence[TransformText], own: OwnTransforms, catalogue: Catalogue, formats: Sequence[Format]
 ) -> OwnTransforms:
     """With the steps of the entries that name no types."""
-    names = {form.name for form in formats}
     history, by_key = _build_history(own, catalogue, formats)
+    items = tuple((tuple((text.changes or {}).items()), tuple((text.upgrade or {}).items())) for text in entries)
     try:
-        steps, unused = link_types(history, [(text.changes or {}, text.upgrade or {}) for text in entries], names)
+        links = link_types(history, items, frozenset(form.name for form in formats))
     except MorphError as error:
-        raise PbioError("PBIO_BAD_OPTION", f"option 'transforms': {error.reason}", hint=error.hint) from None
-    transforms, named = list(own.transforms), dict.fromkeys(own.formats)
-    for source, target, changes, upgrade in steps:
-        text = TransformText(source, target, None, changes, upgrade or None)
-        transforms.append(_make_transform(text, by_key[source], by_key[target], catalogue))
-        named |= dict.fromkeys((by_key[source], by_key[target]))
-    return OwnTransforms(tuple(transforms), tuple(named), tuple(unused))
+        code = "PBIO_BAD_PROGRAM" if error.code == "MORPH_BAD_TRANSFORM" else "PBIO_BAD_OPTION"
+        raise PbioError(code, f"option 'transforms': {error.reason}", hint=error.hint) from None
+    catalogue.warnings |= {warning: f"in the option transforms, {warning}" for warning in links.warnings}
+    named = dict.fromkeys(by_key[key] for link in links.transforms for key in (link.source, link.target))
+    return OwnTransforms((*own.transforms, *links.transforms), (*own.formats, *named), tuple(links.unused))
 
 
 def _make_transform(text: TransformText, new: Format, old: Format, catalogue: Catalogue) -> Transform:

@@ -89,12 +89,16 @@ def find_route(
 
 def _plan_to_route(plan: FormatPlan, history: History) -> RecordRoute:
     steps = {hop: (_name_step(hop, history), history.graph.program(hop)) for hop in plan.hops}
-    text = f"via {', '.join(hop.target for hop in plan.hops)}" if plan.hops else "direct"
+    text = (
+        f"via {', '.join(hop.target for hop in plan.hops if hop.target in history.labels)}" if plan.hops else "direct"
+    )
     transforms = tuple(steps[hop] for hop in plan.route)
     return RecordRoute(text, None, transforms, hops=plan.hops, reached=plan.reached, plan=plan, steps=steps)
 
 
 def _name_step(hop: Transform, history: History) -> str:
+    if hop.source not in history.labels or hop.target not in history.labels:
+        return "entry of the option transforms"
     return f"transform {history.labels[hop.source]} -> {history.labels[hop.target]}{' (derived)' * hop.is_derived}"
 
 

@@ -228,7 +228,9 @@ class Unfilled:
         history = formats_to_history(tuple(known.values()), request.transforms)
         used = {hop.invert() if hop.is_derived else hop for plan, form in pairs for hop in self.hops_of(plan, form)}
         read = {history.version_of(form.id.hex()) for form in formats}
-        for transform in (transform for transform in request.transforms if transform not in used):
+        for transform in (
+            transform for transform in request.transforms if not transform.link and transform not in used
+        ):
             ends = {history.version_of(transform.source), history.version_of(transform.target)}
             if not (ends <= read or read <= {*history.find_family(ends)}):
                 source, target = known[transform.source], known[transform.target]

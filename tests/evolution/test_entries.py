@@ -117,3 +117,32 @@ def test_a_type_with_both_fields_keeps_each(tmp_path):
     table = read(tmp_path, [{"changes": {"lat": "round(x * 10)", "fix": "sats"}}])
     assert (table["lat"], table["x"]) == ([VALUES["lat"], VALUES["lat"], 20], [VALUES["lat"] / 10, 1, 2])
     assert (table["fix"], table["sats"]) == ([3, 3, 9], [3, 9, 9])
+
+
+def write_rows(folder, *pairs):
+    for id_, (type_, row) in enumerate(pairs):
+        with pbio.open_writer(folder / f"{id_}.ffs", type_ | {"r": {"id": "int32", **type_["r"]}}) as writer:
+            writer.write({"id": id_, **row})
+
+
+@pytest.mark.parametrize("stride", [1, 2], ids=["all", "without the middle"])
+def test_a_rename_converts_its_unit_before_an_expression(tmp_path, stride):
+    stages = [("rise", "cm", 250.0), ("up", "m", 2.5), ("depth", "m", -2.5)][::stride]
+    write_rows(tmp_path, *(({"r": {n: {"type": "float64", "units": unit}}}, {n: value}) for n, unit, value in stages))
+    table = read(tmp_path, [{"changes": {"up": "-depth"}}, {"changes": {"rise": "up"}}])
+    assert [table[name] for name, *_ in stages] == [[value] * len(stages) for *_, value in stages]
+
+
+@pytest.mark.parametrize("stride", [1, 3], ids=["all", "only the ends"])
+def test_entries_follow_a_list_and_its_fields_through_their_names(tmp_path, stride):
+    stages = [("a", "x"), ("a", "y"), ("b", "z"), ("b", "w")][::stride]
+    write_rows(tmp_path, *(({"r": {v: "(*s)[]"}, "s": {f: "int"}}, {v: [{f: 7}, None]}) for v, f in stages))
+    entries = [{"changes": changes} for changes in ({"a": "b", "a.y": "b.z"}, {"a.x": "a.y"}, {"b.z": "b.w"})]
+    for version, (outer, inner) in (("oldest", stages[0]), ("latest", stages[-1])):
+        assert read(tmp_path, entries, readerFormat=version)[outer] == [[{inner: 7}, None]] * len(stages)
+
+
+def test_scalars_become_an_array_that_is_renamed(tmp_path):
+    write_rows(tmp_path, ({"r": {"x": "int", "y": "int"}}, {"x": 1, "y": 2}), ({"r": {"p": "int[2]"}}, {"p": [3, 4]}))
+    table = read(tmp_path, [{"changes": {"x": "at[0]", "y": "at[1]"}}, {"changes": {"at": "p"}}])
+    assert table == {"id": [0, 1], "x": [1, 3], "y": [2, 4], "p": [[1, 2], [3, 4]]}

@@ -110,7 +110,8 @@ def test_a_derived_channel_sees_null_elements(tmp_path, services):
     old, new = ({"m": {"c": "(*s)[]"}, "s": {name: "*int"}} for name in "nk")
     space = ChannelSpace.create(tmp_path, source=Source(services=[ecode.service("double size(double x)", abs)]))
     base, form = space.create_channel("base", old), pbio.evolve(old, new, changes={"c.n": "c.k * c.k"})
-    text = f"{{ output.x = !input.c[0] ? -2 : present(input.c[0].n) ? {'size' * len(services)}(*input.c[0].n) : -1; }}"
+    value = f"present(input.c[0].n) ? {'size' * len(services)}(*input.c[0].n) : -1"
+    text = f"{{ output.x = !input.c[0] ? -2 : {value}; return 1; }}"
     derived = space.derive_channel("derived", "base", transform=text, type={"m": {"x": "int"}}, services=services)
     base.submit([{"c": [item]} for item in ({"k": 3}, {"k": None}, None)], format=form)
     assert values(derived) == [{"x": 9}, {"x": -1}, {"x": -2}]

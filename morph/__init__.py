@@ -28,6 +28,7 @@ From the smallest question to the largest:
     evolution      how record types change: edits, renames, lineages, scores
     planning       how each format fills a reader's columns
     compatibility  what old readers lose by that plan
+    chains         the programs that run for some columns of a plan
     resolver       Algorithm 2: the route from a format to a wanted type
     deprecated     what only programs for earlier releases use, with `deprecation`
 

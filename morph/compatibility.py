@@ -23,9 +23,9 @@ from morph.field_map import can_fill
 from morph.history import History
 from morph.linear import narrowest
 from morph.namesakes import find_original
-from morph.planning.binding import Wishes
 from morph.planning.planner import Decision, FormatPlanner
 from morph.planning.plans import ColumnSource, FormatPlan
+from morph.planning.reader import ReaderSpec
 from morph.refusals import MISFIT, NOT_NULLABLE, RESULT_MISFIT, list_refusals
 from morph.resolution import Rejection, Resolution
 from morph.transforms import Key, Route, TransformGraph
@@ -57,8 +57,8 @@ def compatibility(old: Key, new: Key, graph: TransformGraph) -> Compatibility:
 
 def compatibilities(old: Key, news: Iterable[Key], history: History) -> Iterator[Compatibility]:
     """`compatibility` for each of many formats; no comparison is made twice."""
-    wishes = Wishes(((old, history.graph.known(old)),), ((old, old),), chosen=(old,))
-    planner = FormatPlanner(history, wishes)
+    reader = ReaderSpec(((old, history.graph.known(old)),), ((old, old),), chosen=(old,))
+    planner = FormatPlanner(history, reader)
     return (_compatibility(old, planner.plan(new), history.graph) for new in news)
 
 

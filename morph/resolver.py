@@ -24,8 +24,8 @@ from morph.comparison.ffs_rule import ffs_match
 from morph.effects import unwritten_paths
 from morph.errors import MorphError, Problem
 from morph.history import History
-from morph.planning.binding import Wishes
 from morph.planning.planner import FormatPlanner
+from morph.planning.reader import ReaderSpec
 from morph.planning.scoring import NO_PROBLEMS, SHOWN, Scorer, is_accepted
 from morph.policy import PAPER, Criterion, Policy, Rule
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
@@ -54,7 +54,7 @@ class Resolver:
     ) -> None:
         self.graph = graph
         self.policy = policy
-        self._wishes = Wishes(tuple(wanted.items()), units=units, policy=policy)
+        self._reader = ReaderSpec(tuple(wanted.items()), units=units, policy=policy)
         self._scorer = Scorer(wanted, graph, policy, units, lambda: self._find_history().labels)
         self._history: tuple[int, History] | None = None
 
@@ -127,7 +127,7 @@ class Resolver:
 
         A record that has passed the thresholds is not rejected for what these steps leave empty, unless none may be.
         """
-        if not self.graph.has_transforms or not self._wishes.types:
+        if not self.graph.has_transforms or not self._reader.types:
             return answer
         history = self._find_history()
         if history.version_of(answer.incoming) not in history.linked:
@@ -135,7 +135,7 @@ class Resolver:
         policy = self.policy
         if not isinstance(answer, Rejection) and policy.mismatch_threshold:
             policy = replace(policy, mismatch_threshold=max(policy.mismatch_threshold, _ALMOST_ALL))
-        planner = FormatPlanner(history, replace(self._wishes, policy=policy, has_threshold=True))
+        planner = FormatPlanner(history, replace(self._reader, policy=policy, has_threshold=True))
         plan, binding, problems, by_steps = planner.plan(answer.incoming, unusable)
         assert by_steps is not None
         answer = replace(answer, problems=tuple(dict.fromkeys((*answer.problems, *problems))))

@@ -30,6 +30,7 @@ from typing import Any, NamedTuple, TypeAlias
 import ecode
 from ecode.suggest import did_you_mean
 from ecode.types import INT32, Field, Record, Struct, references, referring_to
+from morph.analysis.slots import FOR_NULLABLE_TWINS
 from morph.deprecation import warn
 from morph.effects import Effects, Unwritten, can_trap, programs_to_effects, unwritten_paths
 from morph.errors import MorphError, Problem
@@ -37,7 +38,7 @@ from morph.in_place import in_place
 from morph.policy import NOMINAL_SIZE, PAPER
 from morph.shortform.inverse import invert_transform
 from morph.shortform.writer import ProgramDraft
-from morph.twins import FOR_NULLABLE_TWINS, count_nullable, to_nullable_twin, with_masks, without_nulls
+from morph.twins import count_nullable, to_nullable_twin, with_masks, without_nulls
 from morph.units import Path
 
 Key: TypeAlias = str

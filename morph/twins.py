@@ -34,9 +34,6 @@ from morph.analysis.slots import list_fields
 from morph.in_place import in_place
 from morph.units import Path, field_at
 
-FOR_NULLABLE_TWINS = "// for the nullable twins of both types\n"
-"""The first line of a program whose parameters are `to_nullable_twin` of its two types."""
-
 
 @lru_cache(maxsize=1 << 10)
 def to_nullable_twin(record: Record) -> Record:
@@ -100,7 +97,11 @@ def _without_pointers(type_: Type, structs: Collection[str] = ()) -> Type:
             return Array(inner.element, (*dims, *inner.dims)) if isinstance(inner, Array) else Array(inner, dims)
         case Pointer(target):
             inner = _without_pointers(target, structs)
-            return inner if isinstance(inner, Basic | Array) or inner in map(Ref, structs) else Pointer(inner)
+            return (
+                inner
+                if isinstance(inner, Basic | Array) or (isinstance(inner, Ref) and inner.name in structs)
+                else Pointer(inner)
+            )
     return type_
 
 

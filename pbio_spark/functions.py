@@ -28,9 +28,9 @@ from pbio_spark.options.from_python import options_to_strings
 from pbio_spark.options.options import Options, Scope, declared_formats, machine_of, nulls_of
 from pbio_spark.options.parse import parse_options
 from pbio_spark.reading.binary import ValueReader, structs_to_values
-from pbio_spark.reading.own_transforms import list_linked_names
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
-from pbio_spark.reading.raw import RawLayout
+from pbio_spark.reading.planning.own_transforms import list_linked_names
+from pbio_spark.reading.walking.raw import RawLayout
 from pbio_spark.spark.arrow import spark_to_arrow
 from pbio_spark.spark.compat import arrow_function
 from pbio_spark.spark.errors import reason_first

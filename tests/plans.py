@@ -7,12 +7,14 @@ from typing import Any
 
 import pyarrow as pa
 
+from morph import PAPER
+from morph.planning.reader import ReaderSpec
 from pbio_spark.formats.arrow.schema import DEFAULT, Presentation
 from pbio_spark.options.options import Options
-from pbio_spark.reading.bind import bind_request
-from pbio_spark.reading.compile import with_converters
 from pbio_spark.reading.plan import ReadPlan
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.reading.planning.bind import bind_request
+from pbio_spark.reading.planning.compile import with_converters
 from pbio_spark.reading.request import BatchLimits, BoundRequest, ErrorPolicy, ReadRequest, Selection
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_request
 
@@ -36,6 +38,14 @@ def plan_read(selection: Selection, formats=(), *, coming=(), **given: Any) -> R
     """The plan of a selection whose request is bound already, with the converters of the `coming` formats."""
     plan = replace(plan_of(selection.schema), selection=selection, formats=tuple(formats), **given)
     return with_converters(plan, coming, fused=False)
+
+
+def request_of(targets=(), columns=None, policy=PAPER, **given: Any) -> BoundRequest:
+    """A request whose names are looked up already."""
+    request = BoundRequest(
+        ReaderSpec(targets, columns=None if given.get("transform") else columns, policy=policy), **given
+    )
+    return replace(request, context=replace(request.context, output=columns))
 
 
 def bind(options: Options, columns: pa.Schema | None, formats, *, is_stream: bool = False) -> BoundRequest | None:

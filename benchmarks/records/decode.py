@@ -21,7 +21,7 @@ from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import FilePart, ReadPlan
 from pbio_spark.reading.planner import FUSED, InputSummary, ReadPlanner
 from pbio_spark.reading.request import BatchLimits, ReadRequest, Selection
-from pbio_spark.reading.sweep import WINDOW
+from pbio_spark.reading.walking.sweep import WINDOW
 from pbio_spark.wire import FileWriter
 
 LIMITS = BatchLimits()

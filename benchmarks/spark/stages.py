@@ -59,7 +59,7 @@ WATCHED = {
     ],
     "outline": ["pbio_spark.tables.write.staging:write_sidecar"],
     "wait for the disk": ["concurrent.futures:Future.result", "concurrent.futures:ThreadPoolExecutor.shutdown"],
-    "bytes": ["pbio_spark.reading.chunks:Chunker.chunks"],
+    "bytes": ["pbio_spark.reading.walking.chunks:Chunker.chunks"],
     "decode": ["pbio_spark.reading.batches:BatchMaker.chunk_to_batches"],
 }
 """The stages, by the functions that they begin with."""

@@ -15,7 +15,7 @@ from pbio_spark.formats.arrow.schema import MAX_COLUMNS, MAX_NESTING
 from pbio_spark.formats.body.layouts import MAX_BODY
 from pbio_spark.formats.body.type_string import MAX_DEPTH, MAX_LENGTH
 from pbio_spark.formats.layout import LARGEST_STRUCT
-from pbio_spark.reading import raw_frames
+from pbio_spark.reading.walking import raw_frames
 from pbio_spark.storage.codecs import WINDOW
 from pbio_spark.storage.compressed import EXPANSION, LARGEST_EXPANDED, MEMORY_SHARE
 from pbio_spark.values.inference import MOST_FIELDS

@@ -15,8 +15,7 @@ from ecode.passes.fold_constants import fold_constants
 from ecode.typed import TypedProgram
 from ecode.types import STRING, Array, Pointer, Record, Type, flat
 from morph.analysis.flow import Cell, Facts, Flow, Purpose, Use, find_targets
-from morph.analysis.slots import Slot, list_fields, list_prefixes, record_to_slots, slot_to_path
-from morph.twins import FOR_NULLABLE_TWINS
+from morph.analysis.slots import FOR_NULLABLE_TWINS, Slot, list_fields, list_prefixes, record_to_slots, slot_to_path
 from morph.units import Path
 
 

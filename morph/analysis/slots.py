@@ -17,6 +17,9 @@ from ecode.types import Array, Field, Pointer, Record, flat, references
 from morph.errors import check_paths
 from morph.units import Path
 
+FOR_NULLABLE_TWINS = "// for the nullable twins of both types\n"
+"""The first line of a program whose parameters have a mark for each slot: `to_nullable_twin` of its two types."""
+
 Slot: TypeAlias = tuple[str, ...]
 """A path with `EACH` for the step from an array to its elements. Pointers add no step."""
 

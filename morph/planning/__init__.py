@@ -1,5 +1,6 @@
 """How the records of each format fill a reader's columns (docs/reference/evolution-rules.md).
 
+reader    what a reader has stated
 binding   each column -> a field of one version, once for a query; an unlinked type -> its nearest version
 passages  the routes from a format to its relatives, with their effects
 sources   a bound column -> where it gets its values

@@ -1,4 +1,13 @@
-"""`Binder`: each column is bound once, to a field of one version; and an unlinked type joins its nearest version."""
+"""`Binder`: each column is bound once, to a field of one version; and an unlinked type joins its nearest version.
+
+A name such as `temp` may mean degF in one version and degC in the next, so a column must say whose field it shows.
+`bind` ranks the versions, and gives each column the first that has its field (`_bind_columns`):
+
+* for a reader type, the version that it is, or else those that MaxMatch finds nearest (`_bind_type`);
+* for a table, the versions with records from old to new, unless a schema has the columns of another (`_bind_table`).
+
+A stated unit, and what a stream's column has meant so far, come before that rank.
+"""
 
 from __future__ import annotations
 
@@ -15,55 +24,12 @@ from morph.errors import MorphError
 from morph.history import History
 from morph.matcher import Matcher
 from morph.namesakes import Kinship, find_kinships
+from morph.planning.reader import ReaderSpec
 from morph.policy import PAPER, Policy
 from morph.resolution import Candidate, Verdict
 from morph.transforms import Key, Route
 from morph.units import NO_UNITS, Path, Units, record_to_fields, record_to_leaves
 from morph.versions import Version
-
-
-@dataclass(frozen=True, slots=True)
-class Pin:
-    """A column without parts that is bound for good: to a field, as deep as itself, in the version of a format."""
-
-    column: Path
-    key: Key
-    field: Path
-
-
-@dataclass(frozen=True, slots=True)
-class Wishes:
-    """What a reader has said, and what it has read.
-
-    Attributes:
-        types: the wanted record types by name. Without any, the reader wants a table.
-        named: for those that are not bare, a format of their version; `chosen` are those that the reader named itself.
-        columns: that the user named for the table; by default it has the fields of the formats that are read.
-        sees_all: whether a program of the reader sees these fields, too.
-        units: that columns must have.
-        read: the formats that have records; `earlier` are those that came before, in their order.
-        kept: for some columns, a format of the version that they have meant so far in a stream, or that they claim.
-        channel: the type of the channel that the records come from.
-        has_threshold: whether the mismatch threshold was given although it is the default, which spares relatives.
-        is_inferring: whether plans need only the columns whose type the format bears on: its own fields, and all that
-            may get its null elements.
-        pins: all columns of a table, if they are bound already.
-    """
-
-    types: tuple[tuple[Key, Record], ...] = ()
-    named: tuple[tuple[Key, Key], ...] = ()
-    columns: Record | None = None
-    sees_all: bool = False
-    units: Units = NO_UNITS
-    read: tuple[Key, ...] = ()
-    earlier: tuple[Key, ...] = ()
-    kept: tuple[tuple[Path, Key], ...] = ()
-    channel: Key | None = None
-    policy: Policy = PAPER
-    has_threshold: bool = False
-    chosen: tuple[Key, ...] = ()
-    is_inferring: bool = False
-    pins: tuple[Pin, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,8 +53,8 @@ class Binder:
         doubts: warnings about types whose meaning had to be guessed.
     """
 
-    def __init__(self, history: History, wishes: Wishes) -> None:
-        self._history, self._wishes = history, wishes
+    def __init__(self, history: History, reader: ReaderSpec) -> None:
+        self._history, self._reader = history, reader
         self._bindings: dict[tuple[object, ...], BoundColumns] = {}
         self._entries: dict[Key, Route] = {}
         self.doubts: dict[str, None] = {}
@@ -111,8 +77,8 @@ class Binder:
         if key not in self._entries:
             self._entries[key] = ()
             history, version = self._history, self._history.version_of(key)
-            if history.linked and version not in history.linked and self._wishes.policy.same_name:
-                is_wanted = any(history.find_version(record) is version for _, record in self._wishes.types)
+            if history.linked and version not in history.linked and self._reader.policy.same_name:
+                is_wanted = any(history.find_version(record) is version for _, record in self._reader.types)
                 with suppress(MorphError):  # its fields still match by name
                     self._entries[key] = () if is_wanted else self._write_entry(key)
         return self._entries[key]
@@ -147,7 +113,7 @@ class Binder:
     @cached_property
     def _read(self) -> dict[Version, None]:
         """The versions with records, in the order in which columns are bound to them."""
-        earlier, read = (map(self.find_joined, keys) for keys in (self._wishes.earlier, self._wishes.read))
+        earlier, read = (map(self.find_joined, keys) for keys in (self._reader.earlier, self._reader.read))
         return dict.fromkeys((*earlier, *sorted(read, key=self._history.age_of)))
 
     @cached_property
@@ -158,25 +124,25 @@ class Binder:
         return self._history.version_of(entry[0].target if (entry := self.find_entry(key)) else key)
 
     def _bind_table(self, read: Sequence[Version], versions: Sequence[Version]) -> BoundColumns:
-        wishes = self._wishes
-        if wishes.columns is None:
-            return BoundColumns(self._bind_columns(read, wishes.units), read[0])
-        columns = record_to_folded(wishes.columns)
+        reader = self._reader
+        if reader.columns is None:
+            return BoundColumns(self._bind_columns(read, reader.units), read[0])
+        columns = record_to_folded(reader.columns)
         has = {version: record_to_folded(self._record_of(version)).keys() for version in versions}
         known = {path for version in versions for path in has[version] if path in columns}
-        if wishes.channel is None and {path for version in read for path in has[version]} != known:
+        if reader.channel is None and {path for version in read for path in has[version]} != known:
             versions = sorted(versions, key=lambda version: (not known <= has[version], known != has[version]))
-        references = self._bind_columns(versions, wishes.units, None if wishes.channel else wishes.columns)
-        return BoundColumns(references if wishes.sees_all else self._select(references, wishes.columns), versions[0])
+        references = self._bind_columns(versions, reader.units, None if reader.channel else reader.columns)
+        return BoundColumns(references if reader.sees_all else self._select(references, reader.columns), versions[0])
 
     def _bind_type(self, wanted: Key, versions: Sequence[Version]) -> BoundColumns:
-        history, wishes = self._history, self._wishes
-        record, named = dict(wishes.types)[wanted], dict(wishes.named).get(wanted)
-        units = wishes.units.stated_by(record)
+        history, reader = self._history, self._reader
+        record, named = dict(reader.types)[wanted], dict(reader.named).get(wanted)
+        units = reader.units.stated_by(record)
         exact = history.find_version(record) if named is None else history.version_of(named)
         if exact is not None and exact in versions:
             return BoundColumns(dict.fromkeys(record_to_fields(self._record_of(exact)), exact), exact)
-        pairs = self._compare(record, versions, wishes.policy, units)
+        pairs = self._compare(record, versions, reader.policy, units)
         below = {version: number for number, version in enumerate(history.find_family(versions[:1], [False]))}
 
         def misfit(version: Version) -> tuple[float, ...]:
@@ -199,7 +165,7 @@ class Binder:
             return BoundColumns({}, versions[0], is_related=False)
         nearest = ranked[0]
         references = self._select(self._bind_columns(ranked, units), record)
-        if not wishes.kept and (doubt := self._find_doubt(record, [v for v in ranked if misfit(v) == misfit(nearest)])):
+        if not reader.kept and (doubt := self._find_doubt(record, [v for v in ranked if misfit(v) == misfit(nearest)])):
             remedy = "other files may change that, so name a version, or state the unit"
             self.doubts[f"the reader's type {doubt}. It is read as {history.label(nearest)}; {remedy}"] = None
         return BoundColumns(references, nearest, pairs[nearest].verdict is Verdict.ACCEPTED)
@@ -209,7 +175,7 @@ class Binder:
     ) -> dict[Path, Version]:
         """For each field, the first version that has it: in the stated unit, as so far, and of the column's kind."""
         stated = {fold(path): unit for path, unit in units.wanted}
-        kept = {path: self.find_joined(key) for path, key in self._wishes.kept}
+        kept = {path: self.find_joined(key) for path, key in self._reader.kept}
         columns = {} if kinds is None else record_to_folded(kinds)
         best: dict[Path, tuple[tuple[bool, ...], Version]] = {}
         for version in versions:
@@ -230,7 +196,7 @@ class Binder:
     def _select(self, references: Mapping[Path, Version], record: Record) -> dict[Path, Version]:
         """Those for the fields of a record type, and for the fields that their aliases name."""
         columns, spellings = record_to_folded(record), Counter(map(fold, references))
-        aliased = {fold((*path.split(".")[:-1], name)) for path, name in self._wishes.units.aliases}
+        aliased = {fold((*path.split(".")[:-1], name)) for path, name in self._reader.units.aliases}
         return {
             path: version
             for path, version in references.items()

@@ -10,9 +10,10 @@ from ecode.types import FLOAT32, FLOAT64, Field, Kind, Record, references
 from morph.comparison.convertible import DECIMAL, field_to_look, meaning_fits, shape
 from morph.effects import Computed, Copy, Linear, Unwritten, effect_to_assignment, find_exact_source
 from morph.history import History
-from morph.planning.binding import Binder, Pin, field_to_kind, fold
+from morph.planning.binding import Binder, field_to_kind, fold
 from morph.planning.passages import Passages
 from morph.planning.plans import ColumnSource, FormatPlan
+from morph.planning.reader import Pin
 from morph.planning.sources import SourceFinder
 from morph.transforms import Key
 from morph.units import Path, record_to_fields, record_to_leaves

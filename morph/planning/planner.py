@@ -6,7 +6,7 @@ Records follow the declared steps to the version that each column is bound to. M
 >>> from morph.transforms import TransformGraph
 >>> old, new = (record("way", [Field(name, FLOAT64)]) for name in ("m", "cm"))
 >>> history = History(TransformGraph({"v1": old, "v2": new}, [Transform("v2", "v1", "old.m = new.cm / 100;")]))
->>> for (name,), source in FormatPlanner(history, Wishes(read=("v2", "v1"))).plan("v1").plan.sources.items():
+>>> for (name,), source in FormatPlanner(history, ReaderSpec(read=("v2", "v1"))).plan("v1").plan.sources.items():
 ...     print(f"{name}: {source.effect}")
 m: a copy of m
 cm: 100 * m
@@ -25,10 +25,11 @@ from morph.effects import unwritten_paths
 from morph.errors import Problem
 from morph.field_map import fills_by_name
 from morph.history import History
-from morph.planning.binding import Binder, BoundColumns, Wishes, record_to_folded
+from morph.planning.binding import Binder, BoundColumns, record_to_folded
 from morph.planning.passages import FlawedStepError, Passages
 from morph.planning.pins import PinnedSources
 from morph.planning.plans import FormatPlan
+from morph.planning.reader import ReaderSpec
 from morph.planning.scoring import NO_PROBLEMS, SHOWN, Scorer
 from morph.planning.sources import Fits, SourceFinder
 from morph.planning.written import without_fields
@@ -71,11 +72,11 @@ class FormatPlanner:
     """
 
     def __init__(
-        self, history: History, wishes: Wishes, fits: Fits = fills_by_name, table: Record | None = None
+        self, history: History, reader: ReaderSpec, fits: Fits = fills_by_name, table: Record | None = None
     ) -> None:
-        self.history, self.binder = history, Binder(history, wishes)
-        self._graph, self._wishes, self._fits, self._table = history.graph, wishes, fits, table
-        self._scorer = Scorer(dict(wishes.types), history.graph, wishes.policy, wishes.units, lambda: history.labels)
+        self.history, self.binder = history, Binder(history, reader)
+        self._graph, self._reader, self._fits, self._table = history.graph, reader, fits, table
+        self._scorer = Scorer(dict(reader.types), history.graph, reader.policy, reader.units, lambda: history.labels)
         self._decisions: dict[tuple[Key, frozenset[Transform]], Decision] = {}
 
     def plan(self, key: Key, unrunnable: Mapping[Transform, Problem] = NO_PROBLEMS) -> Decision:
@@ -84,11 +85,11 @@ class FormatPlanner:
         flaws = {hop: FlawedStepError(hop, problem, is_wrong=False) for hop, problem in unrunnable.items()}
         while case not in self._decisions:
             entry = self.binder.find_entry(key)
-            passages = Passages(self.history, key, entry, self._named, flaws, self._wishes.policy.max_cost)
+            passages = Passages(self.history, key, entry, self._named, flaws, self._reader.policy.max_cost)
             problems = tuple(flaw.problem for flaw in flaws.values())
             try:
-                plan = self._plan_types if self._wishes.types else self._plan_table
-                plan = self._plan_pins if self._wishes.pins else plan
+                plan = self._plan_types if self._reader.types else self._plan_table
+                plan = self._plan_pins if self._reader.pins else plan
                 self._decisions[case] = plan(key, passages, problems)
             except FlawedStepError as flaw:
                 flaws[flaw.transform] = flaw
@@ -97,24 +98,24 @@ class FormatPlanner:
     @cached_property
     def _named(self) -> set[Key]:
         """The formats that the reader names or whose channel it reads, and those that they evolved from."""
-        parents = (hop.target for _, key in self._wishes.named for hop in self._graph.transforms_of(key))
-        return set(self._graph.find_priors([*self._wishes.chosen, *parents, *filter(None, [self._wishes.channel])]))
+        parents = (hop.target for _, key in self._reader.named for hop in self._graph.transforms_of(key))
+        return set(self._graph.find_priors([*self._reader.chosen, *parents, *filter(None, [self._reader.channel])]))
 
     def _plan_table(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Decision:
-        binding, asked = self.binder.bind(None, passages.routes, key), self._wishes.columns
+        binding, asked = self.binder.bind(None, passages.routes, key), self._reader.columns
         references = binding.references
         own = record_to_fields(passages.direct.record)
-        if self._wishes.is_inferring and not any(map(has_null_elements, own.values())):
+        if self._reader.is_inferring and not any(map(has_null_elements, own.values())):
             references = {path: references[path] for path in own if path in references}
         named = {} if asked is None else record_to_folded(asked)
         finder = SourceFinder(self._graph, passages, self._fits, self._table, True, named)
         plan = FormatPlan(passages.direct.record, finder.find(references))
-        if asked is not None or any(self.history.version_of(read) not in passages.routes for read in self._wishes.read):
+        if asked is not None or any(self.history.version_of(read) not in passages.routes for read in self._reader.read):
             problems += self._find_problems(key, passages)
         return Decision(plan, binding, (*problems, *passages.find_disputes()))
 
     def _plan_pins(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Decision:
-        pins, version_of = self._wishes.pins, self.history.version_of
+        pins, version_of = self._reader.pins, self.history.version_of
         sources = PinnedSources(self.history, self.binder, passages, key, self._table).find(pins)
         binding = BoundColumns({pin.column: version_of(pin.key) for pin in pins}, version_of(key))
         problems += (*self._find_problems(key, passages), *passages.find_disputes())
@@ -122,7 +123,7 @@ class FormatPlanner:
 
     def _plan_types(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Decision:
         scorer, direct = self._scorer, FormatPlan(passages.direct.record)
-        offers = [offer for wanted, _ in self._wishes.types if (offer := self._make_offer(key, wanted, passages))]
+        offers = [offer for wanted, _ in self._reader.types if (offer := self._make_offer(key, wanted, passages))]
         offers.sort(key=self._rank)
         pairs = {(offer.candidate.reached, offer.candidate.wanted): offer.candidate for offer in offers}
         for pair in scorer.score(key, ())[0]:  # for the explanation
@@ -164,7 +165,7 @@ class FormatPlanner:
                 offer = own
         is_relative = binding.is_related and not passages.direct.is_detour and passages.to(binding.nearest).can_run
         is_partial = offer.candidate.verdict is Verdict.MISMATCH_RATIO and offer.candidate.comparison.mismatch_ratio < 1
-        is_given = self._wishes.has_threshold or self._wishes.policy.mismatch_threshold != PAPER.mismatch_threshold
+        is_given = self._reader.has_threshold or self._reader.policy.mismatch_threshold != PAPER.mismatch_threshold
         if is_partial and is_relative and not is_given:
             return offer._replace(candidate=replace(offer.candidate, verdict=Verdict.ACCEPTED))
         return offer
@@ -176,7 +177,7 @@ class FormatPlanner:
         passage, record = passages.to(binding.nearest), self._scorer.matcher.wanted[wanted]
         sources = SourceFinder(self._graph, passages, _fills_exactly, record, prefers_own).find(binding.references)
         plan, route = FormatPlan(passages.direct.record, sources), passage.route
-        has_name = plan.record.name == passage.record.name or not self._wishes.policy.same_name
+        has_name = plan.record.name == passage.record.name or not self._reader.policy.same_name
         gives_up = bool(plan.unwritten) and not self._scorer.counts_unwritten(route)  # which only its steps may do
         is_idle = plan.is_direct and (prefers_own or passage.is_detour) and has_name and not gives_up
         if route and not is_idle and all(source.route is route for source in sources.values()):

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from ecode.types import Basic, Field, Kind, Record, references
 from morph.comparison.convertible import shape
-from morph.effects import Computed, Copy, Effect, Unwritten, effect_at, effect_to_assignment, find_exact_source
+from morph.effects import Computed, Copy, Effect, Linear, Unwritten, effect_at, effect_to_assignment, find_exact_source
 from morph.grafts import Donor, graft
 from morph.linear import Operation, may_lose
 from morph.namesakes import Kinship, find_kinship, find_original
@@ -101,6 +101,7 @@ class SourceFinder:
             return passage.is_detour and (is_empty or own.notes.units == given.notes.units)
         # An expression that keeps the scale may still replace the values that the reader's version lacks.
         is_chosen = isinstance(effect, Computed) and not (is_empty or effect.exact or effect.is_in_place)
+        is_chosen |= isinstance(effect, Linear) and bool(own.notes.symbols)  # by their numbers, not their names
         return kinship is Kinship.SAME and not (is_chosen and self.asked is None and not passage.is_detour)
 
     def _straighten(self, path: Path, source: ColumnSource, given: Field, place: Path) -> ColumnSource:

@@ -9,7 +9,6 @@ exact        a user's expression -> one that gives the value that was meant
 writer       what fills each field -> E-code
 fills        `changes` and `upgrade` -> what fills each field
 inverse      a transform -> the program towards the newer version
-recover      a stored program -> what fills each field
 scales       whether an expression has the scale of its field
 upgrades     the inverses that are stored with a transform
 """

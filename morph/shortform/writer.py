@@ -21,6 +21,7 @@ from typing import TypeAlias
 from ecode import Program
 from ecode.syntax_to_typed.record_types import qualify_struct
 from ecode.types import CHAR, STRING, Array, Basic, Field, Kind, Pointer, Record, Ref, Struct, references
+from morph.analysis.slots import FOR_NULLABLE_TWINS
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Effect, Linear, effect_at, programs_to_effects
 from morph.errors import check_paths
@@ -38,7 +39,7 @@ from morph.shortform.numbers import (
     notes_to_scale,
     type_to_c,
 )
-from morph.twins import FOR_NULLABLE_TWINS, to_nullable_twin
+from morph.twins import to_nullable_twin
 from morph.units import Path
 
 _INDENT = "    "

@@ -38,7 +38,7 @@ from pbio_spark.formats.history import with_history
 from pbio_spark.keywords import suggesting
 from pbio_spark.quantities import Duration, Size, to_bytes, to_seconds
 from pbio_spark.reading.catalogue import resolve_label
-from pbio_spark.reading.reader_programs import check_filter
+from pbio_spark.reading.planning.reader_programs import check_filter
 from pbio_spark.values.frames import as_rows
 
 if TYPE_CHECKING:

@@ -89,7 +89,7 @@ def _as_items(scanner: Scanner, skip_bad: bool, is_strict: bool) -> Iterator[Sca
     if scanner.window.read(0, len(ULOG_MAGIC)) != ULOG_MAGIC:
         yield scanner
         return
-    from pbio_spark.reading.ulog import ulog_to_items
+    from pbio_spark.reading.walking.ulog import ulog_to_items
 
     damage = None
     with TemporaryFile() as file:

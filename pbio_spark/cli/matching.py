@@ -24,8 +24,8 @@ from morph.evolution.edits import Edit, Move, Remove
 from morph.evolution.renames import suspected_renames
 from morph.explain import describe
 from morph.history import History
-from morph.planning.binding import Wishes
 from morph.planning.planner import FormatPlanner
+from morph.planning.reader import ReaderSpec
 from morph.transforms import record_to_meaning
 from pbio_spark.c_parser.declarations import CPP_SUFFIXES
 from pbio_spark.cli.console import Files, each_file, printable, printable_lines, said_text, said_type, table
@@ -103,7 +103,7 @@ def match(
     named = tuple((key, key) for key in types)
     planner = FormatPlanner(
         history,
-        Wishes(tuple(types.items()), named, read=keys, policy=policy, chosen=tuple(types)),
+        ReaderSpec(tuple(types.items()), named, read=keys, policy=policy, chosen=tuple(types)),
     )
     ffs = Resolver(types, graph, FFS)
     labels = history.labels

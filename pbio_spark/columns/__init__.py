@@ -3,6 +3,7 @@
 numbers   which number may become which Arrow type
 lossless  lossless conversion of values
 defaults  the values of columns that no field fills
+arrays    buffers -> Arrow arrays of names and text
 decode    record bytes -> Arrow arrays
 encode    Arrow batches -> record bytes
 encoders  one encoder for all formats of equal shape
@@ -21,6 +22,8 @@ from typing import TYPE_CHECKING
 from ecode.exports import lazy_exports
 
 if TYPE_CHECKING:
+    from morph.chains.hops import Hop as Hop
+    from morph.chains.route import RecordRoute as RecordRoute
     from pbio_spark.columns.checksums import checksum_kernel as checksum_kernel
     from pbio_spark.columns.checksums import record_checksums as record_checksums
     from pbio_spark.columns.decode.converter import AnyDecoder as AnyDecoder
@@ -72,13 +75,11 @@ if TYPE_CHECKING:
     from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED as NOTHING_EXCLUDED
     from pbio_spark.columns.programs.excluded import BlockFilter as BlockFilter
     from pbio_spark.columns.programs.excluded import stored_predicate as stored_predicate
-    from pbio_spark.columns.programs.hops import Hop as Hop
-    from pbio_spark.columns.programs.hops import hops_before as hops_before
+    from pbio_spark.columns.programs.inputs import hops_before as hops_before
     from pbio_spark.columns.programs.multi_filter import decode_apart as decode_apart
     from pbio_spark.columns.programs.multi_filter import runs_apart as runs_apart
     from pbio_spark.columns.programs.multi_filter import select_apart as select_apart
     from pbio_spark.columns.programs.multi_filter import select_together as select_together
-    from pbio_spark.columns.programs.route import RecordRoute as RecordRoute
     from pbio_spark.columns.row_decoder import RowDecoder as RowDecoder
     from pbio_spark.columns.row_decoder import format_to_item_check as format_to_item_check
     from pbio_spark.columns.row_decoder import format_to_row_decoder as format_to_row_decoder

@@ -250,7 +250,7 @@ def _count_file(inventory: Inventory, file: ListedFile, origin: Origin, store: F
     """Count the records of a file as far as it is valid, and yield the share that is done."""
     import numpy as np
 
-    from pbio_spark.reading.chunks import JUNK, OTHER_TAG, UNKNOWN_FORMAT, Chunker
+    from pbio_spark.reading.walking.chunks import JUNK, OTHER_TAG, UNKNOWN_FORMAT, Chunker
     from pbio_spark.tables.files.indexing import chunker_of
 
     name = origin.name

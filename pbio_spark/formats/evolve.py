@@ -23,6 +23,7 @@ from ecode.syntax.lexer import INCLUDE
 from ecode.syntax_to_typed.record_types import qualify_struct
 from ecode.types import Notes
 from morph import MorphError, compile_transform
+from morph.analysis.slots import FOR_NULLABLE_TWINS
 from morph.evolution.complete import complete_transform
 from morph.namesakes import means_same
 from morph.shortform.factors import PREFIXED_TEMPERATURE
@@ -30,7 +31,6 @@ from morph.shortform.fills import Changes, parse_fills
 from morph.shortform.inverse import draft_upgrade, find_field
 from morph.shortform.numbers import is_date_and_moment
 from morph.shortform.writer import hidden_structs
-from morph.twins import FOR_NULLABLE_TWINS
 from morph.versions import record_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import layouts_to_body

@@ -18,7 +18,8 @@ from morph import MorphError, compile_transform
 from morph.effects import Computed, programs_to_effects
 from morph.history import History
 from morph.namesakes import Kinship, find_kinships
-from morph.planning.binding import Binder, Wishes
+from morph.planning.binding import Binder
+from morph.planning.reader import ReaderSpec
 from morph.transforms import Route, record_to_meaning
 from morph.units import Path, record_to_leaves
 from morph.versions import Version
@@ -91,7 +92,7 @@ class KnownVersions:
 
     def find_joined(self, key: str) -> Version:
         """The version as which readers take a format: an unlinked type joins the nearest one, if that is clear."""
-        return Binder(self.history, Wishes()).find_joined(key)
+        return Binder(self.history, ReaderSpec()).find_joined(key)
 
     def find_redefined(self, version: Version, other: Version, paths: Iterable[Path]) -> Path | None:
         """The first of some fields that has one name and two meanings in two versions, by its unit or by a step."""

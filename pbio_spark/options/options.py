@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pbio_spark.channels import Modulator
     from pbio_spark.options.raw_files import RawFiles
     from pbio_spark.pushdown.predicates import Predicate
-    from pbio_spark.reading.raw_checksums import RecordChecksum
+    from pbio_spark.reading.walking.raw_checksums import RecordChecksum
 
 
 KAFKA_PREFIX = "kafka."

@@ -25,7 +25,7 @@ from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.globs import compile_glob, expand
 
 if TYPE_CHECKING:
-    from pbio_spark.reading.raw import RawLayout
+    from pbio_spark.reading.walking.raw import RawLayout
 
 OF_HEADERS = (
     *("cHeader", "cStruct", "machine", "skipBytes"),

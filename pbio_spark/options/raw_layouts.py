@@ -13,7 +13,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats.c.constants import with_constants
 from pbio_spark.formats.c.header import CHeader, CStruct
 from pbio_spark.formats.c.structs import header_to_struct
-from pbio_spark.reading.raw import Framing, RawLayout
+from pbio_spark.reading.walking.raw import Framing, RawLayout
 
 _EXPRESSIONS = {"c_sync": "cSync", "c_length": "cLength", "c_tag": "cTag"}
 _FRAMING = {*_EXPRESSIONS, "c_checksum", "c_trailer"}
@@ -50,7 +50,7 @@ def options_to_layout(header: CHeader, options: Mapping[str, Any], name: str | N
     if top is None:
         layout = RawLayout(tuple(structs), skip or 0, count, None, framing)
     else:
-        from pbio_spark.reading.raw_expressions import compile_file_header
+        from pbio_spark.reading.walking.raw_expressions import compile_file_header
 
         own = replace(header, struct=options["c_file_header"])
         skip, count = (with_constants(n, own, top.paths) if isinstance(n, str) else n for n in (skip, count))
@@ -86,7 +86,7 @@ def _lacks_frame(struct: CStruct, frame: CStruct) -> bool:
 
 
 def _framing(frame: CStruct, header: CHeader, structs: list[CStruct], options: Mapping[str, Any]) -> Framing:
-    from pbio_spark.reading.raw_walk import compile_framing
+    from pbio_spark.reading.walking.raw_walk import compile_framing
 
     for struct in structs:
         if struct.size < max(frame.size, 1):

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from ecode import Function
     from pbio_spark.channels import Modulator
     from pbio_spark.pushdown.predicates import Predicate
-    from pbio_spark.reading.raw_checksums import RecordChecksum
+    from pbio_spark.reading.walking.raw_checksums import RecordChecksum
 
 
 class NotAValue(ValueError):  # noqa: N818 - what it says
@@ -216,7 +216,7 @@ def count_or_expression(value: str) -> int | str:
 
 def checksum(value: str) -> RecordChecksum:
     """`ubx`, `sbf`, `novatel`, `ccsds`; or a JSON object: `{"algorithm": "crc", "width": 16, "poly": "0x1021"}`"""
-    from pbio_spark.reading.raw_checksums import parse_checksum
+    from pbio_spark.reading.walking.raw_checksums import parse_checksum
 
     try:
         return parse_checksum(value)

@@ -18,13 +18,13 @@ from pbio_spark.columns import AnyDecoder, Decoded, explain
 from pbio_spark.errors import PbioError, after_record
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import missing_hint
-from pbio_spark.reading.chunks import DAMAGE, JUNK, OTHER_TAG, Chunk
 from pbio_spark.reading.counters import COUNTERS
 from pbio_spark.reading.decoders import Decoders
 from pbio_spark.reading.null_check import forbids_nulls, unexpected_nulls
 from pbio_spark.reading.plan import FilePart, Misfit, ReadPlan, rejection_to_error
-from pbio_spark.reading.raw_unpacking import unpack_structs
-from pbio_spark.reading.sweep import Sweeper
+from pbio_spark.reading.walking.chunks import DAMAGE, JUNK, OTHER_TAG, Chunk
+from pbio_spark.reading.walking.raw_unpacking import unpack_structs
+from pbio_spark.reading.walking.sweep import Sweeper
 from pbio_spark.wire import TruncatedError
 from pbio_spark.wire.foreign import unknown_format
 from pbio_spark.wire.resync import damage_to_text, numbered
@@ -282,7 +282,7 @@ class BatchMaker:
     def _error(self, chunk: Chunk, entry: int, bad: _Bad) -> PbioError:
         """The error of an entry, with its record."""
         error, request = self._reason(chunk, entry, bad), self.plan.selection.request
-        if error.code == "PBIO_VALUE_BEYOND_TYPE" and request is not None and request.pins:
+        if error.code == "PBIO_VALUE_BEYOND_TYPE" and request is not None and request.reader.pins:
             error.hint = WIDEN_HINT
         return error.at(record=self.name_entry(chunk, entry))
 

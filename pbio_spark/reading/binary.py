@@ -23,10 +23,10 @@ from pbio_spark.columns import Encoded
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.written import with_schema
 from pbio_spark.reading.batches import BatchMaker
-from pbio_spark.reading.chunks import Chunk
 from pbio_spark.reading.plan import FilePart, ReadPlan
-from pbio_spark.reading.raw import RawLayout, values_to_chunk
-from pbio_spark.reading.walk import Walked, Walker, offsets_of, values_kernel
+from pbio_spark.reading.walking.chunks import Chunk
+from pbio_spark.reading.walking.raw import RawLayout, values_to_chunk
+from pbio_spark.reading.walking.walk import Walked, Walker, offsets_of, values_kernel
 from pbio_spark.wire import ITEM_HEAD
 from pbio_spark.wire.container import legible_id
 

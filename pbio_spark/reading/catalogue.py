@@ -8,11 +8,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import replace
+from itertools import product
 from typing import NamedTuple, TypeVar
 
 from ecode.types import NO_NOTES, Record, Struct
 from morph import Transform
+from morph.history import History
 from morph.transforms import record_to_meaning
 from morph.twins import count_nullable, has_null_elements, with_null_elements, without_nulls
 from morph.units import record_to_fields
@@ -21,12 +24,16 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
 from pbio_spark.formats.history import prior_ids, with_history
 from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.machine import MACHINES
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.formats.spellings import ANY_NAME, DEFAULT_NAME, is_label, with_name
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.version_names import find_called, find_end, find_numbered, is_end, show_versions
 
 T = TypeVar("T")
+
+MOST_GUESSED = 32
+"""How many record types are laid out for all machines, in search of a missing body."""
 
 
 class ReaderType(NamedTuple):
@@ -73,6 +80,32 @@ class Catalogue:
     def with_stored(self) -> list[Format]:
         """All formats in the order of `pbio lineage`: those of headers, of the files, and of the store."""
         return list(dict.fromkeys((*self._formats, *(self.store or ()))))
+
+    def find_history(
+        self, more: Iterable[Format] = (), own: tuple[Transform, ...] = ()
+    ) -> tuple[History, dict[str, Format]]:
+        """Of all formats and some more, with a reader's own steps; and these formats by their keys."""
+        by_key = {form.id.hex(): form for form in (*self.with_stored(), *more)}
+        return _to_history(by_key.values(), own), by_key
+
+    def trace_history(self, more: Iterable[Format], own: tuple[Transform, ...], types: Iterable[Record]) -> History:
+        """That of a query's routes: of the store it has only the ancestors of known formats.
+
+        An ID is a hash of a body, so an ancestor that nobody has stored may be found among the layouts of known types.
+        """
+        formats = list(dict.fromkeys((*self._formats, *more)))
+        records = list(dict.fromkeys((*types, *(form.record for form in formats))))[:MOST_GUESSED]
+        by_id: dict[bytes, Format | None] = {form.id: form for form in formats}
+        for form in formats:  # grows while it is walked
+            for prior in (prior for prior in prior_ids(form) if prior not in by_id):
+                by_id[prior] = None if self.store is None else self.store.get(prior)
+                formats += filter(None, [by_id[prior]])
+        named = {*map(bytes.hex, by_id), *(key for step in own for key in (step.source, step.target))}
+        missing = named - {form.id.hex() for form in formats}
+        for record, machine in product(records if missing else (), dict.fromkeys(MACHINES.values())):
+            with suppress(PbioError):  # the machine cannot hold the type
+                formats += [layout] if (layout := record_to_format(record, machine)).id.hex() in missing else []
+        return _to_history(formats, own)
 
     def find(self, name: str, read: Iterable[Format] = (), wanted: Iterable[Format] = ()) -> Format:
         """A format of the named record type. A record type as JSON that no format has gets a new format.
@@ -163,9 +196,9 @@ class Catalogue:
         if by_id := [form for form in known if name.lower() == form.id.hex()]:
             return by_id[:1]
         by_key = {form.id.hex(): form for form in known}
-        history, read = formats_to_history(tuple(by_key.values())), list(read)
+        history, read = _to_history(known), list(read)
         if is_end(name) and not any(form.name == name for form in known):
-            linked = formats_to_history(tuple(by_key.values()), self._own) if self._own else history
+            linked = _to_history(known, self._own)
             twins = (
                 by_key[key] for key in find_end(name.lower(), history, linked, [form.id.hex() for form in read]).keys
             )
@@ -194,6 +227,11 @@ def resolve_label(type_: T, store: FormatStore) -> T | Format:
     return with_history(Catalogue(store=store).find(type_), store.get) if is_label(type_) else type_
 
 
+def _to_history(formats: Iterable[Format], own: tuple[Transform, ...] = ()) -> History:
+    distinct = tuple({form.id: form for form in formats}.values())
+    return formats_to_history(distinct, own) if own else formats_to_history(distinct)
+
+
 def _and_histories(formats: Iterable[Format]) -> list[Format]:
     """Formats, and after them the older ones that they bring along."""
     formats = list(formats)
@@ -211,8 +249,7 @@ def order_versions(
     """
     if not (own := tuple(own)) and not any(map(prior_ids, (*known, *formats))):
         return tuple(dict.fromkeys((*earlier, *formats)))
-    known = tuple({form.id: form for form in (*known, *formats)}.values())
-    history = formats_to_history(known, own) if own else formats_to_history(known)
+    history = _to_history((*known, *formats), own)
     ordered = sorted(formats, key=lambda form: history.age_of(history.version_of(form.id.hex())))
     return tuple(dict.fromkeys((*earlier, *ordered)))
 
@@ -221,7 +258,7 @@ def record_to_known(record: Record, known: Sequence[Format]) -> Format:
     """A format of the earliest version with a record type, else the one that differs only in notes, else a new one."""
     meaning, bare = record_to_meaning(record), _bare(record)
     if same := [form for form in known if record_to_meaning(form.record) == meaning]:
-        history = formats_to_history(tuple({form.id: form for form in known}.values()))
+        history = _to_history(known)
         return min(same, key=lambda form: len(history.version_of(form.id.hex()).ancestors))
     fitting = (form for form in reversed(known) if _bare(form.record) == bare and _agree(record, form.record))
     alike = {record_to_meaning(form.record): form for form in fitting}

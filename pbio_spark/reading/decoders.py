@@ -6,13 +6,13 @@ from typing import TYPE_CHECKING
 
 from ecode.outcome import Statics
 from morph import Rejection
-from pbio_spark.columns import AnyDecoder, Converter, Decoder, Plan, SharedPlans, with_state
+from pbio_spark.columns import AnyDecoder, Decoder, Plan, SharedPlans, with_state
 from pbio_spark.formats import Format
 from pbio_spark.pushdown.predicates import TRUE
-from pbio_spark.reading.bounds import predicate_to_bounds
 from pbio_spark.reading.plan import ReadPlan
 from pbio_spark.reading.prefilter import PrefilterDecoder
-from pbio_spark.reading.sweep import Sweeper
+from pbio_spark.reading.walking.bounds import predicate_to_bounds
+from pbio_spark.reading.walking.sweep import Sweeper
 
 if TYPE_CHECKING:
     from pbio_spark.columns import AnyConverter
@@ -31,7 +31,8 @@ class Decoders:
         self._decoders: dict[tuple[int, ...], AnyDecoder] = {}
         self._shared: SharedPlans | None = None
         self.is_ordered = plan.selection.request is not None and plan.selection.request.context.ordered
-        given = (one.programs.statics for one in plan.converters.values() if not isinstance(one, Converter | Rejection))
+        converters = (converter for converter in plan.converters.values() if not isinstance(converter, Rejection))
+        given = (converter.programs.statics for converter in converters if converter.programs)
         self._state: Statics = next((statics for statics in given if statics is not None), {})
 
     def find(self, number: int, form: Format) -> AnyDecoder | Rejection:
@@ -42,18 +43,17 @@ class Decoders:
         if isinstance(converter, Rejection):
             return converter
         stages = self._plan.prefilters.get(form.id, ()) if converter is self._plan.converters.get(form.id) else ()
-        key = (*_key(converter), *(id(stage.compiled) for stage in stages))
+        key = (*converter.sharing_key, *(id(stage.compiled) for stage in stages))
         decoder = self._decoders.get(key)
         if decoder is None:
-            most_bytes = self._plan.limits.most_bytes
-            decoder = converter.decoder() if isinstance(converter, Converter) else converter.decoder(most_bytes)
+            decoder = converter.decoder(self._plan.limits.most_bytes)
             decoder = self._decoders[key] = PrefilterDecoder(stages, decoder) if stages else decoder
         return decoder
 
     def find_sweeper(self, number: int) -> Sweeper | None:
         """For a format that has been decoded without programs, unless prefilters would spare more."""
         plan, converter = self._plan, self._converters.get(number)
-        if plan.sweep is None or not isinstance(converter, Converter):
+        if plan.sweep is None or converter is None or isinstance(converter, Rejection) or converter.plan is None:
             return None
         key, decoder = converter.format.id, self.find(number, converter.format)
         decoder = decoder.inner if isinstance(decoder, PrefilterDecoder) else decoder
@@ -72,7 +72,7 @@ class Decoders:
     def plan(self, number: int) -> Plan | None:
         """The plan that decodes records of a format; None if programs read them, or none has been met."""
         converter = self._converters.get(number)
-        return converter.plan if isinstance(converter, Converter) else None
+        return None if converter is None or isinstance(converter, Rejection) else converter.plan
 
     def route(self, number: int) -> str | None:
         """How records of a format are read; None if none has been."""
@@ -92,20 +92,9 @@ class Decoders:
             from pbio_spark.reading.planner import plan_in_task  # which most tasks never need
 
             self._plan, converter, self._shared = plan_in_task(plan, form, self._name, self._shared)
-        if isinstance(converter, Rejection | Converter):
+        if isinstance(converter, Rejection) or converter.programs is None:
             return converter
         if self.is_ordered and converter.programs.statics is None:
             # One state for records of all formats.
             converter = with_state(converter, self._state)
         return converter
-
-
-def _key(converter: AnyConverter) -> tuple[int, ...]:
-    """The identities of everything that decides how records are decoded: equal for formats that share a decoder."""
-    if isinstance(converter, Converter):
-        return (id(converter.compiled),)
-    programs, inner = converter.programs, getattr(converter, "inner", None)
-    if inner is None or programs.initial or programs.statics is not None:
-        return (id(converter),)
-    parts = programs.program, programs.names, programs.texts, programs.blocks, programs.samples
-    return (*map(id, parts), *_key(inner))

@@ -15,12 +15,12 @@ import pyarrow as pa
 from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.formats.store import FormatFinder
 from pbio_spark.reading.batches import BatchMaker
-from pbio_spark.reading.chunkers import choose_chunker
-from pbio_spark.reading.chunks import Chunker, Resumption
 from pbio_spark.reading.plan import FilePart, ReadPlan
-from pbio_spark.reading.raw import RawChunker
-from pbio_spark.reading.raw_frames import FrameChunker
-from pbio_spark.reading.ulog import ULogChunker
+from pbio_spark.reading.walking.chunkers import choose_chunker
+from pbio_spark.reading.walking.chunks import Chunker, Resumption
+from pbio_spark.reading.walking.raw import RawChunker
+from pbio_spark.reading.walking.raw_frames import FrameChunker
+from pbio_spark.reading.walking.ulog import ULogChunker
 
 
 def read_batches(

@@ -11,7 +11,7 @@ import pyarrow as pa
 
 from ecode.native import Kernel
 from morph import Rejection
-from pbio_spark.columns import NOTHING_EXCLUDED, BlockFilter, Converter
+from pbio_spark.columns import NOTHING_EXCLUDED, BlockFilter
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
@@ -23,8 +23,9 @@ from pbio_spark.wire.hints.sidecar import SplitPoint
 
 if TYPE_CHECKING:
     from pbio_spark.columns import AnyConverter
+    from pbio_spark.reading.planning.resolve import Router
     from pbio_spark.reading.prefilter import Prefilter
-    from pbio_spark.reading.raw import RawLayout
+    from pbio_spark.reading.walking.raw import RawLayout
 
 CORRUPT_TYPE = pa.struct(
     [
@@ -75,6 +76,7 @@ class ReadPlan:
         stored: by format ID, what the predicate requires of stored fields.
         told: the warnings that its query has given.
         sweep: the kernel for long runs of records, if the input is large enough.
+        router: the routes that planning has found; it stays in its process.
     """
 
     selection: Selection
@@ -89,6 +91,7 @@ class ReadPlan:
     stored: Mapping[bytes, Predicate] = field(default_factory=dict)
     told: set[str] = field(default_factory=set, compare=False)
     sweep: Kernel | None = None
+    router: Router | None = field(default=None, compare=False, repr=False)
 
     @property
     def schema(self) -> pa.Schema:
@@ -151,7 +154,7 @@ def plan_to_block_filter(plan: ReadPlan, form: Format) -> BlockFilter | None:
     if isinstance(converter, Rejection | None) or (selection.request is not None and selection.request.context.ordered):
         return None
     is_read = selection.only_name in (None, form.name) and selection.has(form) and converter.format == form
-    excluding = NOTHING_EXCLUDED if isinstance(converter, Converter) else converter.programs.excluding
+    excluding = NOTHING_EXCLUDED if converter.programs is None else converter.programs.excluding
     excluding = replace(excluding, predicate=plan.stored.get(form.id, TRUE))
     return excluding if is_read and excluding != NOTHING_EXCLUDED else None
 

@@ -42,26 +42,28 @@ from pbio_spark.columns import AnyConverter, RecordRoute, SharedPlans, schema_to
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.merge import merge
-from pbio_spark.reading.bind import bind_request, find_reader_types
 from pbio_spark.reading.catalogue import Catalogue, ReaderType, order_versions
-from pbio_spark.reading.compile import (
+from pbio_spark.reading.names import warn_of_new_columns
+from pbio_spark.reading.plan import Misfit, ReadPlan, rejection_to_error
+from pbio_spark.reading.planning.bind import bind_request, find_reader_types
+from pbio_spark.reading.planning.compile import (
     choose_route,
     compile_converter,
+    find_router,
     plan_to_shared,
     route_in_plan,
     warn_once,
     with_converters,
     with_pushdown,
+    with_router,
     with_units,
 )
-from pbio_spark.reading.implied_units import find_implied_conversions
-from pbio_spark.reading.names import warn_of_new_columns
-from pbio_spark.reading.plan import Misfit, ReadPlan, rejection_to_error
+from pbio_spark.reading.planning.implied_units import find_implied_conversions
+from pbio_spark.reading.planning.resolve import find_references, make_planner, merge_formats
+from pbio_spark.reading.planning.unfilled import Unfilled
 from pbio_spark.reading.request import BoundRequest, ReadRequest, Selection
-from pbio_spark.reading.resolve import find_planner, find_references, merge_formats
-from pbio_spark.reading.sweep import LEAST_SWEPT, sweep_kernel
-from pbio_spark.reading.unfilled import Unfilled
-from pbio_spark.reading.walk import walk_kernel
+from pbio_spark.reading.walking.sweep import LEAST_SWEPT, sweep_kernel
+from pbio_spark.reading.walking.walk import walk_kernel
 
 _in_task = Lock()
 """Threads that read one plan share what it has learnt of its formats."""
@@ -164,13 +166,13 @@ class ReadPlanner:
         if self.request.reader_types:
             return merge(type_.record for type_ in self.find_types(formats))
         bound = bind_request(self.request, self.catalogue, formats, None) or BoundRequest()
-        return merge_formats(bound, formats, self.catalogue.formats, self.catalogue.store, is_needed)
+        return merge_formats(bound, formats, self.catalogue, is_needed)
 
     def find_sources(self, form: Format) -> FormatPlan:
         """How a format fills the pinned columns, also if it has new fields. Raises what `bind_request` raises."""
         self.catalogue.add([form])
         bound = bind_request(self.request, self.catalogue, [form], None) if self.request.pins else None
-        planner = bound and find_planner(bound, self.catalogue.formats, self.catalogue.store)
+        planner = bound and make_planner(bound, self.catalogue)
         return planner.plan(form.id.hex()).plan if planner else FormatPlan(form.record)
 
     def sort_by_age(self, formats: Sequence[Format]) -> tuple[Format, ...]:
@@ -186,9 +188,7 @@ class ReadPlanner:
 
     def find_references(self, summary: InputSummary, *, were_unbound: bool) -> dict[Path, str]:
         """For each column that some records have bound, the ID of a format of its version."""
-        plan = self._prepare(summary).whole
-        request = plan.selection.request or BoundRequest()
-        return find_references(request, summary.formats, plan.formats, plan.store, were_unbound=were_unbound)
+        return find_references(find_router(self._prepare(summary).whole), summary.formats, were_unbound=were_unbound)
 
     def _prepare(self, summary: InputSummary) -> _Compiled:
         """Learn the formats of an input and bind the request. Earlier converters stay if their routes cannot change."""
@@ -208,8 +208,9 @@ class ReadPlanner:
             catalogue.warnings |= own.warnings
             compiled = _Compiled(with_units(self._start_plan(bound, units), [channel]))
             self._units = compiled.whole.selection.units
-        else:
+        elif compiled.whole.formats != catalogue.formats:
             compiled.whole = replace(compiled.whole, formats=catalogue.formats)
+        compiled.whole = with_router(compiled.whole)
         self._compiled[channel] = compiled
         warn_once(compiled.whole, catalogue.warnings.values())
         return compiled
@@ -346,7 +347,9 @@ def plan_in_task(
 
 def _has_same_routes(earlier: ReadPlan, plan: ReadPlan) -> bool:
     """Whether a new plan would compile the converters that an earlier one has."""
-    requests = [each.selection.request and replace(each.selection.request, units=NO_UNITS) for each in (earlier, plan)]
+    requests = [
+        each.selection.request and each.selection.request.with_reader(units=NO_UNITS) for each in (earlier, plan)
+    ]
     has_same_units = earlier.selection.units.wanted == plan.selection.units.wanted
     return earlier.formats == plan.formats and requests[0] == requests[1] and has_same_units
 
@@ -354,7 +357,7 @@ def _has_same_routes(earlier: ReadPlan, plan: ReadPlan) -> bool:
 def _add_formats(plan: ReadPlan, formats: Sequence[Format], size: int, is_strict: bool) -> ReadPlan:
     """A plan with the converters of more formats; `is_strict` raises PBIO_REJECTED for one without a route."""
     selection = plan.selection
-    targets = selection.request.targets if selection.request else ()
+    targets = selection.request.reader.types if selection.request else ()
     types = (*(form.record for form in formats), *(record for _, record in targets))
     symbols = {**selection.symbols, **schema_to_symbols(selection.data_schema, types, selection.aliases)}
     plan = replace(plan, selection=replace(selection, symbols=symbols))

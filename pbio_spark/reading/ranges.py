@@ -20,7 +20,7 @@ from ecode.types import Basic, Kind, Ref
 from pbio_spark.columns import number_at, slot_at
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import MAX_COLUMNS
-from pbio_spark.reading.chunks import Chunk
+from pbio_spark.reading.walking.chunks import Chunk
 from pbio_spark.wire.hints.ranges import EMPTY, MOST_VALUES, TEXT, Path, Ranges
 
 FIELDS, TEXT_FIELDS = 64, 16

@@ -3,23 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Literal, TypeAlias
+from dataclasses import dataclass, field, replace
+from typing import Any, Literal, TypeAlias
 
 import pyarrow as pa
 
 import ecode
 from ecode.types import Default, Record
 from morph import PAPER, Policy, Transform
-from morph.units import NO_UNITS, Path, Units
+from morph.planning.reader import Pin, ReaderSpec
+from morph.units import NO_UNITS, Units
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.schema import DEFAULT, Presentation, record_to_arrow
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.pushdown.pruning import Pushdown
-
-if TYPE_CHECKING:
-    from morph.planning.binding import Pin
 
 PARAMETERS = "param"
 """The name by which programs know their parameter block."""
@@ -189,40 +187,29 @@ class BoundRequest:
     """The part of a `ReadRequest` that decides routes, with its names looked up. Tasks get it inside the plan.
 
     Attributes:
-        targets: the wanted record types by name; without one, `columns` is a projection that rejects nothing.
-        columns: the record type of the wanted columns; None if they were inferred from the formats themselves.
-        input_type: what `filter` and `transform` see where there are no targets, filled from the record as it came;
-            without it, `filter` sees `columns`.
-        transforms: the reader's own, beside those that formats carry; keys are hexadecimal IDs.
+        reader: the wanted types or columns; formats are named by their hexadecimal IDs.
+        input_type: what `filter` and `transform` see where no type is wanted; without it, `filter` sees the columns.
+        transforms: the reader's own, beside those that formats carry.
         unused_changes: the fields whose entries in that option name no types, and fit none.
-        described: formats that these name, which no file need have.
-        units: those of the reader's columns, which a route must reach.
+        described: formats that the reader names, which no file need have.
+        read: the formats that `reader` has read.
         table: the record type of inferred columns.
-        named, chosen, read, earlier, kept, pins: see `Wishes`.
-        channel: the type of the channel that the records come from.
     """
 
-    targets: tuple[tuple[str, Record], ...] = ()
-    columns: Record | None = None
+    reader: ReaderSpec = field(default_factory=ReaderSpec)
     input_type: Record | None = None
-    policy: Policy = PAPER
-    has_threshold: bool = False
     transforms: tuple[Transform, ...] = ()
     filter: str | None = None
     transform: str | None = None
     context: ProgramContext = ProgramContext()
     on_reject: OnReject = "fail"
     described: tuple[Format, ...] = ()
-    units: Units = NO_UNITS
-    table: Record | None = None
-    named: tuple[tuple[str, str], ...] = ()
-    chosen: tuple[str, ...] = ()
     read: tuple[Format, ...] = ()
-    earlier: tuple[Format, ...] = ()
-    kept: tuple[tuple[Path, str], ...] = ()
-    channel: Format | None = None
+    table: Record | None = None
     unused_changes: tuple[str, ...] = ()
-    pins: tuple[Pin, ...] = ()
+
+    def with_reader(self, **changes: Any) -> BoundRequest:
+        return replace(self, reader=replace(self.reader, **changes))
 
 
 def records_to_targets(records: Iterable[Record]) -> tuple[tuple[str, Record], ...]:

@@ -10,7 +10,8 @@ from ecode.suggest import did_you_mean
 from morph import Key
 from morph.history import History
 from morph.namesakes import means_same
-from morph.planning.binding import Binder, Wishes
+from morph.planning.binding import Binder
+from morph.planning.reader import ReaderSpec
 from morph.twins import count_nullable
 from morph.units import NO_UNITS
 from morph.versions import Version
@@ -60,7 +61,7 @@ def find_end(word: str, stored: History, linked: History, read: Collection[Key])
 def _order_by_extension(ends: list[Version], history: History, *, is_latest: bool) -> list[Version]:
     """The ends that remain if a type comes after those that it extends. All remain if steps branch, or if a type fits
     two meanings."""
-    binder, linked = Binder(history, Wishes()), [end for end in ends if end in history.linked]
+    binder, linked = Binder(history, ReaderSpec()), [end for end in ends if end in history.linked]
     joined = {end: binder.find_joined(end.key) for end in ends if end not in linked}
     has_two_units = any(NO_UNITS.stated_by(a.shape).conflict(b.shape) for a, b in combinations(joined, 2))
     if binder.doubts or len({end.stem for end in linked}) > 1 or (has_two_units and not linked):

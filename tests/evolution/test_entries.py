@@ -146,3 +146,10 @@ def test_scalars_become_an_array_that_is_renamed(tmp_path):
     write_rows(tmp_path, ({"r": {"x": "int", "y": "int"}}, {"x": 1, "y": 2}), ({"r": {"p": "int[2]"}}, {"p": [3, 4]}))
     table = read(tmp_path, [{"changes": {"x": "at[0]", "y": "at[1]"}}, {"changes": {"at": "p"}}])
     assert table == {"id": [0, 1], "x": [1, 3], "y": [2, 4], "p": [[1, 2], [3, 4]]}
+
+
+def test_an_expression_on_the_numbers_of_an_enumeration_gives_the_readers_names(tmp_path):
+    old, new = ({"r": {"id": "int32", "s": {"type": "enumeration32", "symbols": {name: 4}}}} for name in "AB")
+    write_rows(tmp_path, (old, {"s": "A"}), (new, {"s": "B"}))
+    step = {"from": new, "to": old, "changes": {"s": "s * 1"}, "upgrade": {"s": "s * 1"}}
+    assert [read(tmp_path, [step], readerFormat=type_)["s"] for type_ in (old, new)] == [["A", "A"], ["B", "B"]]

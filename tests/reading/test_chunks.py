@@ -17,10 +17,10 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import FieldLayout, Format, StructLayout
 from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
 from pbio_spark.formats.store import FormatStore, MemoryStore
-from pbio_spark.reading.chunks import DAMAGE, FIRST_WINDOW, UNKNOWN_FORMAT, Chunker
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import CORRUPT_TYPE, METADATA_TYPE, FilePart
 from pbio_spark.reading.request import BatchLimits
+from pbio_spark.reading.walking.chunks import DAMAGE, FIRST_WINDOW, UNKNOWN_FORMAT, Chunker
 from pbio_spark.wire import MAGIC, FileWriter, ItemKind, Scanner, TruncatedError, decode, encode
 from pbio_spark.wire.container import LARGEST_ITEM
 from pbio_spark.wire.writer import format_to_item

@@ -7,9 +7,9 @@ import random
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
-from pbio_spark.reading.compile import compile_converter
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import FilePart, ReadPlan
+from pbio_spark.reading.planning.compile import compile_converter
 from pbio_spark.wire import Scanner
 from tests.corpus import CORPUS
 from tests.plans import changed, plan_of

@@ -38,11 +38,11 @@ from pbio_spark.formats.body.layouts import layouts_to_body
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import CORRUPT_TYPE, METADATA_TYPE, FilePart, ReadPlan
-from pbio_spark.reading.request import BatchLimits, BoundRequest, ErrorPolicy, Selection
+from pbio_spark.reading.request import BatchLimits, ErrorPolicy, Selection
 from pbio_spark.wire import MAGIC, encode
 from pbio_spark.wire.writer import format_to_item
 from tests.columns.records import same
-from tests.plans import plan_read
+from tests.plans import plan_read, request_of
 
 WANTED = record("reading", [Field("n", INT64), Field("x", FLOAT64), Field("s", STRING)])
 COLUMNS = [pa.field("n", pa.int64()), pa.field("x", pa.float64()), pa.field("s", pa.string())]
@@ -141,9 +141,9 @@ def alone(entry: Entry, place: int, number: int, program: str) -> list[dict[str,
 MADE = "{ output.n = input.n * 2; output.x = input.n; output.s = input.s; return input.n % 5 != 2; }"
 REQUESTS = {
     "columns": None,
-    "filter": BoundRequest(columns=WANTED, input_type=WANTED, filter="{ return input.n % 3 != 1; }"),
-    "trap": BoundRequest(columns=WANTED, input_type=WANTED, filter="{ return 6 / (input.n % 4) > 1; }"),
-    "transform": BoundRequest(columns=WANTED, input_type=WANTED, transform=MADE),
+    "filter": request_of(columns=WANTED, input_type=WANTED, filter="{ return input.n % 3 != 1; }"),
+    "trap": request_of(columns=WANTED, input_type=WANTED, filter="{ return 6 / (input.n % 4) > 1; }"),
+    "transform": request_of(columns=WANTED, input_type=WANTED, transform=MADE),
 }
 
 

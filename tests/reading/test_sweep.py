@@ -7,7 +7,8 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from pbio_spark.reading import chunks, planner, sweep
+from pbio_spark.reading import planner
+from pbio_spark.reading.walking import chunks, sweep
 from tests.selection import LONG
 
 FIELDS = {"id": "int64", "small": "int8", "wide": "uint32", "x": "float64", "text": "string", "marks": "int16[]"}

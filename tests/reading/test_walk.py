@@ -7,7 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from pbio_spark.reading.walk import Stop, Walker
+from pbio_spark.reading.walking.walk import Stop, Walker
 from pbio_spark.wire import ItemKind, Scanner
 from tests.corpus import ffs_files
 

@@ -23,7 +23,7 @@ from pbio_spark.bp5.rows.arrow.leaves import scaled
 from pbio_spark.errors import PbioError
 from pbio_spark.pushdown.predicates import Condition, all_of, required
 from pbio_spark.pushdown.statistics import bound_to_predicate
-from pbio_spark.reading.reader_programs import reject_empty_filter
+from pbio_spark.reading.planning.reader_programs import reject_empty_filter
 
 if TYPE_CHECKING:
     from ecode.columns import BatchProgram

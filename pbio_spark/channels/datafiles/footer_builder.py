@@ -15,9 +15,9 @@ from pbio_spark.channels.datafiles.footer import DamagedFooterError, Footer, foo
 from pbio_spark.columns import Encoded
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.reading.chunks import Chunker
 from pbio_spark.reading.ranges import RangeFinder, RangeMaker, limited
 from pbio_spark.reading.request import BatchLimits
+from pbio_spark.reading.walking.chunks import Chunker
 from pbio_spark.wire import ITEM_HEAD, MAGIC
 
 if TYPE_CHECKING:

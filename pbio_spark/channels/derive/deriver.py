@@ -25,7 +25,17 @@ from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.losses import count_unreadable
 from pbio_spark.channels.derive.services import as_first_derived, has_effect
 from pbio_spark.channels.derive.source import Source, declared
-from pbio_spark.channels.derive.step import Came, Lying, NativeStep, Stage, StageStep, Statics, Tally, compiled, select
+from pbio_spark.channels.derive.step import (
+    EventSlice,
+    NativeStep,
+    Stage,
+    StageStep,
+    Statics,
+    StepResult,
+    Tally,
+    compiled,
+    select,
+)
 from pbio_spark.channels.derive.writes import as_run
 from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.channels.log.state import ChannelInfo, State
@@ -129,20 +139,20 @@ class Deriver:
 
     def _run(self, new: Sequence[tuple[_Shared, StageStep]], events: Prepared) -> None:
         """Derive the events of channels, once for all that are derived alike; filters run in one pass."""
-        lying = Lying(events.encoded, events.groups.ordinals)
+        located = EventSlice(events.encoded, events.groups.ordinals)
         filters = [(one, step) for one, step in new if isinstance(step, NativeStep) and step.selects]
         alone = [(one, step) for one, step in new if not (isinstance(step, NativeStep) and step.selects)]
         try:
-            selected = select([(step, one.values) for one, step in filters], lying) if filters else []
+            selected = select([(step, one.values) for one, step in filters], located) if filters else []
         except Exception:  # the service of one of them has failed
             alone, filters, selected = list(new), [], []
         for (one, _), (came, tally) in zip(filters, selected, strict=True):
             one.tally = tally
-            one.made = came_to_events([came], events, one.channels[0], events.format, lying, one.may_refer)
+            one.made = came_to_events([came], events, one.channels[0], events.format, located, one.may_refer)
         for one, step in alone:
             child = one.channels[0]
             try:
-                one.made = run_step(step, events, child, None, one.tally, self.format_of(child), lying)
+                one.made = run_step(step, events, child, None, one.tally, self.format_of(child), located)
             except Exception as error:  # a subscriber's code never fails the publisher
                 one.error = str(error) or repr(error)
 
@@ -297,27 +307,27 @@ def run_step(
     statics: Statics | None,
     tally: Tally,
     own: Format,
-    lying: Lying | None = None,
+    located: EventSlice | None = None,
 ) -> list[Prepared]:
     """What a step makes of events, for a channel.
 
     Args:
         statics: what its programs keep, if they do.
         own: the format of what its transform makes.
-        lying: where the events are in memory, if known.
+        located: where the events are in memory, if known.
     """
     assert child.derivation is not None
-    lying = lying or Lying(events.encoded, events.groups.ordinals)
-    came = step.run(lying, child.derivation.parameters.values, statics, tally)
-    return came_to_events(came, events, child, own, lying)
+    located = located or EventSlice(events.encoded, events.groups.ordinals)
+    came = step.run(located, child.derivation.parameters.values, statics, tally)
+    return came_to_events(came, events, child, own, located)
 
 
 def came_to_events(
-    several: Iterable[Came],
+    several: Iterable[StepResult],
     events: Prepared,
     child: ChannelInfo,
     own: Format,
-    lying: Lying,
+    located: EventSlice,
     may_refer: bool = False,
 ) -> list[Prepared]:
     """What came of events, for a channel; `own` is the format of what a transform makes.
@@ -331,7 +341,7 @@ def came_to_events(
             made.append(replace(events, groups=whole))
             continue
         form = events.format if came.encoded is None else own
-        encoded = lying.take(came.ordinals) if came.encoded is None else came.encoded
+        encoded = located.take(came.ordinals) if came.encoded is None else came.encoded
         groups = groups_of(events.groups, came.ordinals, encoded, child, form)
         if len(groups):
             made.append(Prepared(form, encoded, groups))

@@ -104,7 +104,7 @@ class Modulator:
 
         Raises PBIO_BAD_OPTION, and PBIO_BAD_PROGRAM for an empty filter.
         """
-        from pbio_spark.reading.reader_programs import reject_empty_filter  # which needs the compiler
+        from pbio_spark.reading.planning.reader_programs import reject_empty_filter  # which needs the compiler
 
         if self.when is not None:
             check_word(self.when, ("always", "subscribed"), "when")

@@ -31,7 +31,7 @@ from pbio_spark.channels.datafiles.prepared import Prepared, channels_of, items_
 from pbio_spark.channels.derive.check import EMITTED, period_params, shared_params
 from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.deriver import Deriver, came_to_events, run_step
-from pbio_spark.channels.derive.step import Lying, NativeStep, Stage, Statics, Tally
+from pbio_spark.channels.derive.step import EventSlice, NativeStep, Stage, Statics, Tally
 from pbio_spark.channels.derive.timer import Period
 from pbio_spark.channels.derive.writes import FIELD, as_run, written
 from pbio_spark.channels.log.state import ChannelInfo, State
@@ -258,11 +258,11 @@ class _Ordered:
             who, firsts = np.unique(sorted_.rows["producer"], return_index=True)
             stops = np.cumsum(sorted_.rows["count"])[np.append(firsts[1:], len(groups)) - 1]
             producers = [self.holder if number == NO_NUMBER else groups.producers[number] for number in who.tolist()]
-            lying, initial = Lying(one.events.encoded, sorted_.ordinals), step.statics
+            located, initial = EventSlice(one.events.encoded, sorted_.ordinals), step.statics
             with ExitStack() as all_:
                 states = [all_.enter_context(kept[producer].of(ENQUEUE, initial)) for producer in producers]
-                came = step.run_apart(lying, stops, self.how.parameters.values, states, tally)
-            made += came_to_events([came], one.events, self.child, self.own, lying)
+                came = step.run_apart(located, stops, self.how.parameters.values, states, tally)
+            made += came_to_events([came], one.events, self.child, self.own, located)
         return made, {producer: Held(kept[producer].text, held.ran) for producer, held in before.items()}
 
     def _of_producer(

@@ -25,7 +25,7 @@ from pbio_spark.wire.encode import encode
 from pbio_spark.wire.writer import record_to_item
 
 if TYPE_CHECKING:
-    from pbio_spark.channels.derive.step import Came, Lying, Stage, Statics, Tally
+    from pbio_spark.channels.derive.step import EventSlice, Stage, Statics, StepResult, Tally
 
 
 @dataclass(frozen=True)
@@ -55,8 +55,10 @@ class PlainProgram:
     def statics(self) -> Statics:
         return self.row.statics
 
-    def run(self, events: Lying, values: Mapping[str, Any], statics: Statics | None, tally: Tally) -> Iterator[Came]:
-        from pbio_spark.channels.derive.step import Came
+    def run(
+        self, events: EventSlice, values: Mapping[str, Any], statics: Statics | None, tally: Tally
+    ) -> Iterator[StepResult]:
+        from pbio_spark.channels.derive.step import StepResult
 
         given = {PARAMETERS: block_to_inputs(values)} if values else {}
         kept, made = [], []
@@ -73,10 +75,10 @@ class PlainProgram:
                 made.append(output)
         left = np.array(kept, np.int64)
         if self.stage.output is None:
-            yield Came(left, None)
+            yield StepResult(left, None)
             return
         parts = [record_to_item(encode(self.stage.output, output)) for output in made]
-        yield Came(left, Encoded(pa.py_buffer(b"".join(parts)), np.cumsum([0, *map(len, parts)])))
+        yield StepResult(left, Encoded(pa.py_buffer(b"".join(parts)), np.cumsum([0, *map(len, parts)])))
 
     def event(self, record: bytes, given: Mapping[str, Any], statics: Statics | None) -> dict[str, Any] | None:
         """The result of one event: the transform's values, or an empty dict without a transform; None if the event is

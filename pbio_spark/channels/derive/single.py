@@ -22,7 +22,7 @@ from pbio_spark.channels.derive.source import Source
 from pbio_spark.channels.derive.step import NativeStep
 from pbio_spark.channels.log.derived import ACCEPTED, Derived
 from pbio_spark.channels.log.state import ChannelInfo, State
-from pbio_spark.columns import Converter, Encoder, Item, RowDecoder, SingleConverter, format_to_row_encoder, samples_of
+from pbio_spark.columns import Encoder, Item, RowDecoder, SingleConverter, format_to_row_encoder, samples_of
 from pbio_spark.formats import Format
 
 _MOST_PRODUCERS = 1024
@@ -176,9 +176,7 @@ def plan_fork(deriver: Deriver, state: State, channel: int, form: Format, known:
         assert how is not None
         with suppress(Exception):  # the batch path takes the events, or reports why not
             step = deriver.step(deriver.enqueue(state.channels[channel], child), form)
-            if isinstance(step, NativeStep) and not (
-                how.dequeue or how.writes or isinstance(step.converter, Converter)
-            ):
+            if isinstance(step, NativeStep) and not (how.dequeue or how.writes or step.converter.programs is None):
                 key = child.id if how.is_ordered else (id(step), how.parameters.text)
                 single = alike.get(key) or SingleStep(
                     step, how, deriver.source, state.derived, rivals.get(child.id, [])

@@ -122,7 +122,7 @@ class Stage:
         )
 
 
-class Lying:
+class EventSlice:
     """Encoded events, and where some of them lie in memory, which is found once for all steps that run over them.
 
     Attributes:
@@ -171,7 +171,7 @@ class Lying:
 
 
 @dataclass(frozen=True, slots=True)
-class Came:
+class StepResult:
     """The results for some events.
 
     Attributes:
@@ -261,7 +261,9 @@ class NativeStep:
         """Whether it is only a filter, which passes events unchanged."""
         return self.encoder is None and isinstance(self.converter, FilterConverter)
 
-    def run(self, events: Lying, values: Mapping[str, Any], statics: Statics | None, tally: Tally) -> Iterator[Came]:
+    def run(
+        self, events: EventSlice, values: Mapping[str, Any], statics: Statics | None, tally: Tally
+    ) -> Iterator[StepResult]:
         """Run over events in order.
 
         Args:
@@ -286,7 +288,7 @@ class NativeStep:
                 step = max(step // 2, 1)
                 continue
             done = len(decoded.status)
-            yield self._came(decoded, ordinals[at : at + done], tally)
+            yield self._to_result(decoded, ordinals[at : at + done], tally)
             at += done
 
     @property
@@ -303,8 +305,8 @@ class NativeStep:
         return is_one and not isinstance(converter, Converter) and runs_apart(converter)
 
     def run_apart(
-        self, events: Lying, stops: Int64s, values: Mapping[str, Any], states: Sequence[Statics], tally: Tally
-    ) -> Came:
+        self, events: EventSlice, stops: Int64s, values: Mapping[str, Any], states: Sequence[Statics], tally: Tally
+    ) -> StepResult:
         """The results for several producers, one after another.
 
         Args:
@@ -313,13 +315,15 @@ class NativeStep:
         """
         converter = self.given(values)
         if isinstance(converter, ProgramConverter):
-            return self._came(decode_apart(converter, *events.places(self.head), stops, states), events.ordinals, tally)
+            return self._to_result(
+                decode_apart(converter, *events.places(self.head), stops, states), events.ordinals, tally
+            )
         assert isinstance(converter, FilterConverter)
         passed, traps = select_apart(converter, *events.places(self.head), stops, states)
         tally.add_traps(traps)
-        return Came(np.sort(events.ordinals[passed]), None)
+        return StepResult(np.sort(events.ordinals[passed]), None)
 
-    def _selected(self, decoder: FilterDecoder, events: Lying, tally: Tally) -> Came:
+    def _selected(self, decoder: FilterDecoder, events: EventSlice, tally: Tally) -> StepResult:
         """The events that a filter with state keeps."""
         ordinals = events.ordinals
         starts, ends = events.places(self.head)
@@ -328,7 +332,7 @@ class NativeStep:
             passed, traps = decoder.select(starts[at : at + MOST_SELECTED], ends[at : at + MOST_SELECTED])
             kept.append(ordinals[at : at + MOST_SELECTED][passed])
             tally.add_traps(traps)
-        return Came(np.concatenate([ordinals[:0], *kept]), None)
+        return StepResult(np.concatenate([ordinals[:0], *kept]), None)
 
     def given(self, values: Mapping[str, Any], statics: Statics | None = None) -> AnyConverter:
         """Its programs with parameter values, state, and current results of sampled services."""
@@ -344,7 +348,7 @@ class NativeStep:
         sampled = samples_of(self.converter)
         return {function.name: function.call() for function in self.functions if function.name in sampled}
 
-    def _came(self, decoded: Decoded, ordinals: Int64s, tally: Tally) -> Came:
+    def _to_result(self, decoded: Decoded, ordinals: Int64s, tally: Tally) -> StepResult:
         rows = np.arange(len(ordinals)) if decoded.rows is None else decoded.rows
         is_sound = (rows >= 0) & (decoded.status == 0)
         is_bad = ~is_sound if decoded.refused is None else ~is_sound & ~decoded.refused
@@ -353,17 +357,17 @@ class NativeStep:
             tally.add(int(is_bad.sum()), reason)
         sound, taken, batch = ordinals[is_sound], rows[is_sound], decoded.batch
         if self.encoder is None:
-            return Came(sound, None)
+            return StepResult(sound, None)
         is_sorted = bool((np.diff(sound) > 0).all())
         if not is_sorted:  # one producer came after the other
             order = np.argsort(sound)
             sound, taken = sound[order], taken[order]
         if len(taken) != batch.num_rows or not is_sorted:
             batch = batch.take(pa.array(taken))
-        return Came(sound, self.encoder.encode(batch))
+        return StepResult(sound, self.encoder.encode(batch))
 
 
-def select(steps: Sequence[tuple[NativeStep, Mapping[str, Any]]], events: Lying) -> list[tuple[Came, Tally]]:
+def select(steps: Sequence[tuple[NativeStep, Mapping[str, Any]]], events: EventSlice) -> list[tuple[StepResult, Tally]]:
     """The events that each of several filters keeps, given its parameter values; all in one pass."""
     converters = [step.given(values) for step, values in steps]
     filters = [converter for converter in converters if isinstance(converter, FilterConverter)]
@@ -378,10 +382,10 @@ def select(steps: Sequence[tuple[NativeStep, Mapping[str, Any]]], events: Lying)
             ordinals = events.ordinals[at:end]
             kept[number].append(ordinals if len(passed) == len(ordinals) else ordinals[passed])
             tallies[number].add_traps(traps)
-    return [(Came(_joined(some, events), None), tally) for some, tally in zip(kept, tallies, strict=True)]
+    return [(StepResult(_joined(some, events), None), tally) for some, tally in zip(kept, tallies, strict=True)]
 
 
-def _joined(parts: Sequence[Int64s], events: Lying) -> Int64s:
+def _joined(parts: Sequence[Int64s], events: EventSlice) -> Int64s:
     if sum(map(len, parts)) == len(events.ordinals):
         return events.ordinals
     return parts[0] if len(parts) == 1 else np.concatenate([events.ordinals[:0], *parts])

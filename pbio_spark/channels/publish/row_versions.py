@@ -23,7 +23,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.claims import find_claim
 from pbio_spark.formats.arrow.metadata import schema_key, schema_to_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.reading.column_paths import schema_to_paths
+from pbio_spark.reading.planning.column_paths import schema_to_paths
 from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.values.units import class_to_units
 

@@ -24,10 +24,9 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.catalogue import Catalogue
-from pbio_spark.reading.column_paths import converter_to_unfilled
 from pbio_spark.reading.plan import ReadPlan, rejection_to_error
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
-from pbio_spark.reading.reader_programs import check_filter
+from pbio_spark.reading.planning.reader_programs import check_filter
 from pbio_spark.reading.request import ErrorPolicy, ReadRequest, Selection, records_to_targets
 
 log = logging.getLogger("pbio_spark.channels")
@@ -146,7 +145,7 @@ class SubscriberPlanner:
             self._planners[type_] = self._new_planner(self.types[type_], self.wanted[type_])
         plan = self._planners[type_].plan(InputSummary([form], described, channel=own))
         converter = plan.converters[form.id]
-        lacking = sorted(() if isinstance(converter, Rejection) else converter_to_unfilled(converter))
+        lacking = sorted(() if isinstance(converter, Rejection) else converter.unfilled)
         if lacking and self._options.on_unfilled != "ignore":
             log.warning(
                 "channel %s: events of the format %s (%s) lack %s of the type %s, which are null there",
@@ -169,7 +168,7 @@ class SubscriberPlanner:
             ReadRequest.of_type(self.wanted[type_], on_reject="drop"), Catalogue(self._own_formats, self._formats)
         )
         converter = planner.plan(InputSummary([form], self._describe(form), channel=own)).converters[form.id]
-        return converter if isinstance(converter, Rejection) else converter_to_unfilled(converter)
+        return converter if isinstance(converter, Rejection) else converter.unfilled
 
 
 def split_place(batch: pa.RecordBatch) -> tuple[pa.RecordBatch, Int64s]:

@@ -24,8 +24,8 @@ from pbio_spark.channels.position import Position
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.reading.batches import BatchMaker
-from pbio_spark.reading.chunks import Chunk, Chunker
 from pbio_spark.reading.plan import METADATA_TYPE, FilePart, ReadPlan
+from pbio_spark.reading.walking.chunks import Chunk, Chunker
 from pbio_spark.storage.errors import translated
 
 _TIME = pa.timestamp("us", tz="UTC")

@@ -11,7 +11,8 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.reading.column_paths import (
+from pbio_spark.reading.plan import rejection_to_error
+from pbio_spark.reading.planning.column_paths import (
     NAMES_SHOWN,
     first_mistake,
     is_below,
@@ -19,7 +20,6 @@ from pbio_spark.reading.column_paths import (
     schema_to_paths,
     suggestion,
 )
-from pbio_spark.reading.plan import rejection_to_error
 
 
 def refuse_unfilled(

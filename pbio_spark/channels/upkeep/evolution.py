@@ -31,9 +31,9 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore, MemoryStore
 from pbio_spark.reading.catalogue import Catalogue
-from pbio_spark.reading.column_paths import is_below
 from pbio_spark.reading.plan import ReadPlan, rejection_to_error
 from pbio_spark.reading.planner import ReadPlanner
+from pbio_spark.reading.planning.column_paths import is_below
 from pbio_spark.reading.request import ReadRequest
 
 _OF_VALUES = ("PBIO_REJECTED", "PBIO_TRAP", "PBIO_VALUE_BEYOND_TYPE", "PBIO_UNEXPECTED_NULL", "PBIO_INCOMPATIBLE_TYPE")

@@ -9,6 +9,7 @@ import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
+from pbio_spark.columns.arrays import Mask, build_symbols, build_text, intersect
 from pbio_spark.columns.decode.fill import has_validity
 from pbio_spark.columns.decode.plan import (
     Absent,
@@ -29,7 +30,6 @@ from pbio_spark.values.lists import bitmap, nest, shape_lengths
 if TYPE_CHECKING:
     from pbio_spark.columns.decode.runner import Outputs
 
-Mask: TypeAlias = npt.NDArray[np.bool_]
 Rows: TypeAlias = npt.NDArray[np.int32]
 
 
@@ -73,9 +73,9 @@ class _Assembler:
                 return pa.Array.from_buffers(type_, count, [bitmap(present)], children=children)
             case Masked(flags=flags, bit=bit, node=inner):
                 is_set = outputs.array((flags.number, "values"), np.uint8, count) >> bit & 1
-                return self.build(inner, count, _both(is_set == 0, present), rows)
+                return self.build(inner, count, intersect(is_set == 0, present), rows)
             case Deref():
-                there = _both(outputs.array((node.number, "addresses"), np.int64, count) != 0, present)
+                there = intersect(outputs.array((node.number, "addresses"), np.int64, count) != 0, present)
                 return self.build(node.target, count, there, outputs.rows[node.number])
             case Absent(type=type_, value=None):
                 return pa.nulls(count, type_)
@@ -85,15 +85,13 @@ class _Assembler:
     def _valid(self, node: Text | Chars | Items, count: int, present: Mask | None) -> Mask | None:
         if not has_validity(node):
             return present
-        return _both(self.outputs.array((node.number, "valid"), np.bool_, count), present)
+        return intersect(self.outputs.array((node.number, "valid"), np.bool_, count), present)
 
     def _text(self, node: Text | Chars, count: int, valid: Mask | None, rows: Rows | None) -> pa.Array:
         blocks, used = self.outputs.blocks, self.outputs.used[node.number]
         data = blocks[node.number, "data"].slice(0, used)
-        array = pa.Array.from_buffers(node.type, count, [bitmap(valid), blocks[node.number, "offsets"], data])
-        # Bytes below 128 are UTF-8 wherever strings are cut.
-        if used and not node.is_latin and np.minimum.reduce(np.frombuffer(data, np.int8)) < 0:
-            self._check_text(node, array, rows)
+        array, bad = build_text([bitmap(valid), blocks[node.number, "offsets"], data], count, node.type)
+        self._mark(node, bad, rows)
         return array
 
     def _lists(self, node: Items, count: int, valid: Mask | None, rows: Rows | None) -> pa.Array:
@@ -141,7 +139,9 @@ class _Assembler:
         if node.is_as_stored:
             return pa.Array.from_buffers(node.type, count, [validity, values])
         if node.symbols:
-            return self._symbols(node, np.frombuffer(values, np.int64, count), present, rows)
+            array, unknown = build_symbols(np.frombuffer(values, np.int64, count), node.symbols, node.type, present)
+            self._mark(node, unknown, rows)
+            return array
         if pa.types.is_boolean(node.type):
             bits = np.packbits(np.frombuffer(values, np.bool_, count), bitorder="little")
             return pa.Array.from_buffers(node.type, count, [validity, pa.py_buffer(bits)])
@@ -153,41 +153,7 @@ class _Assembler:
             self._mark(node, np.flatnonzero(bad if present is None else bad & present), rows)
         return array
 
-    def _symbols(
-        self, node: Scalar, values: npt.NDArray[np.int64], present: Mask | None, rows: Rows | None
-    ) -> pa.Array:
-        """The names of numbers. A number without a name makes a bad record."""
-        names = {value: symbol for symbol, value in reversed(node.symbols)}
-        distinct, indices = np.unique(values, return_inverse=True)
-        unknown = np.isin(indices, [i for i, value in enumerate(distinct) if int(value) not in names])
-        if present is not None:
-            unknown &= present
-        self._mark(node, np.flatnonzero(unknown).tolist(), rows)
-        known = pa.array([names.get(int(value), "") for value in distinct], node.type)
-        mask = None if present is None else ~present
-        return pa.DictionaryArray.from_arrays(pa.array(indices, pa.int32(), mask=mask), known).cast(node.type)
-
-    def _check_text(self, node: Text | Chars, array: pa.Array, rows: Rows | None) -> None:
-        if not pa.types.is_string(node.type):
-            return
-        try:
-            array.validate(full=True)
-        except pa.ArrowInvalid:
-            values = array.cast(pa.binary()).to_pylist()
-            self._mark(node, [i for i, value in enumerate(values) if value and not _is_utf8(value)], rows)
-
     def _mark(self, node: Filled, places: Sequence[int] | npt.NDArray[np.int64], rows: Rows | None) -> None:
         """Mark the records that own these places as bad."""
-        self.status[places if rows is None else rows[places]] = node.number + 1
-
-
-def _both(mask: Mask, other: Mask | None) -> Mask:
-    return mask if other is None else mask & other
-
-
-def _is_utf8(value: bytes) -> bool:
-    try:
-        value.decode()
-    except UnicodeDecodeError:
-        return False
-    return True
+        if len(places):
+            self.status[places if rows is None else rows[places]] = node.number + 1

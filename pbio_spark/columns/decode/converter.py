@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, Protocol, TypeAlias, TypeVar
+from itertools import chain
+from typing import Any, ClassVar, Protocol, TypeAlias, TypeVar
 
 import numpy as np
 import numpy.typing as npt
@@ -15,7 +16,7 @@ from ecode.native.compile import is_compiled
 from pbio_spark.columns.decode.assemble import assemble
 from pbio_spark.columns.decode.fill import EXPANDS
 from pbio_spark.columns.decode.generate import KernelText, level_to_texts
-from pbio_spark.columns.decode.plan import Deref, Level, Plan, levels_of
+from pbio_spark.columns.decode.plan import Absent, Deref, Items, Level, Masked, Node, Plan, Structure, levels_of
 from pbio_spark.columns.decode.runner import Outputs, RoomError, Runner
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -51,18 +52,37 @@ class Converter:
 
     `route` and `target` describe how records are read (see `RecordRoute`). Converters of a `ReadPlan` whose plans are
     equal have one `CompiledPlan`, which is also pickled once.
+
+    Converters with programs have the same members. Their `plan` is None, and `compiled` is that of the records which
+    a filter keeps.
     """
 
     format: Format
     compiled: CompiledPlan
     route: str = "direct"
     target: str | None = None
+    programs: ClassVar[None] = None
 
     @property
     def plan(self) -> Plan:
         return self.compiled.plan
 
-    def decoder(self) -> Decoder:
+    @property
+    def unfilled(self) -> frozenset[str]:
+        """The paths of the columns that are always null: no field, no default and no program fills them."""
+        return frozenset(chain.from_iterable(map(_list_unfilled, self.plan.nodes, self.plan.schema.names)))
+
+    @property
+    def sharing_key(self) -> tuple[int, ...]:
+        """Equal for the converters that can share a decoder."""
+        return (id(self.compiled),)
+
+    def sharing(self, shared: SharedPlans) -> Converter:
+        """The converter with the parts of others, where these are equal."""
+        return self
+
+    def decoder(self, most_bytes: int = 0) -> Decoder:
+        """`most_bytes` limits only what programs make."""
         return Decoder(self.compiled)
 
     @property
@@ -73,6 +93,17 @@ class Converter:
     def __reduce__(self) -> tuple[Callable[..., Converter], tuple[Any, ...]]:
         # There may be thousands; a dataclass with slots takes five times as long to unpickle by itself.
         return Converter, (self.format, self.compiled, self.route, self.target)
+
+
+def _list_unfilled(node: Node, path: str) -> Iterator[str]:
+    match node:
+        case Absent(value=None):
+            yield path
+        case Deref(target=below) | Items(item=below) | Masked(node=below):
+            yield from _list_unfilled(below, path)
+        case Structure(type=struct, nodes=nodes):
+            for number, below in enumerate(nodes):
+                yield from _list_unfilled(below, f"{path}.{struct.field(number).name}")
 
 
 class SharedPlans:

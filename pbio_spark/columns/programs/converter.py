@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from itertools import combinations
-from typing import Any, TypeAlias
+from typing import Any, ClassVar, TypeAlias
 
 import numpy as np
 import numpy.typing as npt
@@ -24,18 +24,19 @@ from ecode.interpreter.convert import completed
 from ecode.native.table import TableEntry
 from ecode.outcome import Statics
 from ecode.types import Record
+from morph.chains.conform import conform
+from morph.chains.hops import Hop, route_to_hops, with_presence
+from morph.chains.route import RecordRoute
 from morph.effects import programs_to_effects, unwritten_paths
 from morph.refusals import NOT_NULLABLE, find_refusal
-from pbio_spark.columns.decode.converter import AnyDecoder, Converter, Decoded, SharedPlans
+from pbio_spark.columns.decode.converter import AnyDecoder, CompiledPlan, Converter, Decoded, SharedPlans
 from pbio_spark.columns.decode.runner import Int64s
 from pbio_spark.columns.programs.binding import WireBinding
-from pbio_spark.columns.programs.conform import conform
-from pbio_spark.columns.programs.direct import ColumnGroup, find_fallible, split_columns
+from pbio_spark.columns.programs.direct import ColumnGroup, fill_spec, find_fallible, split_columns
 from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED, BlockFilter, program_to_excluding
-from pbio_spark.columns.programs.hops import Hop, fields_read_by, hops_before, route_to_hops, with_presence
+from pbio_spark.columns.programs.inputs import fields_read_by, hops_before, reporting_gaps
 from pbio_spark.columns.programs.joining import JoiningDecoder, OptionalDecoder, RetryingDecoder
 from pbio_spark.columns.programs.output import ProgramOutput
-from pbio_spark.columns.programs.route import RecordRoute
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
@@ -45,6 +46,9 @@ FILTER, TRANSFORM = "filter", "transform"
 
 MOST_BYTES = 16 << 20
 """What the columns that programs make of a batch may take, unless one record takes more."""
+
+_DECIDING = ("program", "names", "texts", "blocks", "samples")
+"""What decides how programs without state run."""
 
 AnyConverter: TypeAlias = "Converter | FilterConverter | ProgramConverter"
 
@@ -91,7 +95,7 @@ def _with_own_programs(
         )
     assert route.transform is not None
     programs = _own_programs(form, route, {FILTER: route.filter, TRANSFORM: route.transform}, spec)
-    output = ProgramOutput(_output(route.transform), route.fill(spec))
+    output = ProgramOutput(_output(route.transform), fill_spec(route, spec))
     return _tried(ProgramConverter(programs, output, route.text, route.target))
 
 
@@ -107,10 +111,11 @@ def _without_own_programs(
     return replace(first, beside=(*others, *[direct] * bool(columns.plan.schema)), schema=spec.schema)
 
 
+@reporting_gaps()
 def _group_to_converter(form: Format, route: RecordRoute, group: ColumnGroup) -> ProgramConverter:
     route, fields = conform(route, group.fields), {path[0] for path in group.fields}
     assert route.reached is not None
-    hops = route_to_hops(form.record, route, fields)
+    hops = route_to_hops(form.record, route, fields, fills_columns=True)
     filled = _output(hops[-1].program)  # which may be a twin of the type that is reached
     hops, presence = with_presence(hops, fields)
     unwritten = unwritten_paths(programs_to_effects(route.programs), route.reached)
@@ -252,6 +257,13 @@ class Programs:
     def initial(self) -> Statics:
         return self.program.initial
 
+    def sharing(self, shared: SharedPlans) -> Programs:
+        """With the parts of equal programs, unless they keep state or have parameters."""
+        parts = () if self.initial or self.blocks else (*_DECIDING, "excluding")
+        return replace(
+            self, **{part: shared.same((part, self.program.kernel.source), getattr(self, part)) for part in parts}
+        )
+
     def with_block(self, values: Mapping[str, Any]) -> Programs:
         """The same programs with other values in the parameter block."""
         types, structs = self.program.types, self.program.structs
@@ -346,6 +358,7 @@ class FilterConverter:
     route: str = "direct"
     target: str | None = None
     fallback: FilterConverter | ProgramConverter | None = None
+    plan: ClassVar[None] = None
 
     @property
     def format(self) -> Format:
@@ -355,6 +368,23 @@ class FilterConverter:
     def source(self) -> str:
         """The text of all kernels."""
         return f"{self.programs.program.kernel.source}\n\n{self.inner.source}"
+
+    @property
+    def compiled(self) -> CompiledPlan | None:
+        return self.inner.compiled
+
+    @property
+    def unfilled(self) -> frozenset[str]:
+        return self.inner.unfilled
+
+    @property
+    def sharing_key(self) -> tuple[int, ...]:
+        if self.programs.initial or self.programs.statics is not None:
+            return (id(self),)
+        return *(id(getattr(self.programs, part)) for part in _DECIDING), *self.inner.sharing_key
+
+    def sharing(self, shared: SharedPlans) -> FilterConverter:
+        return replace(self, programs=self.programs.sharing(shared), inner=self.inner.sharing(shared))
 
     def decoder(self, most_bytes: int = MOST_BYTES) -> AnyDecoder:
         own = FilterDecoder(self, most_bytes)
@@ -366,8 +396,7 @@ class FilterDecoder:
 
     def __init__(self, converter: FilterConverter, most_bytes: int) -> None:
         self.converter, self._most_bytes = converter, most_bytes
-        inner = converter.inner
-        self._inner = inner.decoder() if isinstance(inner, Converter) else inner.decoder(most_bytes)
+        self._inner = converter.inner.decoder(most_bytes)
         self._room: dict[str, int] = {}
         self._state = KeptState(converter.programs.initial, converter.programs.statics)
 
@@ -412,7 +441,9 @@ class ProgramConverter:
     beside: tuple[Converter | ProgramConverter, ...] = ()
     schema: pa.Schema | None = None
     is_optional: bool = False
+    compiled: ClassVar[None] = None
     fallback: FilterConverter | ProgramConverter | None = None
+    plan: ClassVar[None] = None
 
     @property
     def format(self) -> Format:
@@ -423,13 +454,22 @@ class ProgramConverter:
         """The text of all kernels."""
         return "\n\n".join((self.programs.program.kernel.source, *(other.source for other in self.beside)))
 
+    @property
+    def unfilled(self) -> frozenset[str]:
+        return frozenset(self.output.unfilled).union(*(other.unfilled for other in self.beside))
+
+    @property
+    def sharing_key(self) -> tuple[int, ...]:
+        return (id(self),)
+
+    def sharing(self, shared: SharedPlans) -> ProgramConverter:
+        return replace(self, programs=self.programs.sharing(shared))
+
     def decoder(self, most_bytes: int = MOST_BYTES) -> AnyDecoder:
         own: AnyDecoder = ProgramDecoder(self, most_bytes)
         own = own if self.fallback is None else RetryingDecoder(own, self.fallback.decoder(most_bytes))
         own = OptionalDecoder(own) if self.is_optional else own
-        others = [
-            other.decoder() if isinstance(other, Converter) else other.decoder(most_bytes) for other in self.beside
-        ]
+        others = [other.decoder(most_bytes) for other in self.beside]
         return JoiningDecoder([own, *others], self.schema) if others else own
 
     def decoded(self, result: BatchResult) -> Decoded:

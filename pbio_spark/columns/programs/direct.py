@@ -14,13 +14,13 @@ import pyarrow as pa
 from ecode.in_a_row import EACH
 from ecode.types import Array, Basic, Field, Pointer, Ref, Struct, Type
 from morph.analysis.slots import record_to_slots
+from morph.chains.route import RecordRoute
 from morph.effects import Copy, Linear, Unwritten, can_trap, origins
 from morph.planning.plans import FormatPlan
 from morph.units import Path
 from pbio_spark.columns.decode.plan import Plan
 from pbio_spark.columns.decode.planner import format_to_plan
 from pbio_spark.columns.numbers import field_to_conversion
-from pbio_spark.columns.programs.route import RecordRoute
 from pbio_spark.columns.programs.scaling import can_scale
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -50,9 +50,14 @@ class SplitColumns:
     computed: tuple[ColumnGroup, ...] = ()
 
 
+def fill_spec(route: RecordRoute, spec: ColumnSpec) -> ColumnSpec:
+    """With the defaults and the counts of arrays that the wanted type has."""
+    return replace(spec, defaults={**route.defaults, **spec.defaults}, counts=route.counts)
+
+
 def split_columns(form: Format, route: RecordRoute, spec: ColumnSpec) -> SplitColumns:
     """Which columns need the transforms of a route. Raises what `format_to_plan` raises."""
-    spec, plan = route.fill(spec), route.plan
+    spec, plan = fill_spec(route, spec), route.plan
     if plan is None or plan.is_direct:
         return SplitColumns(format_to_plan(form, spec))
     tracer, direct = _Tracer(plan, route, spec), list[Path]()

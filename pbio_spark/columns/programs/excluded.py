@@ -20,12 +20,13 @@ from ecode.analysis.bounds import Bound, program_to_bounds
 from ecode.semantics.arithmetic import limits
 from ecode.typed import FieldOf, Read, TypedProgram, static_path, walk
 from ecode.types import FLOAT32, Array, Basic, Kind, Record
+from morph.chains.route import RecordRoute
 from morph.effects import Computed, Copy, Effect, Linear
 from morph.linear import Operations
 from morph.planning.plans import FormatPlan
 from pbio_spark.columns.defaults import default_of
 from pbio_spark.columns.numbers import field_to_conversion
-from pbio_spark.columns.programs.route import RecordRoute
+from pbio_spark.columns.programs.direct import fill_spec
 from pbio_spark.columns.programs.scaling import can_scale, scaled_statistics
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec, FieldRule, Mapped, map_columns
@@ -147,7 +148,7 @@ def stored_predicate(predicate: Predicate, form: Format, route: RecordRoute, spe
     """What the stored fields of a record meet, if its row meets a predicate on some columns."""
     if route.transform is not None:
         return TRUE
-    spec = route.fill(spec)
+    spec = fill_spec(route, spec)
     plan = route.plan or FormatPlan(form.record)
     columns = map_columns(plan.reached.flattened() if plan.route else plan.reached, spec)
 

@@ -18,6 +18,7 @@ import pyarrow as pa
 from ecode.columns import Column
 from ecode.columns.column import ITEMS, TARGET
 from ecode.types import INT64, Array, Basic, Default, Field, Kind, Record, Ref, Struct
+from pbio_spark.columns.arrays import build_symbols, build_text, intersect
 from pbio_spark.columns.defaults import default_of
 from pbio_spark.columns.numbers import INT128, Conversion, field_to_conversion
 from pbio_spark.errors import PbioError
@@ -125,9 +126,9 @@ class ProgramOutput:
             return _constant(value, mapped.arrow, place.made.length)
         if mapped.rule is FieldRule.COUNT:
             return self._count(mapped, made, place)
-        present = _both(place.present, self._unmasked(mapped.field, place))
+        present = intersect(place.present, self._unmasked(mapped.field, place))
         if path in self.presence and (there := place.top.children[self.presence[path]].present) is not None:
-            present = _both(present, (there if place.made is place.top else there[place.rows()]).view(np.bool_))
+            present = intersect(present, (there if place.made is place.top else there[place.rows()]).view(np.bool_))
         return self._value(mapped, made, replace(place, present=present, path=path))
 
     def _count(self, mapped: Mapped, made: Column, place: _Place) -> pa.Array:
@@ -155,7 +156,7 @@ class ProgramOutput:
             case FieldRule.STRING, _ if mapped.notes.logical == VOID:
                 return pa.nulls(made.length, mapped.arrow)
             case FieldRule.STRING, _:
-                there = _both(place.present, None if made.present is None else made.present.view(np.bool_))
+                there = intersect(place.present, None if made.present is None else made.present.view(np.bool_))
                 buffers = [bitmap(there), pa.py_buffer(made.offsets), pa.py_buffer(made.data)]
                 return self._as_text(pa.Array.from_buffers(pa.binary(), made.length, buffers), mapped.arrow, place.rows)
             case ((FieldRule.NUMBER | FieldRule.SYMBOL), _):
@@ -167,7 +168,7 @@ class ProgramOutput:
                     return children[0]
                 return pa.Array.from_buffers(mapped.arrow, made.length, [bitmap(place.present)], children=children)
             case FieldRule.POINTER, _:
-                there = _both(place.present, None if made.present is None else made.present.view(np.bool_))
+                there = intersect(place.present, None if made.present is None else made.present.view(np.bool_))
                 return self._value(mapped.parts[0], made.children[TARGET], replace(place, present=there))
             case _, Array() as array:
                 return self._array(mapped, array, made, place)
@@ -175,20 +176,11 @@ class ProgramOutput:
 
     def _as_text(self, array: pa.Array, want: pa.DataType, rows: Rows) -> pa.Array:
         """Binary values as the wanted type; those that are not in the encoding make bad rows."""
-        if pa.types.is_binary(want):
+        array, bad = build_text(array.buffers(), len(array), want, is_latin=self.choice.encoding == "ISO-8859-1")
+        if not bad:
             return array
-        if self.choice.encoding == "ISO-8859-1":
-            return pa.array([v and v.decode("latin-1") for v in array.to_pylist()], want)
-        buffers = array.buffers()
-        # Bytes below 128 are UTF-8 wherever one text ends and the next begins.
-        if buffers[2] is None or np.frombuffer(buffers[2], np.int8).min(initial=0) >= 0:
-            return pa.Array.from_buffers(want, len(array), buffers)
-        try:
-            return array.cast(want)
-        except pa.ArrowInvalid:
-            values = [_utf8(value) for value in array.to_pylist()]
-            self._bad.append(rows()[[isinstance(value, UnicodeDecodeError) for value in values]])
-            return pa.array([None if isinstance(value, UnicodeDecodeError) else value for value in values], want)
+        self._bad.append(rows()[bad])
+        return array.take(pa.array(places := np.arange(len(array)), mask=np.isin(places, bad)))
 
     def _number(self, mapped: Mapped, data: Any, place: _Place) -> pa.Array:
         assert isinstance(mapped.type, Basic)
@@ -200,7 +192,9 @@ class ProgramOutput:
         if stored is not None:
             return pa.Array.from_buffers(want, count, [validity, pa.py_buffer(np.ascontiguousarray(data, stored))])
         if conversion.store == "symbol":
-            return self._symbols(mapped, data, place)
+            array, unknown = build_symbols(data, mapped.notes.symbols, want, place.present)
+            self._bad += [place.rows()[unknown]] if len(unknown) else []
+            return array
         if pa.types.is_boolean(want):
             packed = np.packbits(data != 0, bitorder="little")
             return pa.Array.from_buffers(want, count, [validity, pa.py_buffer(packed)])
@@ -223,13 +217,6 @@ class ProgramOutput:
         if bad is not None:
             self._bad.append(place.rows()[bad if place.present is None else bad & place.present])
         return array
-
-    def _symbols(self, mapped: Mapped, data: Any, place: _Place) -> pa.Array:
-        names = {value: symbol for symbol, value in reversed(mapped.notes.symbols)}
-        values = [names.get(int(value)) for value in data]
-        unknown = np.array([value is None for value in values], np.bool_)
-        self._bad.append(place.rows()[unknown if place.present is None else unknown & place.present])
-        return pa.array(values, mapped.arrow, mask=None if place.present is None else ~place.present)
 
     def _array(self, mapped: Mapped, array: Array, made: Column, place: _Place) -> pa.Array:
         if made.offsets is not None and len(array.dims) == 1 and mapped.rule in (FieldRule.LIST, FieldRule.MAP):
@@ -298,10 +285,6 @@ class ProgramOutput:
         return self._as_text(whole, want, place.rows)
 
 
-def _both(one: Mask, other: Mask) -> Mask:
-    return other if one is None else one if other is None else one & other
-
-
 def _constant(value: Default | Decimal, type_: pa.DataType, count: int) -> pa.Array:
     return pa.nulls(count, type_) if value is None else pa.repeat(pa.scalar(value, type_), count)
 
@@ -328,10 +311,3 @@ def _empty_lists(extents: list[npt.NDArray[np.int64]]) -> float:
         whole = whole * np.where(extent < 0, 2.0**63, extent)
         lists = np.where(whole > 0, whole, lists)
     return float(lists[whole == 0].sum())
-
-
-def _utf8(value: bytes | None) -> str | UnicodeDecodeError | None:
-    try:
-        return value if value is None else value.decode()
-    except UnicodeDecodeError as error:
-        return error

@@ -21,7 +21,7 @@ from pbio_spark.columns import Encoder, format_to_encoder
 from pbio_spark.errors import PbioError
 from pbio_spark.gateways.evpath.link import OutwardLink, StoppedError
 from pbio_spark.gateways.text import address_to_text, one_line, system_reason
-from pbio_spark.reading.reader_programs import check_filter
+from pbio_spark.reading.planning.reader_programs import check_filter
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.wire import MAGIC, ItemKind
 from pbio_spark.wire.writer import format_to_items

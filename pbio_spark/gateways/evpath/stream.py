@@ -11,7 +11,7 @@ import numpy.typing as npt
 from ecode.native.table import address_of
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.reading.walk import Stop, Walker
+from pbio_spark.reading.walking.walk import Stop, Walker
 from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.container import LONGEST_HEAD
 

@@ -12,8 +12,8 @@ import numpy as np
 from ecode.native.table import address_of
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.reading.chunks import JUNK, UNKNOWN_FORMAT
-from pbio_spark.reading.raw_frames import FrameChunker
+from pbio_spark.reading.walking.chunks import JUNK, UNKNOWN_FORMAT
+from pbio_spark.reading.walking.raw_frames import FrameChunker
 from pbio_spark.tables.file_stream.digest import Digest, Mark
 from pbio_spark.tables.files.indexing import chunker_of
 from pbio_spark.tables.files.listing import ListedFile

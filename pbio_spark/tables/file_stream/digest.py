@@ -18,7 +18,7 @@ import numpy as np
 
 from ecode.native.table import address_of
 from pbio_spark.formats import Format
-from pbio_spark.reading.chunks import Chunk
+from pbio_spark.reading.walking.chunks import Chunk
 from pbio_spark.tables.files.indexing import chunker_of
 from pbio_spark.tables.files.listing import ListedFile
 

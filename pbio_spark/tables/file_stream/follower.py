@@ -16,9 +16,9 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import are_one_history
 from pbio_spark.options.options import Options, Unstated
-from pbio_spark.reading.own_transforms import list_linked_names
 from pbio_spark.reading.planner import InputSummary
-from pbio_spark.reading.raw import junk_to_error
+from pbio_spark.reading.planning.own_transforms import list_linked_names
+from pbio_spark.reading.walking.raw import junk_to_error
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance, advance, formats_before
 from pbio_spark.tables.file_stream.archives import ArchiveWatch, is_unfinished
 from pbio_spark.tables.file_stream.digest import Digest, Mark, read_marks

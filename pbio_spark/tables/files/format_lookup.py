@@ -9,8 +9,8 @@ from typing import BinaryIO
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatFinder
-from pbio_spark.reading.chunks import Chunker, Resumption
 from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.reading.walking.chunks import Chunker, Resumption
 from pbio_spark.storage.locations import locate
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.wire.hints.sidecar import SplitPoint, read_sidecar

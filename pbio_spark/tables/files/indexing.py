@@ -28,11 +28,11 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.options.options import Options, fails_on_truncation
-from pbio_spark.reading.chunkers import StructChunker, choose_chunker
-from pbio_spark.reading.chunks import Chunker, Resumption
 from pbio_spark.reading.ranges import RangeFinder
 from pbio_spark.reading.request import BatchLimits
-from pbio_spark.reading.ulog import is_ulog
+from pbio_spark.reading.walking.chunkers import StructChunker, choose_chunker
+from pbio_spark.reading.walking.chunks import Chunker, Resumption
+from pbio_spark.reading.walking.ulog import is_ulog
 from pbio_spark.storage.compressed import decompressed, frames_of
 from pbio_spark.storage.files import opened_as_stored
 from pbio_spark.storage.locations import locate

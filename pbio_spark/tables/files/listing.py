@@ -43,7 +43,7 @@ from pbio_spark.wire.hints.summary import FOLDER as SUMMARY_FOLDER
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
-    from pbio_spark.reading.raw import RawLayout
+    from pbio_spark.reading.walking.raw import RawLayout
 
 NULL_PARTITION = "__HIVE_DEFAULT_PARTITION__"
 PAGE = 1000

@@ -13,10 +13,10 @@ import numpy as np
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.options.options import Options, fails_on_truncation
-from pbio_spark.reading.chunks import DAMAGE, JUNK
-from pbio_spark.reading.raw import SHAPE_HINT, SIZE_HINT, RawLayout, check_raw
-from pbio_spark.reading.raw_frames import FrameChunker
 from pbio_spark.reading.request import BatchLimits
+from pbio_spark.reading.walking.chunks import DAMAGE, JUNK
+from pbio_spark.reading.walking.raw import SHAPE_HINT, SIZE_HINT, RawLayout, check_raw
+from pbio_spark.reading.walking.raw_frames import FrameChunker
 from pbio_spark.storage.compressed import Decompressed, FrameIndex
 from pbio_spark.storage.files import opened
 from pbio_spark.tables.files.listing import ListedFile, list_files

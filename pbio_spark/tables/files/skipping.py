@@ -20,7 +20,7 @@ import numpy.typing as npt
 from morph import Rejection
 from pbio_spark.formats import Format
 from pbio_spark.reading.plan import ReadPlan, plan_to_block_filter
-from pbio_spark.reading.raw import RawLayout
+from pbio_spark.reading.walking.raw import RawLayout
 from pbio_spark.storage.listing import find_file
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.pickling import pickled_as_call

@@ -12,7 +12,7 @@ import numpy as np
 
 from pbio_spark.errors import PbioError
 from pbio_spark.reading.request import BatchLimits
-from pbio_spark.reading.ulog import ULogChunker
+from pbio_spark.reading.walking.ulog import ULogChunker
 from pbio_spark.storage.compressed import frames_of
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.wire.hints.sidecar import FileIndex

@@ -11,7 +11,8 @@ import pyarrow as pa
 
 from ecode.suggest import did_you_mean
 from ecode.types import Record, Struct
-from morph.planning.binding import Binder, Wishes
+from morph.planning.binding import Binder
+from morph.planning.reader import ReaderSpec
 from morph.versions import record_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -23,9 +24,9 @@ from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.options.options import Options, declared_formats
 from pbio_spark.reading.names import is_mentioned, renamed
-from pbio_spark.reading.own_transforms import list_linked_names
 from pbio_spark.reading.plan import CORRUPT_TYPE
 from pbio_spark.reading.planner import ReadPlanner
+from pbio_spark.reading.planning.own_transforms import list_linked_names
 from pbio_spark.reading.request import ReadRequest
 from pbio_spark.tables.query.request import options_to_catalogue, presentation_of
 from pbio_spark.wire.hints.sidecar import FileIndex
@@ -180,7 +181,7 @@ def _bind_table(formats: Sequence[Format], options: Options, known: KnownVersion
     read = {known.history.version_of(form.id.hex()): form for form in formats}
     if len(read) > 1 and not options.merge_schema:
         return {}
-    binder = Binder(known.history, Wishes(read=tuple(form.id.hex() for form in formats)))
+    binder = Binder(known.history, ReaderSpec(read=tuple(form.id.hex() for form in formats)))
     references = binder.bind(None, set(known.history.versions), formats[0].id.hex()).references
     return {
         path[0]: read.get(version) or known.formats_of(version)[0]

@@ -20,7 +20,7 @@ import pyarrow as pa
 
 from ecode.types import FLOAT64, INT8, INT16, INT32, INT64, Record, Struct
 from morph.grafts import Donor, graft
-from morph.planning.binding import Pin
+from morph.planning.reader import Pin
 from morph.units import Path, record_to_leaves
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format

@@ -15,7 +15,7 @@ from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.history import are_one_history
 from pbio_spark.options.options import Options
 from pbio_spark.reading.names import new_columns
-from pbio_spark.reading.own_transforms import list_linked_names
+from pbio_spark.reading.planning.own_transforms import list_linked_names
 from pbio_spark.tables.query.request import presentation_of
 from pbio_spark.tables.query.schema import several_formats
 from pbio_spark.tables.stored_schema.growth import field_to_column, grow, plan_format, with_folders, with_formats

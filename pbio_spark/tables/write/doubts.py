@@ -6,8 +6,9 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from morph.effects import Copy
-from morph.planning.binding import Wishes, field_to_kind
+from morph.planning.binding import field_to_kind
 from morph.planning.planner import FormatPlanner
+from morph.planning.reader import ReaderSpec
 from morph.units import Path, record_to_fields, record_to_leaves
 from morph.versions import Version
 from pbio_spark.errors import PbioError
@@ -52,15 +53,15 @@ def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> s
     if not known.has_steps:
         return ""
 
-    def find_changed(paths: Sequence[Path], wishes: Wishes) -> Path | None:
-        sources = FormatPlanner(known.history, wishes).plan(form.id.hex()).plan.foreign if paths else {}
+    def find_changed(paths: Sequence[Path], reader: ReaderSpec) -> Path | None:
+        sources = FormatPlanner(known.history, reader).plan(form.id.hex()).plan.foreign if paths else {}
         return next((path for path in paths if path in sources and sources[path].effect != Copy(path)), None)
 
     claims = {path: key for path, key in list_claims(columns.schema) if bytes.fromhex(key) in known.by_id}
     counts = {name for struct in form.record.structs for name in struct.controls}
     fields = {path: field for path, field in record_to_fields(columns.record).items() if path[-1] not in counts}
     claimed = [path for path in fields if path[:1] in claims]
-    if path := find_changed(claimed, Wishes(columns=form.record, kept=tuple(claims.items()))):
+    if path := find_changed(claimed, ReaderSpec(columns=form.record, kept=tuple(claims.items()))):
         reason = (
             f"the column {'.'.join(path)!r} has its meaning in {known.history.labels[claims[path[:1]]]}, but together "
             "the columns are a version that gives it another"
@@ -69,7 +70,9 @@ def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> s
             return f"{reason}, which it takes if files of that version come again; {_READ_AS_ONE}"
         raise PbioError("PBIO_CANNOT_MERGE", reason, format=form.name, field=f"$.{'.'.join(path)}", hint=_READ_AS_ONE)
     unstated = [path for path, field in fields.items() if path[:1] not in columns.claims and not field.notes.units]
-    if path := find_changed(unstated, Wishes(read=tuple(read.id.hex() for read in target.stored), is_inferring=True)):
+    if path := find_changed(
+        unstated, ReaderSpec(read=tuple(read.id.hex() for read in target.stored), is_inferring=True)
+    ):
         version = known.find_joined(form.id.hex())
         remedy = _suggest(version, Candidates(columns.schema, form.name, known, {}))
         return (

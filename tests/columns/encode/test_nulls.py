@@ -20,13 +20,12 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.merge import merge
 from pbio_spark.reading.binary import ValueReader
-from pbio_spark.reading.request import BoundRequest
 from pbio_spark.testing import strategies
 from pbio_spark.wire import decode, encode
 from tests.columns import arrow_rows
 from tests.columns.encode.test_generate import FEW, MANY, encode_rows, in_the_middle
 from tests.columns.records import decode_records, same
-from tests.plans import plan_of
+from tests.plans import plan_of, request_of
 
 Mode = Literal["pointer", "mask"]
 MODES: tuple[Mode, ...] = ("pointer", "mask")
@@ -101,7 +100,7 @@ def written(mode: Mode, machine: str = "be32", schema: pa.Schema = SCHEMA) -> tu
 )
 def test_filters_see_what_the_table_shows(mode: Mode, keep: str, kept: list[int]) -> None:
     form, values = written(mode)
-    request = BoundRequest(input_type=form.record, filter=f"{{ return {keep}; }}")
+    request = request_of(input_type=form.record, filter=f"{{ return {keep}; }}")
     found = ValueReader(plan_of(SCHEMA, formats=(form,), request=request)).read(values).to_pylist()
     assert found == [row if number in kept else None for number, row in enumerate(ROWS)]
 
@@ -117,7 +116,7 @@ def test_a_null_is_zero_to_a_transform_which_may_ask(mode: Mode) -> None:
         for (i = 0; i < input.v_count; i++) output.sum += input.v[i];
         if (input.v_count > 1) output.first = 10 + input.v[1];
     }"""
-    request = BoundRequest(input_type=form.record, columns=made, transform=source)
+    request = request_of(input_type=form.record, columns=made, transform=source)
     found = ValueReader(plan_of(record_to_arrow(made), formats=(form,), request=request)).read(values).to_pylist()
     assert found == [
         {"x": 1.5, "there": 1, "sum": 4, "first": 10},
@@ -162,7 +161,7 @@ def test_the_bytes_under_a_null_do_not_matter() -> None:
     assert decode(form, bytes(full)) == nothing
     assert ValueReader(plan_of(SCHEMA.remove(2), formats=(form,))).read(records).to_pylist() == [nothing]
     zero = "!present(input.x) && input.x == 0.0 && !input.b && input.t == 0"
-    request = BoundRequest(input_type=form.record, filter=f"{{ return {zero}; }}")
+    request = request_of(input_type=form.record, filter=f"{{ return {zero}; }}")
     assert ValueReader(plan_of(SCHEMA.remove(2), formats=(form,), request=request)).read(records).to_pylist() == [
         nothing
     ]

@@ -12,7 +12,7 @@ import pytest
 from ecode.columns import run as runs_of_programs
 from ecode.types import FLOAT64, INT32, INT64, STRING, Array, Field, Notes, Record, record
 from morph import Policy, Transform
-from pbio_spark.columns.programs.route import RecordRoute
+from morph.chains.route import RecordRoute
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
@@ -21,13 +21,13 @@ from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.merge import merge
 from pbio_spark.formats.store import MemoryStore
-from pbio_spark.reading.compile import compile_converter
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import CORRUPT_TYPE, METADATA_TYPE, FilePart, ReadPlan
+from pbio_spark.reading.planning.compile import compile_converter
+from pbio_spark.reading.planning.resolve import Router
 from pbio_spark.reading.request import BoundRequest
-from pbio_spark.reading.resolve import find_route
 from pbio_spark.wire import FileWriter
-from tests.plans import changed, plan_of
+from tests.plans import changed, plan_of, request_of
 
 REV0 = record("Load", [Field("total", FLOAT64), Field("host", STRING)])
 REV1 = record("Load", [Field("n", INT32), Field("mean", FLOAT64), Field("host", STRING)])
@@ -75,7 +75,7 @@ def rows(plan: ReadPlan, data: bytes) -> list[dict[str, Any]]:
 
 def reading(target: Record, formats: tuple[Format, ...], **request: Any) -> ReadPlan:
     request = {"targets": (("mine", target),), "policy": Policy(mismatch_threshold=1.0)} | request
-    return plan_of(record_to_arrow(target), store=MemoryStore(formats), request=BoundRequest(**request))
+    return plan_of(record_to_arrow(target), store=MemoryStore(formats), request=request_of(**request))
 
 
 @pytest.mark.parametrize("machine", ["le64", "be64", "be32", "le32"])
@@ -121,10 +121,10 @@ def test_formats_of_one_request_have_one_filter() -> None:
     first, second = Format.of(REV1, "le64"), Format.of(REV1, "be64")
 
     def filters(request: BoundRequest, *formats: Format) -> list[Any]:
-        routes = [find_route(form, request, (), None) for form in formats]
+        routes = map(Router(request).find_route, formats)
         return [route.filter for route in routes if isinstance(route, RecordRoute)]
 
-    many = BoundRequest(input_type=REV1, filter="{ return input.n > 5; }")
+    many = request_of(input_type=REV1, filter="{ return input.n > 5; }")
     few = replace(many, filter="{ return input.n > 50; }")
     a, b, c, d = *filters(many, first, second), *filters(few, first, second)
     assert (a is b, c is d, a is c) == (True, True, False)
@@ -166,7 +166,7 @@ def test_what_a_carried_transform_returns_drops_nothing(end: str) -> None:
 def test_a_schema_alone_takes_what_it_can_and_loses_no_row() -> None:
     formats = generations("be32")
     schema = pa.schema([("total", pa.float64()), ("at", pa.int64())])
-    request = BoundRequest(columns=arrow_to_record(schema, "wanted"))
+    request = request_of(columns=arrow_to_record(schema, "wanted"))
     plan = plan_of(schema, store=MemoryStore(formats), request=request)
     found = rows(plan, content(formats))
     assert found[:2] == [{"total": 4.0, "at": None}, {"total": 3.0, "at": None}]
@@ -177,7 +177,7 @@ def test_without_a_target_programs_see_the_record_as_it_came() -> None:
     formats = generations("be32")
     union = merge([form.record for form in formats])
     schema = pa.schema([("total", pa.float64()), ("host", pa.string())])
-    request = BoundRequest(
+    request = request_of(
         columns=arrow_to_record(schema, "wanted"), input_type=union, filter="{ return input.at == 99; }"
     )
     plan = plan_of(schema, formats=formats, request=request)
@@ -193,7 +193,7 @@ def test_without_a_target_programs_see_the_record_as_it_came() -> None:
     make = (
         "{ output.host = present(input.host) ? input.host : input.machine; output.n = input.n; return input.at != 1; }"
     )
-    request = BoundRequest(columns=arrow_to_record(made, "made"), input_type=union, transform=make)
+    request = request_of(columns=arrow_to_record(made, "made"), input_type=union, transform=make)
     assert rows(plan_of(made, formats=formats, request=request), data) == [
         {"host": "a", "n": 0},
         {"host": "b", "n": 2},

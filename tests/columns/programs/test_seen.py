@@ -39,15 +39,14 @@ from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.merge import merge
 from pbio_spark.formats.store import MemoryStore
-from pbio_spark.reading.input_type import record_to_seen
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import FilePart, ReadPlan
-from pbio_spark.reading.request import BoundRequest
+from pbio_spark.reading.planning.input_type import record_to_seen
 from pbio_spark.testing import strategies
 from pbio_spark.wire import FileWriter, decode, encode
 from tests.columns.checked import CheckedKernel
 from tests.columns.programs.test_binding import seen
-from tests.plans import changed, plan_of
+from tests.plans import changed, plan_of, request_of
 from tests.selection import LONG
 
 LIMITS = strategies.Limits(long_double=False, recursive=False, depth=3)
@@ -77,7 +76,7 @@ def rows(plan: ReadPlan, data: bytes) -> list[dict[str, Any]]:
 def filtered(keep: str, *formats: Format, columns: pa.Schema | None = None, **plan: Any) -> ReadPlan:
     union = merge([form.record for form in formats])
     schema = record_to_arrow(union) if columns is None else columns
-    return plan_of(schema, formats=formats, request=BoundRequest(input_type=union, filter=keep), **plan)
+    return plan_of(schema, formats=formats, request=request_of(input_type=union, filter=keep), **plan)
 
 
 # Random filters
@@ -185,7 +184,7 @@ def test_elements_of_arrays_in_arrays() -> None:
             assert len(rows(filtered(f"{{ return {keep}; }}", form), content((form, value)))) == 1, (machine, keep)
     source = "{ output.n = 2; output.dd[1][1] = input.dd[1][1]; output.ds[1][0] = 5; return 1; }"
     made = record("o", [Field("n", INT32), fields[2], Field("ds", Array(Array(INT32, (2,)), (2,)))])
-    request = BoundRequest(input_type=form.record, columns=made, transform=source)
+    request = request_of(input_type=form.record, columns=made, transform=source)
     (row,) = rows(plan_of(record_to_arrow(made), formats=(form,), request=request), content((form, value)))
     assert row == {"n": 2, "dd": [[0, 0], [0, 4]], "ds": [[0, 0], [5, 0]]}
 
@@ -232,7 +231,7 @@ def test_null_reads_as_zero_and_present_tells(machine: str) -> None:
         found = rows(filtered(f"{{ return {keep}; }}", form, columns=columns), data)
         assert [row["x"] for row in found] == kept, keep
     for keep, kept in (("input.p.a == 0", [2, 3]), ("present(input.p)", [1, 3]), ("present(input.p.a)", [1, 3])):
-        request = BoundRequest(targets=(("mine", IN_PLACE),), filter=f"{{ return {keep}; }}")
+        request = request_of(targets=(("mine", IN_PLACE),), filter=f"{{ return {keep}; }}")
         assert [row["x"] for row in rows(plan_of(columns, formats=(form,), request=request), data)] == kept, keep
 
 
@@ -304,7 +303,7 @@ def test_a_trap_does_what_mode_says_with_its_reason(keep: str, reason: str) -> N
 def test_a_value_that_the_programs_type_lacks_is_named() -> None:
     form = record_to_format(record("r", [Field("x", INT64)]))
     target = record("r", [Field("x", INT8)])
-    request = BoundRequest(targets=(("mine", target),), filter="{ return input.x == 0; }")
+    request = request_of(targets=(("mine", target),), filter="{ return input.x == 0; }")
     plan = plan_of(pa.schema([]), formats=(form,), request=request)
     with pytest.raises(PbioError, match=r"PBIO_VALUE_BEYOND_TYPE.*\$\.x.*int8"):
         rows(plan, content((form, {"x": 2**40})))
@@ -325,14 +324,14 @@ def test_damage_is_damage_to_programs_too() -> None:
             plan_of(
                 record_to_arrow(made),
                 formats=(form,),
-                request=BoundRequest(
+                request=request_of(
                     input_type=form.record, columns=made, transform="{ if (input.p) output.y = *input.p; }"
                 ),
             ),
             plan_of(
                 record_to_arrow(target),
                 formats=(form,),
-                request=BoundRequest(targets=(("mine", target),), filter="{ return input.p > 0; }"),
+                request=request_of(targets=(("mine", target),), filter="{ return input.p > 0; }"),
             ),
         )
         found = [rows(changed(way, mode="DROPMALFORMED"), bad) for way in ways]
@@ -349,7 +348,7 @@ NEW_TYPE = record("m", [Field("key", INT32)])
 
 
 def reader(*formats: Format) -> ReadPlan:
-    request = BoundRequest(targets=(("mine", OLD.record),))
+    request = request_of(targets=(("mine", OLD.record),))
     return plan_of(record_to_arrow(OLD.record), store=MemoryStore(formats), request=request)
 
 
@@ -370,7 +369,7 @@ def test_a_transform_that_cannot_be_compiled_gives_way_to_the_next_best(
     closer = record_to_format(record("m", [Field("id", INT32), Field("note", INT32)]))
     new = evolve(closer, record_to_format(both), program)
     target = closer.record
-    request = BoundRequest(targets=(("mine", target),))
+    request = request_of(targets=(("mine", target),))
     plan = plan_of(record_to_arrow(target), store=MemoryStore((closer, new)), request=request)
     with pytest.raises(PbioError, match=r"(?s)PBIO_REJECTED.*MORPH_BAD_TRANSFORM"):  # no `id` passes around it
         rows(plan, content((new, {"key": 1, "id": 9}), described=(closer,)))
@@ -397,7 +396,7 @@ def test_batches_of_what_programs_make_keep_to_their_size() -> None:
         record_to_arrow(old_type),
         store=MemoryStore((old, new, plain)),
         most_bytes=1 << 19,
-        request=BoundRequest(targets=(("mine", old_type),)),
+        request=request_of(targets=(("mine", old_type),)),
     )
     batches = list(read_batches(plan, FilePart("a.ffs"), io.BytesIO(content(*records, described=(old,)))))
     assert [n for batch in batches for n in batch["n"].to_pylist()] == [n for k in sizes for n in (k, -k)]

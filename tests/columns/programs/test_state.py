@@ -44,12 +44,12 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.reading.compile import compile_converter
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import FilePart, ReadPlan
+from pbio_spark.reading.planning.compile import compile_converter
 from pbio_spark.reading.request import BoundRequest, ProgramContext
 from pbio_spark.wire import FileWriter
-from tests.plans import plan_of
+from tests.plans import plan_of, request_of
 
 EVENT = record("event", [Field("x", INT64), Field("s", STRING)])
 OUT = record("out", [Field("n", INT64), Field("sum", INT64), Field("text", STRING)])
@@ -57,8 +57,8 @@ STATE = record("state", [Field("n", INT64), Field("sum", INT64), Field("last", A
 COUNT = "state.n += 1; state.sum += input.x; state.last[state.n & 1] = input.x;"
 FORMS = tuple(record_to_format(EVENT, machine) for machine in ("le64", "be32"))
 ORDERED = ProgramContext(state=STATE, ordered=True)
-FILTER = BoundRequest((("event", EVENT),), filter=f"{{ {COUNT} return state.n % 3 == 0; }}", context=ORDERED)
-BOTH = BoundRequest(
+FILTER = request_of((("event", EVENT),), filter=f"{{ {COUNT} return state.n % 3 == 0; }}", context=ORDERED)
+BOTH = request_of(
     (("event", EVENT),),
     columns=OUT,
     filter="{ static int n; n += 1; state.n += 1; return input.x != 3; }",
@@ -218,7 +218,7 @@ INSIDE = """{ int i; long sum = 0;
 
 
 def test_a_parameter_block_may_be_any_record_and_change_without_compiling(monkeypatch: pytest.MonkeyPatch) -> None:
-    request = BoundRequest((("event", EVENT),), filter=INSIDE, context=ProgramContext(parameters=BLOCK))
+    request = request_of((("event", EVENT),), filter=INSIDE, context=ProgramContext(parameters=BLOCK))
     events = [{"x": n, "s": s} for n in range(6) for s in (None, "a", "abc")]
     data = content(events, [FORMS[0]] * len(events))
     compiled = plan(request)
@@ -248,7 +248,7 @@ def test_a_parameter_block_may_be_any_record_and_change_without_compiling(monkey
 )
 def test_a_parameter_of_another_type_is_an_error(block: dict[str, Any]) -> None:
     (converter,) = plan(
-        BoundRequest((("event", EVENT),), filter=INSIDE, context=ProgramContext(parameters=BLOCK))
+        request_of((("event", EVENT),), filter=INSIDE, context=ProgramContext(parameters=BLOCK))
     ).converters.values()
     with pytest.raises(ecode.ParameterError, match="param"):
         with_parameters(converter, block)  # type: ignore[arg-type]
@@ -273,7 +273,7 @@ def test_a_transform_may_begin_with_a_copy_of_the_whole_record() -> None:
     schema = record_to_arrow(made)
     for machine in ("le64", "be32"):
         data = content([{name: value for name, (_, value) in fields.items()}], [record_to_format(made, machine)])
-        request = BoundRequest((("event", made),), columns=made, transform="{ output = input; output.x += 1; }")
+        request = request_of((("event", made),), columns=made, transform="{ output = input; output.x += 1; }")
         given = [plan_of(schema), plan_of(schema, request=request)]
         (plain,), (copied,) = (
             [row for batch in read_batches(one, FilePart("a"), io.BytesIO(data)) for row in batch.to_pylist()]
@@ -284,7 +284,7 @@ def test_a_transform_may_begin_with_a_copy_of_the_whole_record() -> None:
 
 def test_services_are_granted_and_sampled_ones_come_with_the_batch() -> None:
     load = ecode.service("double load()", lambda: 0.0, is_sampled=True)
-    request = BoundRequest(
+    request = request_of(
         (("event", EVENT),), filter="{ return load() * 10 > input.x; }", context=ProgramContext(functions=(load,))
     )
     given = plan(request)

@@ -20,8 +20,8 @@ from pbio_spark.columns import FilterConverter, format_to_encoder, select_togeth
 from pbio_spark.columns.programs.multi_filter import TILE
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.reading.request import BoundRequest, ProgramContext, Selection
-from tests.plans import plan_read
+from pbio_spark.reading.request import ProgramContext, Selection
+from tests.plans import plan_read, request_of
 
 EVENT = record("event", [Field("n", INT64), Field("x", FLOAT64), Field("s", STRING)])
 LEAST = record("p", [Field("least", INT64)])
@@ -67,7 +67,7 @@ def expected(number: int, numbers: list[int]) -> int:
 
 
 def converter(form: Any, source: str, type_: Record = EVENT) -> FilterConverter:
-    request = BoundRequest(((type_.name, type_),), filter=source, context=ProgramContext(parameters=LEAST))
+    request = request_of(((type_.name, type_),), filter=source, context=ProgramContext(parameters=LEAST))
     plan = plan_read(Selection(pa.schema([]), request=request), (form,), coming=[form])
     made = plan.converters[form.id]
     assert isinstance(made, FilterConverter)

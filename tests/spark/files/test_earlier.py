@@ -10,8 +10,8 @@ import pytest
 from ecode.types import INT32, Field, record
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import MemoryStore
-from pbio_spark.reading.compile import compile_converter
 from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.reading.planning.compile import compile_converter
 from pbio_spark.tables.files import indexing as file_indexes
 from pbio_spark.tables.files.format_lookup import EarlierFormats
 from pbio_spark.tables.files.indexing import index_file, index_files

@@ -25,9 +25,9 @@ from pbio_spark.cli.verify import Walk
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.options.options import Options
-from pbio_spark.reading.compile import compile_converter
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import METADATA_TYPE, FilePart, ReadPlan
+from pbio_spark.reading.planning.compile import compile_converter
 from pbio_spark.tables.files import indexing as file_indexes
 from pbio_spark.tables.files.indexing import index_file, index_files
 from pbio_spark.tables.files.listing import ListedFile, list_files

@@ -23,11 +23,11 @@ def test_a_transform_can_fill_every_structure_of_its_columns() -> None:
     options = parse_options({"transform": "{ output.at.x = 1; }"}, Scope.READ)
     request = bind(options, schema, [FORMAT])
     assert request is not None
-    assert request.columns is not None
-    assert "*" not in str(request.columns)
+    assert request.context.output is not None
+    assert "*" not in str(request.context.output)
     projection = bind(parse_options({"filter": "{ return 1; }"}, Scope.READ), schema, [FORMAT])
     assert projection is not None
-    assert "*" in str(projection.columns)
+    assert "*" in str(projection.reader.columns)
 
 
 def test_a_transform_of_a_stream_needs_a_type_to_be_written_for() -> None:

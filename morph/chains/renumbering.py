@@ -6,21 +6,20 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from ecode.types import Field, Notes, Record
-from morph import compile_transform
+from morph.chains.route import ColumnGapError, RecordRoute
 from morph.comparison.convertible import DECIMAL
 from morph.grafts import Donor, graft
 from morph.shortform.factors import SAME
 from morph.shortform.numbers import notes_to_scale
 from morph.shortform.writer import Fill, ProgramDraft, Take
+from morph.transforms import compile_transform
 from morph.units import Path, field_at, record_to_paths
-from pbio_spark.columns.programs.route import RecordRoute
-from pbio_spark.errors import PbioError
 
 
 def renumber(route: RecordRoute, record: Record, fields: Collection[str]) -> RecordRoute:
     """A route from a stored record type, with one more transform if some outermost fields have numbers of their own.
 
-    Raises PBIO_INCOMPATIBLE_TYPE if E-code cannot convert them.
+    Raises ColumnGapError if E-code cannot convert them.
     """
     source, seen = route.reached or record, route.seen
     if seen is None or not any(field.notes.symbols or field.notes.logical for s in seen.structs for field in s.fields):
@@ -36,7 +35,7 @@ def renumber(route: RecordRoute, record: Record, fields: Collection[str]) -> Rec
         if path[0] in fields:
             reason = f"a program reads a field whose numbers differ between versions: {gap.reason}"
             hint = "test the column with the option predicate, or in Spark"
-            raise PbioError("PBIO_INCOMPATIBLE_TYPE", reason, format=record.name, field=".".join(path), hint=hint)
+            raise ColumnGapError(record.name, path, reason, hint)
     hop = "conversion to the reader's numbers", compile_transform(draft.render(), source, target)
     return replace(route, transforms=(*route.transforms, hop), reached=target)
 

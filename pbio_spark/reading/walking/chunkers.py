@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import BinaryIO, TypeAlias
 
-from pbio_spark.reading.raw import RawChunker, RawLayout
-from pbio_spark.reading.raw_frames import FrameChunker
 from pbio_spark.reading.request import BatchLimits
-from pbio_spark.reading.ulog import ULogChunker, is_ulog
+from pbio_spark.reading.walking.raw import RawChunker, RawLayout
+from pbio_spark.reading.walking.raw_frames import FrameChunker
+from pbio_spark.reading.walking.ulog import ULogChunker, is_ulog
 
 StructChunker: TypeAlias = RawChunker | FrameChunker | ULogChunker
 

@@ -20,10 +20,10 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CStruct
 from pbio_spark.formats.ulog import INSTANCE, PAYLOAD, ULOG_MAGIC, topic_to_struct
-from pbio_spark.reading.chunks import JUNK, OTHER_TAG, Chunk
-from pbio_spark.reading.raw import Framing, RawLayout
-from pbio_spark.reading.raw_frames import LEAST, NUMBER, POINTS, FrameChunker
 from pbio_spark.reading.request import BatchLimits
+from pbio_spark.reading.walking.chunks import JUNK, OTHER_TAG, Chunk
+from pbio_spark.reading.walking.raw import Framing, RawLayout
+from pbio_spark.reading.walking.raw_frames import LEAST, NUMBER, POINTS, FrameChunker
 from pbio_spark.wire import MAGIC
 from pbio_spark.wire.header import header_to_bytes
 from pbio_spark.wire.writer import format_to_item, record_to_item
@@ -65,7 +65,7 @@ def is_ulog(source: BinaryIO) -> bool:
 
 @cache
 def _framing() -> Framing:
-    from pbio_spark.reading.raw_walk import compile_walk
+    from pbio_spark.reading.walking.raw_walk import compile_walk
 
     hint = "the log is corrupt; mode=DROPMALFORMED passes over such bytes"
     return Framing(_FRAME, compile_walk(_MEASURE, _FRAME, has_sync=True), True, hint=hint)

@@ -20,9 +20,9 @@ from pbio_spark.columns import Plan, beyond_to_text, explain
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CStruct
-from pbio_spark.reading.chunks import DAMAGE, JUNK, Chunk, read_into
-from pbio_spark.reading.raw_unpacking import Bytes, Int64s, unpack_structs
 from pbio_spark.reading.request import BatchLimits
+from pbio_spark.reading.walking.chunks import DAMAGE, JUNK, Chunk, read_into
+from pbio_spark.reading.walking.raw_unpacking import Bytes, Int64s, unpack_structs
 from pbio_spark.storage.archives import UNPACK
 from pbio_spark.wire import MAGIC, TruncatedError
 from pbio_spark.wire.container import archive_of, truncated_frame

@@ -6,15 +6,18 @@ is null again to the programs after it and in the table (docs/decisions/nulls.md
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
 
 import ecode
 from ecode.in_a_row import Absences
-from ecode.typed import CopyRecord, FieldOf, Parameter, walk
+from ecode.typed import walk
 from ecode.types import UINT8, Default, Field, Notes, Pointer, Record, Struct, Type
 from morph.analysis.slots import list_fields
+from morph.chains.absences import HopInput, NullPassage
+from morph.chains.recover import rewrite_for_twins
+from morph.chains.route import RecordRoute
 from morph.comparison.convertible import DECIMAL
 from morph.effects import (
     Effects,
@@ -25,18 +28,12 @@ from morph.effects import (
     programs_to_effects,
 )
 from morph.shortform.numbers import notes_to_scale
-from morph.shortform.recover import rewrite_for_twins
-from morph.units import Path, record_to_fields, record_to_leaves
-from pbio_spark.columns.programs.absences import HopInput, NullPassage
-from pbio_spark.columns.programs.conform import conform
-from pbio_spark.columns.programs.renumbering import renumber
-from pbio_spark.columns.programs.route import RecordRoute
-from pbio_spark.formats.arrow.names import Names, struct_to_counts
+from morph.units import Path, record_to_fields
 
 
 @dataclass(frozen=True, slots=True)
 class Hop:
-    """A program in a row.
+    """A program in a chain.
 
     Attributes:
         name: for error messages.
@@ -48,12 +45,8 @@ class Hop:
     absences: Absences
 
 
-def route_to_hops(record: Record, route: RecordRoute, fields: Collection[str]) -> list[Hop]:
+def route_to_hops(record: Record, route: RecordRoute, fields: Collection[str], *, fills_columns: bool) -> list[Hop]:
     """The transforms of a route from a stored record type, as far as some outermost fields at its end need them."""
-    return _make_hops(record, route, fields, fills_columns=True)
-
-
-def _make_hops(record: Record, route: RecordRoute, fields: Collection[str], *, fills_columns: bool) -> list[Hop]:
     hops: list[Hop] = []
     before: Effects = {}
     arrival = HopInput(record)
@@ -123,47 +116,6 @@ def _default_to_stored(default: Default, notes: Notes) -> Default:
     if default is not None and (notes.logical or "").startswith(DECIMAL):
         return round(Fraction(str(default)) * notes_to_scale(Notes(), notes).factor)
     return default
-
-
-def hops_before(programs: Sequence[ecode.Program], record: Record, route: RecordRoute, names: Names) -> list[Hop]:
-    """The transforms of a route, as far as programs of the reader need them.
-
-    Raises PBIO_AMBIGUOUS_NAME, and what `renumber` raises.
-    """
-    fields = fields_read_by(programs, route.reached or record, names)
-    if route.plan is not None and route.plan.foreign:
-        route = conform(route, list(_parts_read_by(programs, route.plan.reached, fields, names)))
-    route = renumber(route, record, fields)
-    return _make_hops(record, route, fields, fills_columns=False)
-
-
-def _parts_read_by(
-    programs: Sequence[ecode.Program], reached: Record, fields: Collection[str], names: Names
-) -> Iterator[Path]:
-    """Of some outermost fields, the parts that programs name; a whole field if they name none, or copy structures."""
-    nodes = [node for program in programs for node in walk(program.typed.body)]
-    is_exact = not names.aliases and not any(isinstance(node, CopyRecord) for node in nodes)
-    mentioned = {node.name.lower() for node in nodes if isinstance(node, FieldOf) and is_exact}
-    for name in fields:
-        parts = [path for path in record_to_leaves(reached) if path[0] == name]
-        yield from [path for path in parts if path[-1].lower() in mentioned] or parts
-
-
-def fields_read_by(programs: Iterable[ecode.Program], reached: Record, names: Names) -> set[str]:
-    top, used = reached.structs[0], set[str]()
-    for program in programs:
-        nodes = list(walk(program.typed.body))
-        mentioned = [node.name for node in nodes if isinstance(node, FieldOf) and _is_input(node.record)]
-        if len(mentioned) < sum(map(_is_input, nodes)):
-            return {field.name for field in top.fields}
-        counts = struct_to_counts(parameter_type(program, ecode.Mode.IN).structs[0])
-        mentioned += [array for name in mentioned for array, _ in counts.get(name, ())]
-        used |= {field.name for name in mentioned if (field := names.find(top, name, (name,))) is not None}
-    return used
-
-
-def _is_input(node: object) -> bool:
-    return isinstance(node, Parameter) and node.param.mode is ecode.Mode.IN
 
 
 def with_presence(hops: Sequence[Hop], fields: Collection[str]) -> tuple[list[Hop], Mapping[Path, str]]:

@@ -27,9 +27,10 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import formats_to_history, versions
 from pbio_spark.formats.merge import merge
 from pbio_spark.reading.catalogue import Catalogue
-from pbio_spark.reading.column_paths import (
+from pbio_spark.reading.names import renamed
+from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.reading.planning.column_paths import (
     NAMES_SHOWN,
-    converter_to_unfilled,
     first_mistake,
     is_below,
     listed,
@@ -38,8 +39,6 @@ from pbio_spark.reading.column_paths import (
     struct_at,
     suggestion,
 )
-from pbio_spark.reading.names import renamed
-from pbio_spark.reading.plan import ReadPlan
 from pbio_spark.reading.request import ReadRequest, Selection
 
 log = logging.getLogger("pbio_spark.source")
@@ -97,7 +96,7 @@ class Unfilled:
             if converter is None or isinstance(converter, Rejection):
                 continue
             readers.append((plan.selection, form))
-            unfilled = converter_to_unfilled(converter)
+            unfilled = converter.unfilled
             reached = _target(plan.selection, converter.target)
             for path in schema_to_paths(plan.selection.data_schema):
                 if is_below(path, unfilled):
@@ -190,7 +189,9 @@ class Unfilled:
         """Report names in `fieldAliases` and `defaults` that match nothing."""
         selections = [plan.selection for plan in plans]
         paths = list(dict.fromkeys(path for selection in selections for path in schema_to_paths(selection.data_schema)))
-        targets = [record for selection in selections if selection.request for _, record in selection.request.targets]
+        targets = [
+            record for selection in selections if selection.request for _, record in selection.request.reader.types
+        ]
         types = [*(form.record for form in formats), *targets]
         has_program = bool(self.request.filter or self.request.transform)
         for path in self.request.selection.defaults:
@@ -311,7 +312,7 @@ def _is_inside(path: str, lacking: Mapping[str, Collection[Format]], having: Col
 
 
 def _target(selection: Selection, name: str | None) -> Record | None:
-    targets = dict(selection.request.targets) if selection.request is not None else {}
+    targets = dict(selection.request.reader.types) if selection.request is not None else {}
     return targets.get(name) if name is not None else None
 
 
@@ -323,7 +324,7 @@ def _has(record: Record, path: str) -> bool:
 
 def _renamed(path: str, form: Format, selection: Selection) -> str | None:
     """What a missing column may be called in a format."""
-    targets = [record for _, record in selection.request.targets] if selection.request is not None else []
+    targets = [record for _, record in selection.request.reader.types] if selection.request is not None else []
     for record in targets:
         if (name := suspected_renames(form.record, record).get(path)) is not None:
             return name

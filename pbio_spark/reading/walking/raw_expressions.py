@@ -23,7 +23,7 @@ from pbio_spark.columns import number_at
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.c.header import CStruct
 from pbio_spark.formats.c.unpacking import BitField, ByteCopy, Nested, Unpacking
-from pbio_spark.reading.raw import SCRATCH, FileHeader
+from pbio_spark.reading.walking.raw import SCRATCH, FileHeader
 
 _STRUCT = "members"
 _WORD = re.compile(r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|\.\s*\w+|\w+""")

@@ -1,46 +1,17 @@
-"""Which columns the records of a format can never fill: they would be null without a word."""
+"""The paths of columns, and the names that a mistaken one may mean."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 
 from ecode.suggest import did_you_mean, misspelled
 from ecode.types import Record, Struct, references
 from morph.evolution.names import compare_names
-from pbio_spark.columns import Absent, Converter, Deref, Items, Masked, Node, Structure
-
-if TYPE_CHECKING:
-    from pbio_spark.columns import AnyConverter
 
 NAMES_SHOWN = 8
 """Names that a message lists."""
-
-
-def converter_to_unfilled(converter: AnyConverter) -> frozenset[str]:
-    """The paths of the columns that a converter always leaves null: no field, no default, no program fills them."""
-    inner: Any = getattr(converter, "inner", converter)  # what a filter passes records to
-    if isinstance(inner, Converter):
-        plan = inner.plan
-        return frozenset(
-            path
-            for column, node in zip(plan.schema, plan.nodes, strict=True)
-            for path in _unfilled(node, column.name, column.type)
-        )
-    return frozenset(inner.output.unfilled).union(*map(converter_to_unfilled, inner.beside))
-
-
-def _unfilled(node: Node, path: str, type_: pa.DataType) -> Iterator[str]:
-    match node:
-        case Absent(value=None):
-            yield path
-        case Deref(target=below) | Items(item=below) | Masked(node=below):
-            yield from _unfilled(below, path, type_)
-        case Structure(type=struct, nodes=nodes):
-            for number, below in enumerate(nodes):
-                yield from _unfilled(below, f"{path}.{struct.field(number).name}", struct.field(number).type)
 
 
 def schema_to_paths(columns: Iterable[pa.Field], path: str = "") -> Iterator[str]:

@@ -19,7 +19,7 @@ from ecode.typed import Assign, Block, Evaluate, If, Logical, Loop, Structs, Typ
 from morph.analysis.assignments import is_refusal
 from morph.analysis.marks import find_nulled, find_tested
 from morph.analysis.pointees import without_pointees
-from morph.analysis.slots import record_to_slots
+from morph.analysis.slots import FOR_NULLABLE_TWINS, record_to_slots
 from morph.effects import Unwritten, find_exact_source, parameter_type, program_to_dependences, programs_to_effects
 from morph.refusals import MISFIT, OVERFLOW, TRAP
 from morph.shortform.expressions import NotExpressibleError, parse_formula
@@ -28,7 +28,7 @@ from morph.shortform.inverse import add_structures
 from morph.shortform.scales import warn_of_scale
 from morph.shortform.writer import NO_SOURCE, Fill, ProgramDraft, Take
 from morph.transforms import compile_transform
-from morph.twins import FOR_NULLABLE_TWINS, to_nullable_twin
+from morph.twins import to_nullable_twin
 from morph.units import Path, record_to_leaves
 
 _LOOP = re.compile(r"for \((i\d+) = 0; \1 < (?:\d+|\w+[.\[][^ ;]+); \1\+\+\) ")

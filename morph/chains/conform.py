@@ -1,4 +1,4 @@
-"""The programs in a row that fill some columns of a plan, for a reader's program or for a group of columns.
+"""The programs in a chain that fill some columns of a plan, for a reader's program or for a group of columns.
 
 Columns that share a route take its transforms. Otherwise the routes run one after the other, carrying the record's own
 fields and the results so far along, and a last program puts the columns together.
@@ -14,7 +14,8 @@ import ecode
 from ecode.limits import Limits
 from ecode.syntax.lexer import Lexer
 from ecode.types import Kind, Record, Struct
-from morph import Route, compile_transform
+from morph.analysis.slots import FOR_NULLABLE_TWINS
+from morph.chains.route import ColumnGapError, RecordRoute
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Linear, parameter_type
 from morph.grafts import Donor, graft
@@ -23,10 +24,9 @@ from morph.shortform.expressions import Formula, Mention
 from morph.shortform.factors import SAME
 from morph.shortform.numbers import type_to_c
 from morph.shortform.writer import Fill, ProgramDraft, Take, fill_to_mentions
-from morph.twins import FOR_NULLABLE_TWINS, to_nullable_twin
+from morph.transforms import Route, compile_transform
+from morph.twins import to_nullable_twin
 from morph.units import Path, field_at
-from pbio_spark.columns.programs.route import RecordRoute
-from pbio_spark.errors import PbioError
 
 _OWN = "carried "
 _LAST = "transform to the table's columns"
@@ -35,7 +35,7 @@ _LAST = "transform to the table's columns"
 def conform(route: RecordRoute, paths: Collection[Path]) -> RecordRoute:
     """A route whose `transforms` fill some fields of its `reached`.
 
-    Raises PBIO_INCOMPATIBLE_TYPE if E-code cannot express that.
+    Raises ColumnGapError if E-code cannot express that.
     """
     if route.plan is None or route.transforms:
         return route
@@ -72,17 +72,17 @@ def _gather(plan: FormatPlan, route: RecordRoute) -> Iterator[tuple[str, ecode.P
     restoring: dict[Path, Fill] = {(own,): Take((prefix + own,), SAME) for own in _visible_names(record)}
     fills = restoring | {path: _to_fill(column, prefix) for path, column in plan.foreign.items()}
     source = record
-    luggage: dict[Path, Donor] = {(_OWN + own,): Donor(record, (own,)) for own in _visible_names(record)}
-    packing: dict[Path, Fill] = {place: Take(donor.path, SAME) for place, donor in luggage.items()}
+    carried: dict[Path, Donor] = {(_OWN + own,): Donor(record, (own,)) for own in _visible_names(record)}
+    packing: dict[Path, Fill] = {place: Take(donor.path, SAME) for place, donor in carried.items()}
     for number, (hops, paths) in enumerate(computed.items()):
-        yield name, _write(source, graft(record, luggage), tuple(packing.items()))
+        yield name, _write(source, graft(record, carried), tuple(packing.items()))
         for step, program in map(route.steps.__getitem__, hops):
-            yield step, _carry(program, tuple(luggage.items()))
+            yield step, _carry(program, tuple(carried.items()))
         end = parameter_type(program, ecode.Mode.OUT)
-        source, results = graft(end, luggage), "" if number == len(computed) - 1 else f"{_OWN}{number}: "
+        source, results = graft(end, carried), "" if number == len(computed) - 1 else f"{_OWN}{number}: "
         fields = {path: plan.sources[path].field or path for path in paths}
         fills |= {path: Take((results + field[0], *field[1:]), SAME) for path, field in fields.items()}
-        luggage |= {(results + field[0],): Donor(end, field[:1]) for field in fields.values()}
+        carried |= {(results + field[0],): Donor(end, field[:1]) for field in fields.values()}
         packing = restoring | {(results + field[0],): Take(field[:1], SAME) for field in fields.values()}
     _add_structures(fills, record, source, plan.reached)
     yield name, _write(source, plan.reached, tuple(fills.items()))
@@ -137,12 +137,12 @@ def _write(source: Record, target: Record, fills: Sequence[tuple[Path, Fill]]) -
 
 
 @lru_cache(maxsize=256)
-def _carry(program: ecode.Program, luggage: tuple[tuple[Path, Donor], ...]) -> ecode.Program:
+def _carry(program: ecode.Program, carried: tuple[tuple[Path, Donor], ...]) -> ecode.Program:
     """A transform that also passes some other fields on."""
-    source, target = (graft(parameter_type(program, mode), dict(luggage)) for mode in (ecode.Mode.IN, ecode.Mode.OUT))
+    source, target = (graft(parameter_type(program, mode), dict(carried)) for mode in (ecode.Mode.IN, ecode.Mode.OUT))
     if head := FOR_NULLABLE_TWINS * program.source.startswith(FOR_NULLABLE_TWINS):
         source, target = to_nullable_twin(source), to_nullable_twin(target)
-    fills = {path: Take(path, SAME) for path, _ in luggage}
+    fills = {path: Take(path, SAME) for path, _ in carried}
     names = program.params[0].name, program.params[1].name
     draft = ProgramDraft(source, target, fills, by_name=False, names=names, may_use_twins=False)
     _check_gaps(draft, target, fills)
@@ -156,4 +156,4 @@ def _check_gaps(draft: ProgramDraft, target: Record, among: Mapping[Path, object
         if among is None or path[:1] in among:
             reason = f"a program needs fields of several versions together, and cannot get this one: {gap.reason}"
             hint = "name the version to read with readerFormat, or test the column with the option predicate"
-            raise PbioError("PBIO_INCOMPATIBLE_TYPE", reason, format=target.name, field=".".join(path), hint=hint)
+            raise ColumnGapError(target.name, path, reason, hint)

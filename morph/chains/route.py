@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 import ecode
 from ecode.types import Default, Record
-from morph import Route, Transform
 from morph.planning.plans import FormatPlan
-from pbio_spark.formats.arrow.mapping import ColumnSpec
+from morph.transforms import Route, Transform
+from morph.units import Path
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,7 +19,7 @@ class RecordRoute:
     Attributes:
         text: for the metadata column: `direct`, or `via` and the IDs of the formats on it.
         target: the name of the wanted type that is reached; None without targets.
-        transforms: programs in a row that fill all columns, if there are such; each with a name for error messages.
+        transforms: programs in a chain that fill all columns, if there are such; each with a name for error messages.
         plan: where each column comes from; `hops` are its transforms, and `steps` their named programs.
         filter, transform: the caller's programs, which run after them, in this order.
         seen: the record type that `filter` and `transform` see.
@@ -52,6 +52,12 @@ class RecordRoute:
         """Those of `transforms`."""
         return tuple(program for _, program in self.transforms)
 
-    def fill(self, spec: ColumnSpec) -> ColumnSpec:
-        """Add the target type's defaults and array counts."""
-        return replace(spec, defaults={**self.defaults, **spec.defaults}, counts=self.counts)
+
+@dataclass
+class ColumnGapError(Exception):
+    """No program can give a column of the records of a name."""
+
+    record: str
+    path: Path
+    reason: str
+    hint: str

@@ -12,6 +12,7 @@ import pyarrow as pa
 from ecode.suggest import did_you_mean
 from ecode.types import Record
 from morph import Policy
+from morph.planning.reader import ReaderSpec
 from morph.policy import PAPER
 from morph.units import Path, record_to_fields
 from pbio_spark.errors import PbioError
@@ -24,9 +25,9 @@ from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.spellings import with_name
 from pbio_spark.reading.catalogue import Catalogue, ReaderType
 from pbio_spark.reading.names import is_mentioned
-from pbio_spark.reading.own_transforms import bind_transforms
+from pbio_spark.reading.planning.own_transforms import bind_transforms
+from pbio_spark.reading.planning.resolve import merge_formats
 from pbio_spark.reading.request import BoundRequest, ReadRequest, records_to_targets
-from pbio_spark.reading.resolve import merge_formats
 from pbio_spark.reading.version_names import is_end
 
 
@@ -64,33 +65,40 @@ def bind_request(
     if not request.is_stream:
         _check_weights(request.policy, [*types, *(form.record for form in formats)])
     own = bind_transforms(request, catalogue, formats, types or _find_unwritten(request, formats))
+    output = request.context.output if columns is None else _columns_to_type(columns, request)
+    read = [form for form in formats if form not in earlier] if len(versions) < max(len(targets), 1) else []
+    policy = (
+        _for_latest(request, catalogue, formats) if channel is None else _on_channel(request.policy, types, channel)
+    )
+    reader = ReaderSpec(
+        types=targets,
+        named=tuple((name, form.id.hex()) for name, form in versions.items()),
+        chosen=tuple(type_.format.id.hex() for type_ in wanted if type_.format and type_.is_exact),
+        columns=output if request.transform is None else None,
+        read=tuple(form.id.hex() for form in read),
+        earlier=tuple(form.id.hex() for form in earlier),
+        kept=(*list_claims(columns or ()), *kept),
+        channel=None if channel is None else channel.id.hex(),
+        policy=policy,
+        has_threshold=request.has_threshold,
+        pins=request.pins,
+    )
     bound = BoundRequest(
-        targets=targets,
-        columns=request.context.output if columns is None else _columns_to_type(columns, request),
-        policy=_for_latest(request, catalogue, formats)
-        if channel is None
-        else _on_channel(request.policy, types, channel),
+        reader,
         transforms=own.transforms,
         unused_changes=own.unused,
         filter=request.filter,
         transform=request.transform,
-        context=request.context,
+        context=replace(request.context, output=output),
         on_reject=request.on_reject,
-        has_threshold=request.has_threshold,
         described=(*own.formats, *catalogue.find_stored(types), *Catalogue(versions.values()).formats),
+        read=(*earlier, *read),
         table=_find_table_type(request) if columns is None and not targets else None,
-        named=tuple((name, form.id.hex()) for name, form in versions.items()),
-        chosen=tuple(type_.format.id.hex() for type_ in wanted if type_.format and type_.is_exact),
-        read=tuple(form for form in formats if form not in earlier) if len(versions) < max(len(targets), 1) else (),
-        earlier=tuple(earlier),
-        kept=(*list_claims(columns or ()), *kept),
-        channel=channel,
-        pins=request.pins,
     )
     if not has_program or targets or not formats or request.is_stream:
         return bound
     is_needed = partial(is_mentioned, f"{request.filter} {request.transform}")
-    return replace(bound, input_type=merge_formats(bound, formats, catalogue.formats, catalogue.store, is_needed))
+    return replace(bound, input_type=merge_formats(bound, formats, catalogue, is_needed))
 
 
 def find_reader_types(request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format]) -> list[ReaderType]:

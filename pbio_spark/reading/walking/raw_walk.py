@@ -15,11 +15,11 @@ from collections.abc import Mapping, Sequence
 
 from ecode.native import Kernel, compile_kernel, loads
 from pbio_spark.formats.c.header import CStruct
-from pbio_spark.reading.chunks import JUNK, OTHER_TAG
-from pbio_spark.reading.raw import Framing
-from pbio_spark.reading.raw_checksums import RecordChecksum, checksum_to_function, checksum_to_tables
-from pbio_spark.reading.raw_expressions import asks_for_equality, expressions_to_functions, find_constant
-from pbio_spark.reading.raw_frames import (
+from pbio_spark.reading.walking.chunks import JUNK, OTHER_TAG
+from pbio_spark.reading.walking.raw import Framing
+from pbio_spark.reading.walking.raw_checksums import RecordChecksum, checksum_to_function, checksum_to_tables
+from pbio_spark.reading.walking.raw_expressions import asks_for_equality, expressions_to_functions, find_constant
+from pbio_spark.reading.walking.raw_frames import (
     CARRIER,
     CERTAIN,
     CLEARED,

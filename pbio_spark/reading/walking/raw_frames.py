@@ -17,9 +17,9 @@ import numpy as np
 from ecode.native import Table
 from ecode.native.table import address_of
 from pbio_spark.errors import PbioError
-from pbio_spark.reading.chunks import FIRST_WINDOW, JUNK, Chunk, read_into
-from pbio_spark.reading.raw import SCRATCH, TAIL_HINT, RawLayout, check_raw, torn_chunk
 from pbio_spark.reading.request import BatchLimits
+from pbio_spark.reading.walking.chunks import FIRST_WINDOW, JUNK, Chunk, read_into
+from pbio_spark.reading.walking.raw import SCRATCH, TAIL_HINT, RawLayout, check_raw, torn_chunk
 from pbio_spark.wire import TruncatedError
 from pbio_spark.wire.container import truncated_frame
 

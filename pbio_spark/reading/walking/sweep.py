@@ -15,9 +15,9 @@ import pyarrow as pa
 
 from ecode.native import Kernel, Table, compile_kernel, loads
 from pbio_spark.columns import FIRST_PLACE, Decoder, Int64s
-from pbio_spark.reading.bounds import FieldBound
 from pbio_spark.reading.null_check import unexpected_nulls
-from pbio_spark.reading.walk import OF_WALK, Walker
+from pbio_spark.reading.walking.bounds import FieldBound
+from pbio_spark.reading.walking.walk import OF_WALK, Walker
 
 WINDOW = 256 << 10
 LEAST_SWEPT = 8 << 20

@@ -22,8 +22,8 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatFinder
 from pbio_spark.reading.request import BatchLimits
-from pbio_spark.reading.sweep import WINDOW, Sweeper
-from pbio_spark.reading.walk import Stop, Walked, Walker
+from pbio_spark.reading.walking.sweep import WINDOW, Sweeper
+from pbio_spark.reading.walking.walk import Stop, Walked, Walker
 from pbio_spark.storage.compressed import LARGEST_EXPANDED
 from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.container import (

@@ -6,8 +6,7 @@ import re
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import lru_cache, partial
-from typing import Generic, TypeVar
+from functools import partial
 
 import ecode
 from ecode.typed import StringPointer, walk
@@ -16,10 +15,8 @@ from morph.in_place import in_place
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import check_expansion
-from pbio_spark.reading.input_type import record_to_seen
+from pbio_spark.reading.planning.input_type import record_to_seen
 from pbio_spark.reading.request import PARAMETERS, STATE, BoundRequest
-
-T = TypeVar("T")
 
 _EMPTY = re.compile(r"\s*\{(\s|/\*([^*]|\*(?!/))*\*/|//[^\n]*\n)*\}\s*")
 """A program of nothing but comments. There is at most one way to match a text: else each comment doubles the work."""
@@ -38,21 +35,6 @@ def reject_empty_filter(what: str, source: str) -> None:
 def check_filter(source: str, record: Record) -> None:
     """Check a reader's filter against a wanted record type, before there are records. Raises PBIO_BAD_PROGRAM."""
     _program("filter", source, record_to_seen(record, {}, _defaults(record)), [], BoundRequest())
-
-
-class _Same(Generic[T]):
-    """A value as part of a key, equal only to itself: comparing types of many fields takes as long as compiling."""
-
-    __slots__ = ("value",)
-
-    def __init__(self, value: T) -> None:
-        self.value = value
-
-    def __hash__(self) -> int:
-        return id(self.value)
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, _Same) and self.value is other.value
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,38 +67,23 @@ def compile_reader_programs(
 ) -> ReaderPrograms:
     """The filter and the transform for records that have reached a wanted type, and have `inherited` some defaults from
     the versions on the way. Raises PBIO_BAD_PROGRAM."""
-    return _own_programs(_Same(request), _Same(wanted), _Same(aliases), _Same(defaults), inherited)
-
-
-@lru_cache(maxsize=16)
-def _own_programs(
-    request: _Same[BoundRequest],
-    wanted: _Same[Record | None],
-    aliases: _Same[Mapping[str, str]],
-    defaults: _Same[Mapping[str, Default]],
-    inherited: tuple[tuple[str, Default], ...],
-) -> ReaderPrograms:
-    """What is the same for all formats of a read, of which there may be thousands. Raises PBIO_BAD_PROGRAM."""
-    asked = request.value
-    filling = (_defaults(wanted.value) if wanted.value is not None else {}) | dict(inherited)
-    seen = asked.input_type if filters_first(asked) else wanted.value
+    filling = (_defaults(wanted) if wanted is not None else {}) | dict(inherited)
+    seen = request.input_type if request.input_type is not None and not request.reader.types else wanted
     if seen is None:
         return ReaderPrograms(None, filling)
-    seen = record_to_seen(seen, aliases.value, {**filling, **defaults.value})
+    seen = record_to_seen(seen, aliases, {**filling, **defaults})
     keep = make = None
-    more = ((PARAMETERS, asked.context.parameters, ecode.Mode.PARAM), (STATE, asked.context.state, ecode.Mode.STATE))
+    more = (
+        (PARAMETERS, request.context.parameters, ecode.Mode.PARAM),
+        (STATE, request.context.state, ecode.Mode.STATE),
+    )
     params = [ecode.Param(name, type_, mode) for name, type_, mode in more if type_ is not None]
-    if asked.filter is not None:
-        keep = _program("filter", asked.filter, seen, params, asked)
-    if asked.transform is not None and asked.columns is not None:
-        output = ecode.Param("output", asked.columns, ecode.Mode.OUT)
-        make = _program("transform", asked.transform, seen, [*params, output], asked, optional=True)
+    if request.filter is not None:
+        keep = _program("filter", request.filter, seen, params, request)
+    if request.transform is not None and request.context.output is not None:
+        output = ecode.Param("output", request.context.output, ecode.Mode.OUT)
+        make = _program("transform", request.transform, seen, [*params, output], request, optional=True)
     return ReaderPrograms(seen, filling, keep, make)
-
-
-def filters_first(request: BoundRequest) -> bool:
-    """Whether `filter` and `transform` see records before any transform."""
-    return request.input_type is not None and not request.targets
 
 
 def _program(

@@ -12,7 +12,6 @@ from ecode.types import Record
 from morph import MorphError, Transform, compile_transform
 from morph.evolution.complete import complete_transform
 from morph.evolution.links import link_types
-from morph.history import History
 from morph.shortform.expressions import text_to_path
 from morph.transforms import record_to_meaning
 from morph.units import Path, field_at
@@ -74,19 +73,11 @@ def bind_transforms(
     return own
 
 
-def _build_history(
-    own: OwnTransforms, catalogue: Catalogue, formats: Sequence[Format]
-) -> tuple[History, dict[str, Format]]:
-    """With the reader's steps; and its formats by their keys."""
-    by_key = {form.id.hex(): form for form in (*catalogue.with_stored(), *formats, *own.formats)}
-    return formats_to_history(tuple(by_key.values()), own.transforms), by_key
-
-
 def _warn_of_unlinked(
     redefined: Mapping[Path, Format], own: OwnTransforms, catalogue: Catalogue, formats: Sequence[Format]
 ) -> None:
     """Nothing says which meaning a redefined field has in a type that no entry names."""
-    history, _ = _build_history(own, catalogue, formats)
+    history, _ = catalogue.find_history((*formats, *own.formats), own.transforms)
     for path, new in redefined.items():
         family = history.find_family([history.version_of(new.id.hex())])
         for form in (form for form in formats if form.name == new.name and field_at(form.record, path)):
@@ -156,7 +147,7 @@ def _link(
     entries: Sequence[TransformText], own: OwnTransforms, catalogue: Catalogue, formats: Sequence[Format]
 ) -> OwnTransforms:
     """With the steps of the entries that name no types."""
-    history, by_key = _build_history(own, catalogue, formats)
+    history, by_key = catalogue.find_history((*formats, *own.formats), own.transforms)
     items = tuple((tuple((text.changes or {}).items()), tuple((text.upgrade or {}).items())) for text in entries)
     try:
         links = link_types(history, items, frozenset(form.name for form in formats))

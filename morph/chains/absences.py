@@ -47,10 +47,10 @@ class HopInput:
 
 
 class NullPassage:
-    """How nulls pass through the program that has a number in its row, into some outermost fields.
+    """How nulls pass through the program that has a number in its chain, into some outermost fields.
 
     Args:
-        before, after: the effects of the row without the program, and with it.
+        before, after: the effects of the chain without the program, and with it.
 
     Attributes:
         null_with: for each field that may get a value, the inputs that make it null.

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from copy import copy
 from dataclasses import replace
 from itertools import chain
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
@@ -31,8 +31,9 @@ from pbio_spark.pushdown.predicates import FALSE, TRUE, Predicate, conditions, r
 from pbio_spark.pushdown.pruning import Pushdown, assuming, leaves, pruned
 from pbio_spark.reading.catalogue import order_versions
 from pbio_spark.reading.plan import Misfit, ReadPlan, rejection_to_error
+from pbio_spark.reading.planning.resolve import Router
 from pbio_spark.reading.prefilter import Prefilter, split_into_stages
-from pbio_spark.reading.resolve import find_route
+from pbio_spark.reading.request import BoundRequest
 
 if TYPE_CHECKING:
     from pbio_spark.columns import AnyConverter
@@ -98,9 +99,9 @@ def _with_predicate(plan: ReadPlan, formats: Iterable[Format], predicate: Predic
     tested, stages = _tested_columns(spec, predicate), split_into_stages(predicate, spec.schema)
     prefilters, stored = {}, {}
     for form in formats:
-        route, converter = route_in_plan(plan, form), plan.converters[form.id]
-        if isinstance(route, Rejection) or isinstance(converter, Rejection) or route.text != converter.route:
-            continue  # the best route could not be compiled
+        route = route_in_plan(plan, form)
+        if isinstance(route, Rejection) or isinstance(plan.converters[form.id], Rejection):
+            continue
         stored[form.id] = stored_predicate(predicate, form, route, tested)
         if route.filter is None and route.transform is None:
             splits = ((stage, split_columns(form, route, _tested_columns(spec, stage[0]))) for stage in stages)
@@ -122,9 +123,9 @@ def with_units(plan: ReadPlan, coming: Iterable[Format]) -> ReadPlan:
     It is the unit that the reader states, else the one that the column had before, else that of the oldest format that
     fills it: transforms lead from newer formats to older ones. Raises what `find_route` raises.
     """
-    selection, request = plan.selection, plan.selection.request
+    plan, selection, request = with_router(plan), plan.selection, plan.selection.request
     columns = pa.schema([]) if request is not None and request.transform is not None else selection.reader_schema
-    targets = [record for _, record in request.targets] if request is not None else []
+    targets = [record for _, record in request.reader.types] if request is not None else []
     noted, stated = [form for form in coming if has_units(form.record)], schema_to_units(columns)
     if not (noted or selection.aliases or stated.wanted or selection.units.wanted or any(map(has_units, targets))):
         return plan
@@ -148,16 +149,15 @@ def with_units(plan: ReadPlan, coming: Iterable[Format]) -> ReadPlan:
 def _in_units(plan: ReadPlan, units: Units) -> ReadPlan:
     selection = plan.selection
     request = selection.request
-    if request is not None and request.units != units:  # its programs are cached by its identity
-        request = replace(request, units=units)
-    return replace(plan, selection=replace(selection, units=units, request=request))
+    if request is not None and request.reader.units != units:
+        request = request.with_reader(units=units)
+    return with_router(replace(plan, selection=replace(selection, units=units, request=request)))
 
 
 def plan_to_shared(plan: ReadPlan) -> SharedPlans:
     """What the converters of a plan can share with others of the same selection."""
-    inner = (getattr(converter, "inner", converter) for converter in plan.converters.values())
-    known = {id(one.compiled): one.compiled for one in inner if isinstance(one, Converter)}
-    return SharedPlans(known.values())
+    converters = (converter for converter in plan.converters.values() if not isinstance(converter, Rejection))
+    return SharedPlans({id(own.compiled): own.compiled for own in converters if own.compiled}.values())
 
 
 def compile_converter(
@@ -220,24 +220,7 @@ def _route_to_converter(
     # Imported here: loading the compiler of programs takes longer than the rest of reading.
     from pbio_spark.columns import route_to_converter
 
-    return _sharing(route_to_converter(form, route, plan.selection.columns, shared, fused=fused), shared)
-
-
-_PARTS = ("program", "names", "texts", "blocks", "samples", "excluding")
-
-
-def _sharing(converter: AnyConverter, shared: SharedPlans) -> AnyConverter:
-    """A converter whose parts are also those of others with equal programs, unless they keep state."""
-    if isinstance(converter, Converter):
-        return converter
-    programs, inner = converter.programs, getattr(converter, "inner", None)
-    if programs.initial or programs.blocks:
-        return converter
-    own: Any = {part: shared.same((part, programs.program.kernel.source), getattr(programs, part)) for part in _PARTS}
-    own = {"programs": replace(programs, **own)}
-    if inner is not None:
-        own["inner"] = _sharing(inner, shared)
-    return replace(converter, **own)
+    return route_to_converter(form, route, plan.selection.columns, shared, fused=fused).sharing(shared)
 
 
 def choose_route(
@@ -260,15 +243,16 @@ def route_in_plan(
     plan: ReadPlan, form: Format, unusable: Mapping[Transform, Problem] = NO_PROBLEMS
 ) -> RecordRoute | Rejection:
     """The best route of a format among the formats that a plan knows. Raises what `find_route` raises."""
-    selection = plan.selection
-    if selection.request is None:
-        return RecordRoute()
-    return find_route(
-        form,
-        selection.request,
-        plan.formats,
-        plan.store,
-        aliases=selection.aliases,
-        defaults=selection.defaults,
-        unusable=unusable,
-    )
+    return RecordRoute() if plan.selection.request is None else find_router(plan).find_route(form, unusable)
+
+
+def find_router(plan: ReadPlan) -> Router:
+    """That of a plan, unless its request or its formats have changed since."""
+    selection, router = plan.selection, plan.router
+    if router is not None and router.request is selection.request and router.formats is plan.formats:
+        return router
+    return Router(selection.request or BoundRequest(), plan.formats, plan.store, selection.aliases, selection.defaults)
+
+
+def with_router(plan: ReadPlan) -> ReadPlan:
+    return plan if plan.selection.request is None else replace(plan, router=find_router(plan))

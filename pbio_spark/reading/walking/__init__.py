@@ -1,0 +1,10 @@
+"""Where the records are in the bytes of a file.
+
+sweep       long runs of records, read and decoded in the cache; `bounds` are its tests
+walk        the compiled walk over the items of a file: where its records are
+chunks      a part of a file -> chunks of records in memory, whatever their formats
+raw         the same for raw records: C structs without headers; `raw_unpacking` makes records of their formats
+ulog        the same for ULog files, which declare their structs
+raw_frames  the same for framed logs; `raw_walk` and `raw_expressions` compile their walk, on the driver
+chunkers    chooses among these
+"""

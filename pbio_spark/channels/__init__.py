@@ -2,6 +2,8 @@
 
     space      `ChannelSpace`: create, open, list, drop, derive, publish
     channel    `Channel`: submit, subscribe
+    reader_versions
+               the version that a subscriber or its code gets
     live       events from sources straight to subscribers, over ZeroMQ
     upkeep     what may be removed, and what is damaged
     concentrator
@@ -46,7 +48,6 @@ from ecode.exports import lazy_exports
 if TYPE_CHECKING:
     from pbio_spark.channels.batcher import Batcher as Batcher
     from pbio_spark.channels.channel import Channel as Channel
-    from pbio_spark.channels.channel import pin_version as pin_version
     from pbio_spark.channels.commits.checked import EARLIEST as EARLIEST
     from pbio_spark.channels.commits.checked import LATEST as LATEST
     from pbio_spark.channels.commits.checked import PUT_BACK as PUT_BACK
@@ -90,6 +91,7 @@ if TYPE_CHECKING:
     from pbio_spark.channels.publish.submission import Columns as Columns
     from pbio_spark.channels.publish.submission import Submission as Submission
     from pbio_spark.channels.publish.task import TaskWriter as TaskWriter
+    from pbio_spark.channels.reader_versions import pin_version as pin_version
     from pbio_spark.channels.space import ChannelSpace as ChannelSpace
     from pbio_spark.channels.subscribe.data_files import DataFiles as DataFiles
     from pbio_spark.channels.subscribe.delivered import Delivery as Delivery

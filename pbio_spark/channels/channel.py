@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping
-from copy import copy
 from dataclasses import is_dataclass, replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal, Unpack, overload
@@ -25,12 +24,12 @@ from pbio_spark.channels.publish.publisher import Published
 from pbio_spark.channels.publish.row_versions import RowVersions
 from pbio_spark.channels.publish.sender import Sender, SenderOptions, sole_sender
 from pbio_spark.channels.publish.submission import SEQUENCES, Columns, Submission, check_submission
+from pbio_spark.channels.reader_versions import as_seen, find_modulator_input, find_output, warn_if_superseded
 from pbio_spark.channels.subscribe.consumer import Demodulator, Handlers
 from pbio_spark.channels.subscribe.eager import EagerSubscription
 from pbio_spark.channels.subscribe.options import Start, Subscribing, SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Subscription
-from pbio_spark.channels.types import AnyType, channel_format, event_format, is_event_type, stored_format
-from pbio_spark.channels.versions import needs_step
+from pbio_spark.channels.types import AnyType, channel_format, event_format, is_event_type
 from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
@@ -38,7 +37,6 @@ from pbio_spark.formats.history import with_history
 from pbio_spark.keywords import suggesting
 from pbio_spark.quantities import Duration, Size, to_bytes, to_seconds
 from pbio_spark.reading.catalogue import resolve_label
-from pbio_spark.reading.planning.reader_programs import check_filter
 from pbio_spark.values.frames import as_rows
 
 if TYPE_CHECKING:
@@ -308,25 +306,32 @@ class Channel:
     ) -> Subscription:
         if demodulator is not None and modulator is None and not _is_watched(self.info):
             raise PbioError("PBIO_BAD_OPTION", "demodulator= needs modulator=", hint="give modulator= too, or neither")
+        space, live = self.space, None
         if self.is_live:
-            from pbio_spark.channels.live.subscription import live_options, subscribe
+            from pbio_spark.channels.live.subscription import LiveSubscription, live_options, subscribe
 
             live = live_options(self._info, name, options.start, *queue)
-            return subscribe(
-                self.space, as_seen(self, None, options.filter), handlers, options, modulator, demodulator, live
-            )
-        if queue != (None, None, None):
+        elif queue != (None, None, None):
             hint = "leave them out: the events of a durable channel wait in the log"
             raise PbioError("PBIO_BAD_OPTION", "max_wait, capacity and on_gap are for live channels", hint=hint)
-        space = self.space
         if name is not None:
             subscribers.check_given(name)
             reinstate(space.folder, space.history, {self.id}, name)
-        now = as_seen(self, name if modulator is None else None, options.filter)
         expiry = options.expire_after if name else PRESENCE
         if modulator is not None:
-            info, presence, is_new = space.attach(now, modulator, name, expiry)
-            return EagerSubscription(space, info, handlers, presence, replace(options, is_new=is_new), demodulator)
+            seen = find_modulator_input(self, modulator, handlers, options.filter)
+            info, presence, is_new = space.attach(seen, modulator, name, expiry)
+            stored = None if is_new else subscribers.read(space.folder, info.id, presence)
+            version = find_output(self, info, options.filter) or (stored.format if stored else None)
+            info, options = info.as_read(version), replace(options, is_new=is_new, version=version)
+            if live is not None:
+                return LiveSubscription(space, info, handlers, presence, options, demodulator, live)
+            return EagerSubscription(space, info, handlers, presence, options, demodulator)
+        now = as_seen(self, name, options.filter)
+        warn_if_superseded(self, now, handlers)
+        options = replace(options, version=now.format)
+        if live is not None:
+            return subscribe(space, now, handlers, options, demodulator, live)
         if _is_watched(now):
             presence = name or new_anonymous()
             is_new = subscribers.read(space.folder, now.id, presence) is None
@@ -348,41 +353,6 @@ class Channel:
         forget_retired(space.folder, self.id, name)
         for id_ in codes if self.info.derivation is None else (self.id, *codes):
             release(space.history, space.folder, id_)
-
-
-def as_seen(channel: Channel, subscriber: str | None = None, filter_: str | None = None) -> ChannelInfo:
-    """A channel in the version that a subscription or code gets through a handle.
-
-    That is the current one, unless the handle named a superseded one, or the subscriber has stored one. A handle that
-    names a later version than the stored one belongs to a program that has moved on, and so does a filter that suits
-    only the current one.
-    """
-    info, binding, space = channel.info, channel.binding, channel.space
-    stored = None if subscriber is None else subscribers.read(space.folder, info.id, subscriber)
-    version = binding.version if binding.is_superseded else (stored and stored.format) or info.format
-    kept = info.as_of(version)
-    if kept.format != version and needs_step(stored_format(version, space.formats), channel.format, space.formats):
-        kept = replace(info, format=version, earlier=(), later=(info.format,))  # its code has been replaced
-    if filter_ and kept is not info and _suits(filter_, info, space) and not _suits(filter_, kept, space):
-        return info
-    return info.as_of(binding.version) if binding.is_named and binding.version in kept.later else kept
-
-
-def pin_version(channel: Channel, subscriber: str | None = None, filter_: str | None = None) -> tuple[Channel, Format]:
-    """A handle whose subscriptions all get the version that one would get now, and that version."""
-    if subscriber is not None:
-        reinstate(channel.space.folder, channel.space.history, {channel.id}, subscriber)
-    pinned, version, store = copy(channel), as_seen(channel, subscriber, filter_).format, channel.space.formats
-    pinned.binding = replace(channel.binding, version=version, is_named=True, is_superseded=True)
-    return pinned, with_history(stored_format(version, store), store.get)
-
-
-def _suits(filter_: str, info: ChannelInfo, space: ChannelSpace) -> bool:
-    try:
-        check_filter(filter_, channel_format(info, space.formats).record)
-    except PbioError:
-        return False
-    return True
 
 
 def _is_watched(info: ChannelInfo) -> bool:

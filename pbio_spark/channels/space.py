@@ -10,7 +10,7 @@ from functools import partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Literal, Self, Unpack
 
-from pbio_spark.channels.channel import Channel, as_seen
+from pbio_spark.channels.channel import Channel
 from pbio_spark.channels.commits.checked import Keep, check_name, check_transaction, keep_to_value
 from pbio_spark.channels.commits.commit import Create, Drop
 from pbio_spark.channels.commits.derivation import Derivation
@@ -39,11 +39,12 @@ from pbio_spark.channels.publish.packed import pack_all
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.channels.publish.submission import Submission, in_pieces
-from pbio_spark.channels.types import AnyType, event_format, is_format_of, stored_format, successor_format
+from pbio_spark.channels.reader_versions import find_input, find_output
+from pbio_spark.channels.types import AnyType, event_format, is_format_of
 from pbio_spark.channels.upkeep.compaction import compact
 from pbio_spark.channels.upkeep.evolution import Evolution
 from pbio_spark.channels.upkeep.retention import Removed, vacuum
-from pbio_spark.channels.versions import load_versions
+from pbio_spark.channels.versions import find_version, is_successor
 from pbio_spark.columns import checksum_kernel
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -100,6 +101,8 @@ class ChannelSpace:
         self.publisher = Publisher(folder, self.history, formats, self._deriver, on_write=self._announce)
         self._through = ConcentratorPublisher(self.publisher, self.preparer, space, concentrator, concentrator_timeout)
         self._live: LiveSource | None = None
+        self._evolutions: set[tuple[int, str]] = set()
+        """The channels that this program has evolved, each with the new version."""
         self._joining = fork_safe(threading.Lock())
 
     @classmethod
@@ -184,8 +187,8 @@ class ChannelSpace:
             type: of its events: a format, a record type, its JSON, a dataclass or an Arrow schema.
             keep: which events `vacuum` may remove: none (`always`); those that every named subscriber has acknowledged,
                 once there is one (`subscribed`); those older than a duration.
-            exist_ok: open an existing channel of this name and type, or whose type has evolved from it; its own `keep`
-                does not change.
+            exist_ok: open an existing channel of this name in any version of its history. A version whose transforms
+                lead to the channel's type evolves it. Its own `keep` does not change.
             live: whether events go straight to the current subscribers, and are not stored.
 
         Raises:
@@ -220,18 +223,20 @@ class ChannelSpace:
                 `exist_ok` only if type or derivation differ; PBIO_UNKNOWN_CHANNEL; PBIO_BAD_OPTION.
         """
         source = self.channel(parent)
+        handle = parent if isinstance(parent, Channel) else source
         modulator = to_modulator(modulator, options)
         known = self.history.channel_named(name) if exist_ok and isinstance(name, str) else None
-        seen = (
-            as_seen(parent if isinstance(parent, Channel) else source)
-            if known is None
-            else source.info.as_of(known.input)
-        )
+        seen = find_input(handle) if known is None else source.info.as_of(known.input)
         info, form, checked = self._control.bind(seen, modulator, is_new=known is None)
         if known is None:
             self._control.warn_of_other_version(name, info, source.binding.meant)
         type_ = form if modulator.type is None else modulator.type
-        return self._create(name, type_, (info, checked.derivation), keep, exist_ok, source.is_live)
+        channel = self._create(name, type_, (info, checked.derivation), keep, exist_ok, source.is_live)
+        derived = channel._info
+        if modulator.transform is None and (named := find_output(handle, derived)) in derived.lineage:
+            is_superseded = handle.binding.is_superseded or named != derived.format
+            channel.binding = replace(self.preparer.bind(derived, named), is_superseded=is_superseded)
+        return channel
 
     def replace_channel(
         self, name: AnyChannel, modulator: Modulator | None = None, **options: Unpack[ModulatorOptions]
@@ -265,7 +270,7 @@ class ChannelSpace:
         """Make a later version the type of a channel, or change how long it keeps events; returns the channel.
 
         Publishers, subscribers and derived channels of the earlier versions carry on. The kept events are checked.
-        Nothing is committed if the channel already has that type and `keep`.
+        The type stays if its history already has that version. The result names the given version in either case.
 
         Args:
             new_format: the later version, with transforms to the present one (`evolve`) unless it only adds fields.
@@ -278,20 +283,22 @@ class ChannelSpace:
         if new_format is None and keep is None:
             raise PbioError("PBIO_BAD_OPTION", "nothing is to change", hint="give a new format, keep=, or both")
         channel = self.channel(name)
-        form = (
-            None
-            if new_format is None
-            else successor_format(resolve_label(new_format, self.formats), channel.info, self.formats)
-        )
-        evolution = Evolution(self.folder, self.history, self.formats, channel.info, form)
-        version = evolution.commit(None if keep is None else keep_to_value(keep))
-        if version is not None:
-            self._announced(version)
-        if form is not None:  # this program knows both versions; only the new handle means one of them
-            self.preparer.meant.pop(channel.id, None)
+        before, type_ = channel.info, resolve_label(new_format, self.formats)
+        version = self._evolve(before, type_, None if keep is None else keep_to_value(keep))
         channel = self.channel(channel)
-        channel.binding = replace(channel.binding, meant=evolution.version or channel.binding.meant)
+        if version is not None:
+            channel.binding = replace(self.preparer.bind(channel._info, version), knows_earlier=True)
+            if version == channel._info.format:  # this program knows both versions; only the new handle means one
+                self.preparer.meant.pop(channel.id, None)
+                self._evolutions.add((channel.id, version))
         return channel
+
+    def _evolve(self, info: ChannelInfo, type_: AnyType | None, keep: Keep | None = None) -> str | None:
+        """Give a type its place among the versions of a channel; returns its ID there. Raises PBIO_CANNOT_EVOLVE."""
+        evolution = Evolution(self.folder, self.history, self.formats, info, type_)
+        if evolution.commit(keep) is not None:
+            self._announce()
+        return evolution.version
 
     def _create(
         self,
@@ -315,7 +322,6 @@ class ChannelSpace:
                 f"the type of the channel {name!r} has no fields",
                 hint="give a record type of at least one field",
             )
-        self.formats.put(form)
 
         def create(state: State) -> Create | None:
             if derivation is not None and derivation.parent not in state.channels:
@@ -328,9 +334,10 @@ class ChannelSpace:
             if name in state.names:
                 known = state.named(name)
                 is_alike = making(known.derivation) == making(derivation) and known.is_live == live
-                if exist_ok and is_alike and self._find_version(known, type_):
+                if exist_ok and is_alike:
                     return None
                 raise self._exists(known, exist_ok)
+            self.formats.put(form)
             return Create(
                 name,
                 form.id.hex(),
@@ -339,22 +346,36 @@ class ChannelSpace:
                 input_of(parent, state) if parent else None,
             )
 
-        self.history.commit(create)
+        is_new = self.history.commit(create) is not None
         channel = self.channel(name)
-        info = channel.info
-        channel.binding = self.preparer.bind(info, self._find_version(info, type_) if info.earlier else info.format)
+        if derivation is not None and derivation.transform is None:  # whose type is that of whoever came first
+            version: str | None = channel._info.format
+        else:
+            version = form.id.hex() if is_new else self._join(channel._info, type_)
+        channel.binding = self.preparer.bind(channel.info, version)
         return channel
 
-    def _find_version(self, info: ChannelInfo, type_: AnyType) -> str | None:
-        """The ID of the format of that version of a channel's type which is a given type."""
-        created = self.history.entry(info.id)
+    def _join(self, info: ChannelInfo, type_: AnyType) -> str | None:
+        """The ID under which a channel has, or now gets, a type of its history. Raises PBIO_CHANNEL_EXISTS."""
+        created, form = self.history.entry(info.id), event_format(type_)
         is_old = created is not None and created.prior is None
-        for version in info.types:
-            stored = stored_format(version, self.formats)
-            if is_format_of(type_, stored, is_of_first_release=is_old and version == info.types[0]):
-                return version
-        equal = load_versions(info.types, self.formats).find(form := successor_format(type_, info, self.formats))
-        return equal.id.hex() if equal is not None and equal.machine == form.machine else None
+        if form.id.hex() in info.types:
+            self.formats.put(form)  # which the space may have lost
+        version = find_version(type_, info.types, self.formats, is_of_first_release=is_old)
+        if version is not None and (
+            version.machine == form.machine or is_format_of(type_, version, is_of_first_release=is_old)
+        ):
+            if version.id.hex() in info.types:
+                return version.id.hex()
+        elif not is_successor(form, info, self.formats):
+            raise self._exists(info, is_other=True)
+        try:
+            return self._evolve(info, type_)
+        except PbioError as error:
+            if error.code != "PBIO_CANNOT_EVOLVE":
+                raise
+            reason = f"a channel {info.name!r} already exists, of another type; {error.reason}"
+            raise PbioError("PBIO_CHANNEL_EXISTS", reason, file=self.root, hint=error.hint) from error
 
     def _exists(self, info: ChannelInfo, is_other: bool) -> PbioError:
         """PBIO_CHANNEL_EXISTS; with `is_other`, for a channel that differs from the one to be created."""

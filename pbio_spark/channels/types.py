@@ -75,11 +75,11 @@ def event_format(type_: AnyType, nulls: Nulls = "mask") -> Format:
     return type_to_format(cast("RecordType", spelling), name=_NAME, nulls=nulls)
 
 
-def successor_format(type_: AnyType, info: ChannelInfo, formats: FormatStore) -> Format:
+def successor_format(type_: AnyType, lineage: tuple[str, ...], formats: FormatStore) -> Format:
     """`event_format` for a later version. Schemas that went through `evolve` get a channel's name and nulls back."""
     form = event_format(type_)
-    is_of_schemas = form.name == DEFAULT_NAME and form.history and channel_format(info, formats).name == _NAME
-    if not is_of_schemas or form.id.hex() in info.types:
+    is_of_schemas = form.name == DEFAULT_NAME and form.history and stored_format(lineage[-1], formats).name == _NAME
+    if not is_of_schemas or form.id.hex() in lineage:
         return form
     return evolve(form, event_format(record_to_arrow(form.record)), changes={})
 

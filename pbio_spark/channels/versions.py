@@ -1,7 +1,7 @@
 """`ChannelVersions`: the types that a channel has had, as one history.
 
 An evolution without a program is a step too, and so is the way from an unlinked type of events to the version that it
-fills. Such a step is carried by a twin of the bare format, which readers get beside it, and which is never stored.
+fills. Such a step is carried by a twin of the bare format, which readers get beside it, and which no space stores.
 """
 
 from __future__ import annotations
@@ -20,12 +20,14 @@ from morph.resolution import Verdict
 from morph.shortform.writer import ProgramDraft
 from morph.units import NO_UNITS, Path, record_to_leaves
 from pbio_spark.channels.log.state import ChannelInfo
-from pbio_spark.channels.types import WHOLE, stored_format
+from pbio_spark.channels.types import WHOLE, AnyType, is_format_of, stored_format, successor_format
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
 from pbio_spark.formats.history import prior_ids, with_history
+from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.formats.store import FormatStore
 
 
@@ -51,6 +53,15 @@ class ChannelVersions:
     @cached_property
     def history(self) -> History:
         return formats_to_history(self._linked)
+
+    @cached_property
+    def ancestors(self) -> dict[Format, int]:
+        """The formats that the versions' transforms lead to, each with the place of the first version that does."""
+        places: dict[Format, int] = {}
+        for place, version in enumerate(self.formats):
+            for older in reversed(self._with_priors(version)[1:]):
+                places.setdefault(older, place)
+        return places
 
     def describe(self, events: Iterable[Format] = (), *, has_steps: bool = False) -> tuple[Format, ...]:
         """The formats that a reader must know for events of some formats; `has_steps` if it brings transforms."""
@@ -143,6 +154,34 @@ class ChannelVersions:
 def load_versions(lineage: tuple[str, ...], store: FormatStore) -> ChannelVersions:
     """Of a `ChannelInfo.lineage`. Raises PBIO_UNKNOWN_FORMAT."""
     return ChannelVersions((stored_format(format_id, store) for format_id in lineage), store)
+
+
+def find_version(
+    type_: AnyType, lineage: tuple[str, ...], store: FormatStore, *, is_of_first_release: bool = False
+) -> Format | None:
+    """The version that a program means by a type: one of a channel, or one that their transforms lead to."""
+    versions = load_versions(lineage, store)
+    for number, version in enumerate(versions.formats):
+        if is_format_of(type_, version, is_of_first_release=is_of_first_release and not number):
+            return version
+    form = successor_format(type_, lineage, store)
+    if form in versions.ancestors:
+        return form
+    bare = (older for older in versions.ancestors if not carries_transforms(form) and _has_type(older, form))
+    return versions.find(form) or next(bare, None)
+
+
+def is_successor(form: Format, info: ChannelInfo, store: FormatStore) -> bool:
+    """Whether the transforms of a format lead to a channel's type."""
+    own = stored_format(info.format, store)
+    return any(_has_type(older, own) for older in with_history(form, store.get).history)
+
+
+def _has_type(older: Format, form: Format) -> bool:
+    """Also if both are made of one schema, to which `evolve` gives another name than a channel does."""
+    if older.name == DEFAULT_NAME != form.name:
+        return is_format_of(record_to_arrow(older.record), form, is_of_first_release=False)
+    return older.record == form.record
 
 
 def describe_event(

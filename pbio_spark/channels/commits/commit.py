@@ -89,11 +89,13 @@ class Evolve:
 
     Attributes:
         format, keep: as in `Create`, from now on.
+        earlier: all its earlier versions, if one that it has skipped takes its place among them.
     """
 
     channel: Number
     format: FormatId
     keep: Keep
+    earlier: tuple[FormatId, ...] | None = None
 
 
 class Watch(Struct, frozen=True):

@@ -100,7 +100,7 @@ def _least_version(change: AnyChange) -> int:
     if (isinstance(change, Share) and change.write_delay is not None) or (isinstance(change, Data) and change.writes):
         return 6
     if isinstance(change, Evolve):
-        return 5
+        return 9 if change.earlier else 5
     return 4 if isinstance(change, Create) and change.keep == "never" else 3
 
 

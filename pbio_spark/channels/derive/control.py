@@ -303,7 +303,7 @@ class Control:
             info = self.history.channel_named(name)
             is_new = info is not None and subscribers.read(folder, info.id, presence) is None
             if info is not None and watch(self.history, folder, info, presence, expire_after):
-                if not is_new and self._derivation(info).parameters != derivation.parameters:
+                if not is_new and self._derivation(info).parameters.values != derivation.parameters.values:
                     log.warning("%r keeps the parameters that were set: set_parameters changes them", presence)
                 if is_new and subscriber and not is_moving and self._has_other_code(folder, parent, info, subscriber):
                     log.warning(
@@ -329,6 +329,8 @@ class Control:
                     names = (_own_name(seen, own, given, subscriber, is_shared=flag) for flag in (True, False))
                     if child.name in names:
                         return child.name, seen
+                    if given.parameters.values == how.parameters.values:  # those that it has set last
+                        given = replace(given, parameters=how.parameters)
                     has_limits = (given.max_cost, given.max_traps) == (how.max_cost, how.max_traps)
                     if has_limits and making(given) == making(how) and own.id.hex() == child.format:
                         attached = child.name, seen
@@ -401,10 +403,9 @@ def _check_lengths(block: ParameterBlock) -> ParameterBlock:
 
 def _own_name(parent: ChannelInfo, own: Format, how: Derivation, presence: str, *, is_shared: bool) -> str:
     """The name of a channel derived for subscribers: the same for all that can share it."""
-    said = (
-        json.dumps(derivation_to_json(how), sort_keys=True) + own.id.hex() + (parent.format if parent.earlier else "")
-    )
-    digest = hashlib.sha256(said.encode()).hexdigest()[:16]
+    has_evolved = parent.format in parent.skipped or set(parent.earlier).difference(parent.skipped)
+    text = json.dumps(derivation_to_json(how), sort_keys=True) + own.id.hex() + (parent.format if has_evolved else "")
+    digest = hashlib.sha256(text.encode()).hexdigest()[:16]
     whose = "" if is_shared else f"-{hashlib.sha256(presence.encode()).hexdigest()[:8]}"
     return f"{parent.name[:_LONGEST_PARENT]}{ANONYMOUS}{digest}{whose}"
 

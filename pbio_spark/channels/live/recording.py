@@ -135,6 +135,9 @@ class Recording:
             if not (is_linked or versions.only_adds(versions.formats[0], versions.formats[-1])):
                 for version in versions.formats[1:]:
                     durable = space.evolve_channel(durable, version).info
+        is_skipped = live is not None and form.id.hex() in live.skipped and durable.derivation is None
+        if is_skipped and form in load_versions(durable.types, space.formats).ancestors:
+            durable = space.evolve_channel(durable, form).info
         self._durable = durable
         self._met.add(form)
 

@@ -160,7 +160,7 @@ class LiveSource:
         try:
             if type_ is not None:
                 form, item = self._find_given(flow, handle, type_).encode(row)
-            elif flow.info.earlier:
+            elif flow.info.earlier or flow.info.later:
                 form, item = handle._row_versions(flow.info).encode(row)
             else:
                 form, item = flow.format, flow.writer.quick_item(row) or flow.writer.item(row)

@@ -6,13 +6,12 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
-from pbio_spark.channels.derive.modulator import Modulator
 from pbio_spark.channels.live.feed import Arrival, Gap, LiveOptions, SocketFeed, no_past_to_error
 from pbio_spark.channels.live.inlet import Receipt
 from pbio_spark.channels.live.messages import LONGEST_WAIT, Events, Refusal
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.presence.subscribers import new_anonymous
-from pbio_spark.channels.presence.watch import PRESENCE, watch
+from pbio_spark.channels.presence.watch import watch
 from pbio_spark.channels.subscribe.calls import refuse_async
 from pbio_spark.channels.subscribe.consumer import Demodulator, Handlers
 from pbio_spark.channels.subscribe.eager import EagerSubscription, present_consumer
@@ -140,14 +139,11 @@ def subscribe(
     info: ChannelInfo,
     handlers: Handlers | None,
     options: SubscriptionOptions,
-    modulator: Modulator | None,
     demodulator: Demodulator | None,
     live: LiveOptions,
 ) -> LiveSubscription:
-    """`Channel.subscribe` for a live channel."""
+    """`Channel.subscribe` for a live channel, without a modulator."""
     presence = new_anonymous()
-    if modulator is not None:
-        info, presence, _ = space.attach(info, modulator, None, PRESENCE)
-    elif info.derivation is not None and info.derivation.is_temporary:
+    if info.derivation is not None and info.derivation.is_temporary:
         watch(space.history, space.folder, info, presence)
     return LiveSubscription(space, info, handlers, presence, options, demodulator, live)

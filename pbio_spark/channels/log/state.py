@@ -56,6 +56,7 @@ class ChannelInfo:
         gone: the first position after the removed events.
         earlier: the IDs of the formats of its earlier types, the oldest first; events may still have them.
         input: the ID of the format that its code sees, if the parent's type has evolved since the code was given.
+        skipped: the earlier versions that never were its type, so that only a program that names one means it.
         later: the IDs of later versions that its events may have, as those of a filtered channel do; it is not stored.
     """
 
@@ -77,6 +78,7 @@ class ChannelInfo:
     is_watched: bool = False
     earlier: tuple[FormatId, ...] = ()
     input: FormatId | None = None
+    skipped: tuple[FormatId, ...] = ()
     later: tuple[FormatId, ...] = field(default=(), kw_only=True)
 
     @property
@@ -95,6 +97,10 @@ class ChannelInfo:
             return self
         place = lineage.index(format_id)
         return replace(self, format=format_id, earlier=lineage[:place], later=lineage[place + 1 :])
+
+    def as_read(self, format_id: str | None) -> ChannelInfo:
+        """`as_of` a version of its parent, if it passes the parent's events on."""
+        return self.as_of(format_id) if self.derivation and self.derivation.transform is None else self
 
     @property
     def is_live(self) -> bool:
@@ -247,13 +253,16 @@ class State:
             self._hand_down(info.id)
 
     def _hand_down(self, channel: int) -> None:
-        """Tell a channel and its descendants of the later versions that filters pass on from their parents."""
+        """Tell a channel and its descendants of the later and the skipped versions that filters pass on."""
         info = self.channels[channel]
         if (how := info.derivation) is not None and how.parent in self.channels:
             seen = self.channels[how.parent].as_of(info.format)
-            later = seen.later if how.transform is None and seen.format == info.format else ()
-            if later != info.later:
-                self.channels[channel] = replace(info, later=later)
+            is_filter = how.transform is None and seen.format == info.format
+            if (later := seen.later if is_filter else ()) != info.later:
+                self.channels[channel] = info = replace(info, later=later)
+            if is_filter and seen.skipped:
+                earlier = *(key for key in info.earlier if key not in seen.earlier), *seen.earlier
+                self.channels[channel] = replace(info, earlier=earlier, skipped=seen.skipped)
         for child in self._children.get(channel, ()):
             self._hand_down(child)
 
@@ -428,12 +437,17 @@ class State:
             bad(f"the channel {info.id} cannot change between live and durable")
         if change.format != info.format and (info.derivation is not None or change.format in info.earlier):
             bad(f"the channel {info.id} is derived, or has had that type before")
+        if change.earlier and [key for key in (*change.earlier, change.format) if key in info.types] != [*info.types]:
+            bad(f"the channel {info.id} would lose the order of its versions")
 
     def _evolve(self, change: Evolve) -> None:
         info = self.channels[change.channel]
         if change.format != info.format:
             self._bind_children(info)
             info = replace(info, format=change.format, earlier=info.types)
+        elif change.earlier:
+            skipped = *info.skipped, *(key for key in change.earlier if key not in info.earlier)
+            info = replace(info, earlier=change.earlier, skipped=skipped)
         self.channels[info.id] = replace(info, keep=change.keep)
         self._hand_down(info.id)
 

@@ -34,7 +34,7 @@ class _Checkpoint(Struct, omit_defaults=True):
     commit: str
     time: Time
     control: Number
-    channels: list[Annotated[list[Any], Meta(min_length=13, max_length=18)]]
+    channels: list[Annotated[list[Any], Meta(min_length=13, max_length=19)]]
     sequences: list[tuple[Number, str, Number]]
     transactions: Object  # not `tuple[Number, Number] | Number`: with such a union msgspec crashes the interpreter
     compactions: list[tuple[Number, Number, Number]]
@@ -77,6 +77,8 @@ def state_to_json(state: State) -> bytes:
 
 
 def _least_version(state: State) -> int:
+    if any(info.skipped for info in state.channels.values()):
+        return 6
     if state.cut:
         return 5
     if any(block.write_delay is not None for block in state.derived.blocks.values()):
@@ -165,7 +167,9 @@ def _info_to_json(info: ChannelInfo) -> list[Any]:
     numbers = info.created, info.events, info.bytes, info.last
     kept = info.keep, info.first, str(info.gone)
     later: list[Any] = [info.version, info.until, info.is_watched, info.earlier, info.input]
-    if not (info.earlier or info.input):
+    if info.skipped:
+        later.append(info.skipped)
+    elif not (info.earlier or info.input):
         later = [] if info.derivation is None else later[:3]
     return [info.id, info.name, info.format, *numbers, derivation, info.since, info.refused, *kept, *later]
 

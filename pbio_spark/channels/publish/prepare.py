@@ -114,10 +114,12 @@ class Preparer:
 
     def row_versions(self, info: ChannelInfo, binding: HandleVersion | None = None) -> RowVersions:
         """What encodes the rows of a handle, until the channel evolves again."""
+        if binding is not None and binding.version in info.later:
+            info = info.as_of(binding.version)
         key = info.id, info.types, binding or self.bind(info)
         if key not in self._row_versions:
             versions = load_versions(info.types, self._formats)
-            self._row_versions[key] = RowVersions(info.name, versions, key[-1], self._writer_of)
+            self._row_versions[key] = RowVersions(info, versions, key[-1], self._writer_of)
         return self._row_versions[key]
 
     def _writer_of(self, form: Format) -> RowWriter:
@@ -154,7 +156,7 @@ class Preparer:
     def _in_version(self, info: ChannelInfo, submission: Submission) -> ChannelInfo:
         """A channel in that version of its type to which some columns belong."""
         assert isinstance(submission.events, pa.RecordBatch | pa.Table)
-        if not info.earlier:
+        if not (info.earlier or info.later):
             self.meant[info.id] = info.format
             return info
         self._evolved[info.id] = info

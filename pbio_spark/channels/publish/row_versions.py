@@ -15,6 +15,7 @@ import pyarrow as pa
 from ecode.types import Basic, Kind
 from morph.twins import is_nullable
 from morph.units import Path, record_to_fields
+from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.admission import ambiguity_to_error
 from pbio_spark.channels.versions import ChannelVersions
 from pbio_spark.columns import Encoded, RowWriter
@@ -34,14 +35,16 @@ class HandleVersion:
 
     Attributes:
         version: the one that it named, or else the channel's type at its opening.
-        is_superseded: whether the channel had a later type by then.
+        is_superseded: whether the channel, or the parent of a filtered one, had another type by then.
         meant: the version that its program has used, which decides between two meanings.
+        knows_earlier: whether its rows may be of earlier versions, although it names one.
     """
 
     version: str
     is_named: bool = False
     is_superseded: bool = False
     meant: str | None = None
+    knows_earlier: bool = False
 
 
 class _Choice(NamedTuple):
@@ -59,13 +62,19 @@ class RowVersions:
     """
 
     def __init__(
-        self, channel: str, versions: ChannelVersions, binding: HandleVersion, writer_of: Callable[[Format], RowWriter]
+        self,
+        info: ChannelInfo,
+        versions: ChannelVersions,
+        binding: HandleVersion,
+        writer_of: Callable[[Format], RowWriter],
     ) -> None:
         by_id = {version.id.hex(): version for version in versions.formats}
         self.own = by_id.get(binding.version, versions.formats[-1])
-        self._channel, self._versions, self._writer_of = channel, versions, writer_of
+        self._channel, self._versions, self._writer_of = info.name, versions, writer_of
         self._meant = by_id.get(binding.meant or "")
-        self._known = (self.own,) if binding.is_named else versions.formats[: versions.number(self.own)]
+        is_open = binding.knows_earlier or not binding.is_named
+        earlier = versions.formats[: versions.number(self.own) - 1] if is_open else ()
+        self._known = *(version for version in earlier if version.id.hex() not in info.skipped), self.own
         """The versions for which the program may have been written."""
         self._choose = lru_cache(maxsize=1024)(self._rank)
         self._by_schema: dict[bytes, Format] = {}

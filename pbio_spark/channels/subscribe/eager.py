@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Unpack
 
 from pbio_spark.channels.derive.modulator import Modulator, ModulatorOptions, to_modulator
@@ -15,10 +17,14 @@ from pbio_spark.channels.subscribe.log_feed import LogFeed
 from pbio_spark.channels.subscribe.options import SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Subscription
 from pbio_spark.channels.types import channel_format
+from pbio_spark.channels.versions import find_redefined
+from pbio_spark.formats.history import with_history
 from pbio_spark.quantities import Duration
 
 if TYPE_CHECKING:
     from pbio_spark.channels.space import ChannelSpace
+
+log = logging.getLogger("pbio_spark.channels")
 
 
 class EagerSubscription(Subscription):
@@ -55,7 +61,7 @@ class EagerSubscription(Subscription):
         ):
             later = consumer.stages[0]._replace(first=own.position.version)
             consumer.stages[:1] = ChannelStage(left, 0, [(0, demodulator)]), later
-            consumer.follow_type(channel_format(left, consumer.formats))
+            consumer.follow_type(channel_format(left.as_read(consumer.options.version), consumer.formats))
 
     def replace(
         self,
@@ -78,14 +84,27 @@ class EagerSubscription(Subscription):
         consumer = self._consumer
         with self._feed.replacing_code():
             last = consumer.stages[-1]
-            how = last.channel.derivation
+            how, before = last.channel.derivation, self._space.channel(last.channel).info
             if how is not None and how.is_temporary and len(subscribers.files(consumer.folder, {last.channel.id})) > 1:
                 version = self._leave_shared(how.parent, to_modulator(modulator, options), demodulator)
             else:
                 version = self._space._replace_own_code(last.channel.name, to_modulator(modulator, options))
                 last.demodulators.append((version, demodulator))
-            consumer.follow_type(self._space.channel(consumer.stages[-1].channel).format)
+            self._follow_code(before, self._space.channel(consumer.stages[-1].channel).info)
         return version
+
+    def _follow_code(self, before: ChannelInfo, now: ChannelInfo) -> None:
+        """The subscriber keeps its version, unless its new code has moved on to the current one."""
+        consumer = self._consumer
+        if before.input and not now.input:
+            consumer.options = replace(consumer.options, version=None)
+        read = now.as_read(consumer.options.version)
+        if read is not now and (fields := find_redefined(read, now.format, consumer.formats)):
+            message = (
+                "the new code sees the version of the old, in which %s has another meaning than for its subscriber"
+            )
+            log.warning(message, ", ".join(fields))
+        consumer.follow_type(with_history(channel_format(read, consumer.formats), consumer.formats.get))
 
     def _leave_shared(self, parent_id: int, modulator: Modulator, demodulator: Demodulator | None) -> int:
         """Read the next commits from a channel with other code; returns the version of that code."""

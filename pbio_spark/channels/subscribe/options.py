@@ -27,6 +27,7 @@ class SubscriptionOptions:
     Attributes:
         skip_blocks: whether events that the filter refuses, by the footers of their files, are skipped unread.
         is_new: whether the name is new, so that there is nothing to resume.
+        version: the ID of the version in which it reads what filters at the sources pass on; None for theirs.
     """
 
     start: Start
@@ -38,6 +39,7 @@ class SubscriptionOptions:
     expire_after: Duration
     skip_blocks: bool = True
     is_new: bool = False
+    version: str | None = None
 
     def __post_init__(self) -> None:
         check_word(self.mode, ("FAILFAST", "DROPMALFORMED"), "mode")

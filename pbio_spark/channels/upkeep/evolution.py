@@ -1,4 +1,4 @@
-"""`Evolution`: a channel gets a later version of its type, or another `keep`, in one commit.
+"""`Evolution`: a channel gets a later version of its type, one that it has skipped, or another `keep`, in one commit.
 
 The kept events are read without the lock of the log. Those that come meanwhile are read in the step that commits, and
 those that come later are checked by their publishers (`Draft`).
@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from functools import cache
+from functools import cache, cached_property
 
 from morph import PAPER, Policy, Rejection
 from pbio_spark.channels.commits.checked import Keep
@@ -23,8 +23,8 @@ from pbio_spark.channels.subscribe.data_files import DataFiles
 from pbio_spark.channels.subscribe.follower import LogFollower
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.reading import EventRange, FileRange
-from pbio_spark.channels.types import WHOLE, channel_format, stored_format
-from pbio_spark.channels.versions import ChannelVersions
+from pbio_spark.channels.types import WHOLE, AnyType, channel_format, stored_format, successor_format
+from pbio_spark.channels.versions import ChannelVersions, find_version, load_versions
 from pbio_spark.columns import RecordRoute
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -48,15 +48,20 @@ class Evolution:
     """
 
     def __init__(
-        self, folder: Folder, history: History, formats: FormatStore, info: ChannelInfo, form: Format | None
+        self, folder: Folder, history: History, formats: FormatStore, info: ChannelInfo, type_: AnyType | None
     ) -> None:
-        """`form` is the new type; None if it stays."""
+        """`type_` is None if only `keep` changes."""
+        self._type, form = type_, None if type_ is None else successor_format(type_, info.types, formats)
         self._folder, self._history, self._formats, self._info, self._form = folder, history, formats, info, form
-        # A type that is refused must not be stored: it would be the `latest` version for readers.
-        self._trial = MemoryStore([*formats, *form.history, form] if form is not None else ())
         self.version: str | None = None
         self._checked: tuple[tuple[str, ...], int] = (), 0
         """The versions that were checked, and the first commit whose events were not."""
+
+    @cached_property
+    def _trial(self) -> MemoryStore:
+        """A type that is refused must not be stored: it would be the `latest` version for readers."""
+        assert self._form is not None
+        return MemoryStore([*self._formats, *self._form.history, self._form])
 
     def commit(self, keep: Keep | None) -> int | None:
         """Check everything and commit; returns the version, or None if nothing changes. Raises PBIO_CANNOT_EVOLVE."""
@@ -65,31 +70,40 @@ class Evolution:
 
         def change(state: State) -> Evolve | None:
             info = state.named(self._info, self._folder.root)
-            form = self._check(info, state)
-            if form is not None:
-                self._formats.put(form)
-            made = Evolve(info.id, info.format if form is None else form.id.hex(), info.keep if keep is None else keep)
-            self.version = made.format if self._form else None
-            return None if (made.format, made.keep) == (info.format, info.keep) else made
+            types = self._list_types(info, state)
+            if self._form is not None and types[-1] != info.format:
+                self._formats.put(self._form)
+            earlier = types[:-1] if types[-1] == info.format and types != info.types else None
+            made = Evolve(info.id, types[-1], info.keep if keep is None else keep, earlier)
+            return None if (types, made.keep) == (info.types, info.keep) else made
 
         state = self._history.snapshot()
-        self._check(state.named(self._info, self._folder.root), state)
+        self._list_types(state.named(self._info, self._folder.root), state)
         return self._history.commit(change)
 
-    def _check(self, info: ChannelInfo, state: State) -> Format | None:
-        """The new type, if the channel can have it; None if it has it already."""
-        form = self._form
-        if form is None or _is_version(form, channel_format(info, self._formats)):
-            return None
+    def _list_types(self, info: ChannelInfo, state: State) -> tuple[str, ...]:
+        """The versions of the channel, with the given one in its place."""
+        if self._type is None or self._form is None:
+            return info.types
+        known = _find_known(self._type, self._form, info, self._formats)
+        self.version = (known or self._form).id.hex()
+        if self.version in info.types:
+            return info.types
         if info.derivation is not None:
             hint = "evolve the channel that it is derived from; replace_channel gives it other code and another type"
             raise self._refusal("it is derived, so its code decides its type", hint)
+        if known is None:
+            self._check(info, state, self._form)
+            return *info.types, self.version
+        place = load_versions(info.types, self._formats).ancestors[known]
+        return *info.types[:place], self.version, *info.types[place:]
+
+    def _check(self, info: ChannelInfo, state: State, form: Format) -> None:
+        """Raise PBIO_CANNOT_EVOLVE unless the channel can have a new type."""
         for format_id in info.types:  # another program may have added one
             self._trial.put(stored_format(format_id, self._formats))
         evolved = replace(info, format=form.id.hex(), earlier=info.types)
         earlier = [stored_format(format_id, self._trial) for format_id in info.types]
-        if any(_is_version(form, version) for version in earlier):
-            raise self._refusal("that is an earlier version of its type", "publishers and subscribers can still use it")
         versions = ChannelVersions([*earlier, form], self._trial)
         if self._checked[0] != evolved.types:
             self._check_step(versions, earlier[-1], form, has_events=info.last >= info.first)
@@ -98,7 +112,6 @@ class Evolution:
         if not info.is_live:
             self._check_events(versions, Position(max(info.first, self._checked[1])), Position(state.version + 1))
         self._checked = evolved.types, state.version + 1
-        return form
 
     def _resolve(
         self, source: Format, target: Format, known: Iterable[Format], policy: Policy = PAPER
@@ -198,9 +211,12 @@ def _list_empty(route: RecordRoute) -> set[str]:
     return {".".join(path) for path, default in (route.plan.unwritten if route.plan else {}).items() if default is None}
 
 
-def _is_version(form: Format, version: Format) -> bool:
-    """Whether a format is a version, or its type without the transforms."""
-    return form == version or (form.record == version.record and not carries_transforms(form))
+def _find_known(type_: AnyType, form: Format, info: ChannelInfo, store: FormatStore) -> Format | None:
+    """`find_version`, but a correction of the current version is new: one with other notes or programs."""
+    known = find_version(type_, info.types, store)
+    if known is None or known.id.hex() != info.format:
+        return known
+    return known if form == known or (form.record == known.record and not carries_transforms(form)) else None
 
 
 def _with_same_events(info: ChannelInfo, state: State) -> Iterator[tuple[ChannelInfo, ChannelInfo]]:

@@ -182,10 +182,9 @@ def test_only_a_later_version_of_a_direct_channel_is_a_change(space, sensors):
     space.derive_channel("hot", sensors, filter=HOT)
     space.evolve_channel(sensors, V2)
     files = stored(space)
-    for same in (V2, PLAIN_V2, V2.id.hex()):
+    for same in (V2, PLAIN_V2, V2.id.hex(), V1):
         space.evolve_channel(sensors, same, keep="always")
     for name, new, message in (
-        ("sensors", V1, "earlier version"),
         ("hot", V2, "it is derived"),
         ("hot", None, "nothing"),
     ):

@@ -2,6 +2,7 @@
 
 import asyncio
 from random import Random
+from tempfile import TemporaryDirectory
 
 import pyarrow as pa
 from hypothesis import Phase, note, settings
@@ -9,6 +10,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
 
 import pbio_spark as pbio
+from tests.channels import sensors
 from tests.evolution import model
 from tests.evolution.folders import to_schema
 from tests.evolution.histories import History, list_numbers, spell_step
@@ -221,4 +223,65 @@ class EvolvingChannels(durable.Channel, Programs):
 TestEvolvingChannels = EvolvingChannels.TestCase
 TestEvolvingChannels.settings = settings(
     max_examples=40 if LONG else 2, stateful_step_count=120 if LONG else 60, phases=[Phase.generate]
+)
+
+
+class StartingPrograms(RuleBasedStateMachine):
+    """Programs of three versions start, upgrade and roll back in any order, with filters that they share.
+
+    Attributes:
+        programs: by name, the version, the handle and the subscriptions.
+        unread: by name, the number and the site of each event since the program's first start or last read.
+    """
+
+    names = st.sampled_from("abc")
+
+    def __init__(self):
+        super().__init__()
+        self.folder, self.programs, self.unread, self.count = TemporaryDirectory(), {}, {}, 0
+
+    @rule(name=names, version=st.integers(1, 3), evolves=st.booleans())
+    def start(self, name, version, evolves):
+        space, form = pbio.ChannelSpace.create(self.folder.name, exist_ok=True), sensors.VERSIONS[version - 1]
+        channel, code = space.create_channel("sensors", form, exist_ok=True), "{ return input.n >= 0; }"
+        channel = space.evolve_channel(channel, form) if evolves else channel
+        shared = space.derive_channel("shared", channel, filter=code, exist_ok=True)
+        boils = f"{{ return input.temp == {sensors.row(version, 0)['temp']}; }}"
+        own = space.derive_channel(f"boiling {version}", shared, filter=boils, exist_ok=True)
+        below = space.derive_channel(f"below {name}", shared, filter=code, exist_ok=True)
+        subscriptions = [handle.subscribe(name=name) for handle in (channel, shared, below)]
+        subscriptions.append(channel.subscribe(name=name, modulator=pbio.Modulator(filter=code)))
+        self.programs[name] = version, channel, subscriptions, own.subscribe()
+        self.unread.setdefault(name, [])
+
+    @rule(name=names)
+    def publish(self, name):
+        if name in self.programs:
+            version, channel, *_ = self.programs[name]
+            self.count += 1
+            channel.submit(sensors.row(version, self.count))
+            event = self.count, None if version == 1 else "roof"
+            for reader, (version, *_, boiling) in self.programs.items():
+                self.unread[reader].append(event)
+                assert [arrived.values for arrived in boiling.events()] == [sensors.row(version, *event)]
+
+    @rule(name=names)
+    def read(self, name):
+        if name in self.programs:
+            version, _, subscriptions, _ = self.programs[name]
+            rows, self.unread[name] = [sensors.row(version, *event) for event in self.unread[name]], []
+            for subscription in subscriptions:
+                assert [event.values for event in subscription.events()] == rows
+                subscription.acknowledge()
+
+    def teardown(self):
+        with self.folder:
+            for name in self.programs:
+                self.publish(name)
+                self.read(name)
+
+
+TestStartingPrograms = StartingPrograms.TestCase
+TestStartingPrograms.settings = settings(
+    max_examples=100 if LONG else 6, stateful_step_count=20, phases=[Phase.generate]
 )

@@ -6,7 +6,6 @@ from the source's position at the start to that at the end. So submitted = deliv
 
 from __future__ import annotations
 
-import io
 import logging
 import math
 import threading
@@ -19,6 +18,7 @@ from itertools import pairwise
 
 from pbio_spark.channels import lifetime
 from pbio_spark.channels.derive.losses import LOST
+from pbio_spark.channels.live.deliveries import MALFORMED, BadEvent, message_to_deliveries
 from pbio_spark.channels.live.inlet import UNKNOWN, Inlet, Receipt
 from pbio_spark.channels.live.messages import OVERHEAD, Events, Refusal
 from pbio_spark.channels.live.node import PATIENCE, node_of
@@ -31,24 +31,12 @@ from pbio_spark.channels.presence.watch import PRESENCE
 from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.channels.subscribe.delivered import Delivery, Event, new_event, new_position
 from pbio_spark.channels.subscribe.options import Start, seconds_of
-from pbio_spark.channels.subscribe.plan import split_place
 from pbio_spark.channels.times import to_datetime
 from pbio_spark.errors import PbioError
 from pbio_spark.quantities import Duration
-from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import FilePart
 from pbio_spark.wire.resync import numbered
 
 log = logging.getLogger("pbio_spark.channels")
-
-MALFORMED = frozenset(
-    f"PBIO_{word}"
-    for word in (
-        *("BAD_ID", "BAD_BODY", "BAD_ITEM", "BAD_INDEX", "BAD_POINTER", "BAD_RECORD", "BAD_STRING"),
-        *("RECORD_EXPANDS", "RECORD_TOO_LARGE", "ROWS_GONE", "TRUNCATED", "UNKNOWN_FORMAT"),
-    )
-)
-"""The errors of records that no source of this package sends."""
 
 _AT_ONCE = 200
 """How many events are made of a batch at a time: more would keep the garbage collector busy."""
@@ -95,6 +83,7 @@ class Arrival:
     receipt: Receipt | None = None
     reason: str = ""
     is_decoded: bool = False
+    bad: dict[int, BadEvent] | None = None
 
 
 class SocketFeed:
@@ -172,6 +161,7 @@ class SocketFeed:
                 with self._running:
                     if not (self._unread_batches() or self._decode_next(as_rows=False)):
                         break
+                    self._raise_if_bad()
                     delivery = self._batches.popleft() if self._batches else None
                 try:
                     if delivery is not None:
@@ -492,6 +482,7 @@ class SocketFeed:
             self._decode_next(as_rows=True)
         while not self._pending:
             if self._batches:
+                self._raise_if_bad()
                 self._batch_to_events()
             elif not (self._queue and self._decode_next(as_rows=True)):
                 return None
@@ -507,9 +498,8 @@ class SocketFeed:
             self._decode_next(as_rows=False)
         elif self._pending and arrival is not None and arrival.events is not None:
             first = self._pending[0].position.ordinal
-            batches = [
-                (batch, int(batch.ordinals.searchsorted(first))) for batch in self._to_deliveries(arrival.events)
-            ]
+            deliveries, arrival.bad = message_to_deliveries(self._consumer, arrival.events)
+            batches = [(batch, int(batch.ordinals.searchsorted(first))) for batch in deliveries]
             unread = deque(batch.part(slice(at, None)) for batch, at in batches if at < len(batch.ordinals))
             self._batches, self._pending = unread, deque()
         return self._batches
@@ -518,10 +508,10 @@ class SocketFeed:
         if (arrival := self._arrival) is not None and arrival.is_decoded:
             self._arrival = None
             if arrival.receipt is not None:
-                arrival.receipt.sign(is_done)
+                arrival.receipt.sign(is_done and not arrival.bad)
 
     def _decode_next(self, *, as_rows: bool) -> bool:
-        """Decode the next message, if there is one. Raises what a filter or a type raises; its events are then lost."""
+        """Decode the next message, if there is one. Raises what planning raises; its events are then lost."""
         self._sign()
         if (arrival := self._arrival) is not None:  # Ctrl-C has come in between
             self._pending.clear()
@@ -530,7 +520,8 @@ class SocketFeed:
             return False
         try:
             if not (as_rows and self._rows_to_events(events)):
-                self._batches += list(self._to_deliveries(events))
+                deliveries, arrival.bad = message_to_deliveries(self._consumer, events)
+                self._batches += deliveries
             arrival.is_decoded = True
         except Exception as error:
             arrival.is_decoded = True
@@ -565,25 +556,15 @@ class SocketFeed:
             number, sequence = number + 1, None if sequence is None else sequence + 1
         return True
 
-    def _to_deliveries(self, events: Events) -> Iterator[Delivery]:
-        answer, group = self._consumer.planner.plan_of(events.format_id()), events.group()
-        if answer is not None:
-            # A part never begins at offset 0, where a file has its magic.
-            data, published = b"".join((b"\0", events.items)), to_datetime(events.time)
-            part = FilePart("", 1, len(data), events.number, records=events.count)
-            for batch in read_batches(answer[0], part, io.BytesIO(data)):
-                if batch.num_rows:
-                    columns, ordinals = split_place(batch)
-                    yield Delivery(
-                        columns,
-                        answer[1],
-                        0,
-                        ordinals,
-                        group,
-                        published,
-                        self._channel.name,
-                        self._consumer.options.mode,
-                    )
+    def _raise_if_bad(self) -> None:
+        """If the next event is a bad one: count it as lost, move past it, and raise its error."""
+        arrival = self._arrival
+        if arrival and arrival.bad and self._batches and (bad := arrival.bad.get(int(self._batches[0].ordinals[0]))):
+            error = bad.to_error().at(file=f"channel {self._channel.name}")
+            del self._batches[0]
+            self._sign_if_read()
+            self._count(Gap(arrival.source, 1, error.reason))
+            raise error
 
     def _batch_to_events(self) -> None:
         """Raises PBIO_BAD_VALUE in the place of an event that Python cannot represent, and goes on after it."""

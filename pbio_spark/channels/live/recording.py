@@ -11,7 +11,8 @@ import numpy as np
 from pbio_spark.channels import lifetime
 from pbio_spark.channels.batcher import Batcher
 from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
-from pbio_spark.channels.live.feed import MALFORMED, Arrival
+from pbio_spark.channels.live.deliveries import MALFORMED
+from pbio_spark.channels.live.feed import Arrival
 from pbio_spark.channels.live.inlet import Receipt
 from pbio_spark.channels.live.messages import OVERHEAD, Events
 from pbio_spark.channels.live.subscription import LiveSubscription

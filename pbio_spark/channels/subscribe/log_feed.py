@@ -21,7 +21,7 @@ from pbio_spark.channels.subscribe.follower import LogFollower
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.options import Start, checked_start, seconds_of
 from pbio_spark.channels.subscribe.plan import split_place
-from pbio_spark.channels.subscribe.reading import EventRange, FileRange
+from pbio_spark.channels.subscribe.reading import EventRange, FileRange, error_to_position
 from pbio_spark.channels.subscribe.skipping import Footers
 from pbio_spark.channels.times import to_datetime
 from pbio_spark.channels.types import stored_format
@@ -283,12 +283,20 @@ class LogFeed:
         self._passed = passed
 
     def _deliver_piece(self, piece: EventRange, plan: ReadPlan, type_: str | None) -> Iterator[Delivery]:
+        """The error of a bad event is raised after the events before it."""
         resolved = self._follower.resolved(piece)
         if resolved is None:
             return
         name, group, published = self._consumer.channel.name, resolved.group, to_datetime(piece.published)
-        for batch in self._files.read(plan, FileRange.of([resolved], {self._consumer.channel.id: name})):
-            data, ordinals = split_place(batch)
-            delivery = Delivery(data, type_, piece.version, ordinals, group, published, name, self._options.mode)
-            self.position = self._given = delivery.end
-            yield delivery
+        done = Position(piece.version)
+        try:
+            for batch in self._files.read(plan, FileRange.of([resolved], {self._consumer.channel.id: name})):
+                data, ordinals = split_place(batch)
+                delivery = Delivery(data, type_, piece.version, ordinals, group, published, name, self._options.mode)
+                self.position = self._given = done = delivery.end
+                yield delivery
+        except PbioError as error:
+            before = piece.between(done, error_to_position(error) or done)
+            if before is not None and before.stop < piece.stop:
+                yield from self._deliver_piece(before, plan, type_)
+            raise

@@ -398,6 +398,12 @@ class EventMaker(BatchMaker):
         }
 
 
+def error_to_position(error: PbioError) -> Position | None:
+    """The position of the event that an error of `read_stretch` names, if any."""
+    word, _, position = str(error.record).partition(" ")
+    return Position.parse(position) if word == "event" else None
+
+
 def neighbours(pieces: Iterable[EventRange], near: int) -> list[list[EventRange]]:
     """Pieces grouped with their neighbours in the file, at most `near` bytes apart."""
     parts: list[list[EventRange]] = []

@@ -10,10 +10,12 @@ import signal
 import sys
 import threading
 import time
+import traceback
 import weakref
 from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
 from enum import IntEnum
+from itertools import groupby
 from types import MethodType
 from typing import Any, TextIO, TypeVar
 
@@ -26,6 +28,7 @@ FAILED = 120
 """The exit code if something cannot be closed: Python's own for output that it cannot write at exit."""
 _LONGEST_COMMIT = 10.0
 """The seconds for which a fork waits for the commits of other threads."""
+_PACKAGE, _HANDLER_CALLS = "pbio_spark.channels.", "pbio_spark.channels.subscribe.calls"
 
 AnyLock = TypeVar("AnyLock")
 
@@ -81,6 +84,17 @@ def forget(close: Callable[[], object]) -> None:
 def is_ending() -> bool:
     """Whether the caller is a handler of `atexit`, after which nothing may be closed any more."""
     return threading.current_thread() is threading.main_thread() and not threading.main_thread().is_alive()
+
+
+def is_interrupting() -> bool:
+    """Whether the calling program runs in the middle of other work of this package, as a signal handler may.
+
+    That work may hold any lock, so what needs one is for another thread. An event's handler runs between steps.
+    """
+    modules = (str(frame.f_globals.get("__name__")) for frame, _ in traceback.walk_stack(sys._getframe()))
+    runs = groupby(modules, lambda module: module.startswith(_PACKAGE))
+    entered = [next(run) for is_own, run in runs if is_own]
+    return any(module != _HANDLER_CALLS for module in entered[1:])
 
 
 def deferring_interrupt() -> AbstractContextManager[None]:

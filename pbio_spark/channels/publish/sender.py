@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime
@@ -31,6 +32,8 @@ _Item: TypeAlias = "bytes | bytearray | tuple[bytes | bytearray, int | None, For
 """A data item; with its event time and its format, if it has a time or another format than the sender."""
 
 _TRIES = 3
+_SIGNAL_WAIT = 1.0
+"""The seconds for which a signal handler waits for a commit, which the work that it has interrupted may hold up."""
 _FORKED = Exception()
 """The failure of a sender that a child process has inherited, without its thread."""
 
@@ -168,6 +171,12 @@ class Sender:
         if self._failure is _FORKED:
             return
         self._check_caller()
+        if lifetime.is_interrupting():
+            closing = threading.Thread(target=self._batcher.close, name="pbio close", daemon=True)
+            closing.start()
+            closing.join(_SIGNAL_WAIT)
+            if closing.is_alive():
+                return  # the next call, at the latest that at exit, reports a failure
         self._batcher.close()
         lifetime.forget(self.close)
         if not self._is_told:

@@ -129,7 +129,7 @@ class EagerSubscription(Subscription):
     def unsubscribe(self) -> None:
         """End the subscription, under any name: with the last subscriber, the code at the sources is removed."""
         self.close()
-        self._feed.leave()
+        self._leave()
 
 
 def present_consumer(

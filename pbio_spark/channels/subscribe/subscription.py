@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import threading
 import warnings
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, nullcontext
 from typing import Protocol, Self, TypeVar
 
+from pbio_spark.channels.lifetime import is_interrupting
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import History
 from pbio_spark.channels.log.state import ChannelInfo
@@ -52,6 +54,7 @@ class Subscription:
     """
 
     _feed: EventFeed
+    _leaving: threading.Thread | None = None
 
     def __init__(
         self,
@@ -106,11 +109,13 @@ class Subscription:
         """
         self._check_open(timeout)
         yield from self._in_turn(self._feed.deliveries(timeout))
+        self._await_leaving()
 
     def events(self, timeout: Duration | None = 0) -> Iterator[Event]:
         """The events from `position` on, one by one."""
         self._check_open(timeout)
         yield from self._in_turn(self._feed.events(timeout))
+        self._await_leaving()
 
     def run(self, timeout: Duration | None = 0) -> int:
         """Pass the events to the handlers and acknowledge them; returns the number of events.
@@ -122,7 +127,9 @@ class Subscription:
         """
         self._check_open(timeout)
         with nullcontext() if self.channel.is_live else self._consumer.turns.take():
-            return self._feed.run(timeout)
+            count = self._feed.run(timeout)
+        self._await_leaving()
+        return count
 
     def acknowledge(self, position: Position | None = None) -> None:
         """Store `position` durably under the subscriber's name: it resumes there. Without a name, do nothing.
@@ -140,14 +147,27 @@ class Subscription:
         self._feed.seek(start)
 
     def close(self) -> None:
-        """End the subscription, from any thread: `run`, `events` and `deliveries` return after the current event.
+        """End the subscription, from any thread or a signal handler: a read returns after the current event.
 
         A named subscriber resumes where it left off, and its code at the sources stays until `unsubscribe` or until it
         expires. Without a name, nothing is kept: with the last subscriber, the code is removed.
         """
         self._consumer.closes += 1
         if self._consumer.presence is not None and self.name is None:
+            self._leave()
+
+    def _leave(self) -> None:
+        if not is_interrupting():
+            self._await_leaving()
             self._feed.leave()
+        elif self._leaving is None:
+            leaving = threading.Thread(target=self._feed.leave, name="pbio close", daemon=False)
+            leaving.start()
+            self._leaving = leaving
+
+    def _await_leaving(self) -> None:
+        if self._leaving is not None and self._leaving is not threading.current_thread():
+            self._leaving.join()
 
     def __enter__(self) -> Self:
         return self

@@ -1,12 +1,17 @@
 """`close` ends every kind of subscription in the same way."""
 
+import signal
 from concurrent.futures import ThreadPoolExecutor
 from threading import Event
 
 import pytest
 
 import pbio_spark as pbio
+from pbio_spark.channels import batcher
+from pbio_spark.channels.live.feed import SocketFeed
+from pbio_spark.channels.presence import subscribers
 from tests.channels.live.conftest import runtime
+from tests.channels.upkeep.test_evolution import before
 
 __all__ = ["runtime"]
 
@@ -96,3 +101,35 @@ def test_each_kind_has_its_class(kind, channel):
             "eager" in kind or "live" in kind,
             "live" in kind,
         ]
+
+
+@pytest.fixture
+def close_at(monkeypatch):
+    """Closes something in a signal handler, at the next call of a function."""
+
+    def arrange(closed, owner, function):
+        signal.signal(signal.SIGUSR1, lambda *_: closed.close())
+        before(monkeypatch, owner, function, lambda: signal.raise_signal(signal.SIGUSR1))
+
+    handler = signal.getsignal(signal.SIGUSR1)
+    yield arrange
+    signal.signal(signal.SIGUSR1, handler)
+
+
+@pytest.mark.parametrize(
+    ("kind", "locked"), [("eager", (subscribers, "acknowledge")), ("live eager", (SocketFeed, "_advance"))]
+)
+def test_a_signal_handler_closes_while_the_read_holds_a_lock(kind, channel, locked, close_at):
+    subscription = channel.subscribe(**KINDS[kind])
+    submit(channel, 1, 2)
+    close_at(subscription, *locked)
+    assert numbers(subscription.events(None)) in ([], [1])
+    assert [info.name for info in channel.space.channels()] == ["counts"]
+
+
+@pytest.mark.parametrize("kind", ["plain"])
+def test_a_signal_handler_closes_a_sender_in_the_middle_of_send(channel, close_at):
+    with channel.sender(batch_size=1) as sender:
+        close_at(sender, batcher.Batcher, "_hurry")
+        sender.send({"n": 1})
+    assert channel.info.events == 1

@@ -72,6 +72,7 @@ if TYPE_CHECKING:
     from pbio_spark.channels.log.state import State as State
     from pbio_spark.channels.position import Position as Position
     from pbio_spark.channels.presence.expiry import expired as expired
+    from pbio_spark.channels.presence.health import list_health as list_health
     from pbio_spark.channels.presence.retired import reinstate as reinstate
     from pbio_spark.channels.presence.subscribers import ANONYMOUS as ANONYMOUS
     from pbio_spark.channels.presence.subscribers import Subscriber as Subscriber

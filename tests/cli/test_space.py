@@ -13,7 +13,7 @@ import pyarrow as pa
 import pytest
 
 from ecode.types import INT32, STRING, Field, record
-from pbio_spark.channels import ChannelSpace, Submission
+from pbio_spark.channels import ChannelSpace, Modulator, Submission
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.tables.write.record_writer import open_writer
 from tests.channels.clock import Clock
@@ -131,7 +131,7 @@ def test_describe_shows_which_subscribers_lag_and_which_have_expired(
     some.acknowledge()
     notes.submit([{"n": 4, "text": ""}, {"n": 5, "text": ""}])
     notes.subscribe(lambda event: None, name="all", start="earliest").run()
-    assert subscribers()[0] == ["subscriber", "at", "commits", "events", "seen", "status"]
+    assert subscribers()[0] == ["subscriber", "at", "commits", "events", "seen", "status", "age", "lost", "modulator"]
     assert [(*line[:4], line[5]) for line in subscribers()[1:]] == [
         ("all", "5.0.0", "0", "0", "there"),
         ("reader", "2.0.0", "2", "5", "there"),
@@ -144,6 +144,31 @@ def test_describe_shows_which_subscribers_lag_and_which_have_expired(
     assert {line[0]: line[5] for line in subscribers()[1:]} == dict.fromkeys(("all", "reader", "some"), "expired")
     assert "some: expired subscriber removed" in pbio("space", "vacuum", root).out
     assert "subscribers" not in pbio("space", "describe", root, "notes").out
+
+
+def test_describe_shows_the_age_of_a_backlog_and_what_was_lost(pbio, tmp_path, monkeypatch) -> None:
+    def health():
+        subscribers = json.loads(pbio("space", "describe", space.root, "counts", "--json").out)["subscribers"]
+        return {row["name"]: (row["events"], row["age"] and round(row["age"] / 60), row["lost"]) for row in subscribers}
+
+    clock, space = Clock(monkeypatch), ChannelSpace.create(tmp_path / "health")
+    counts = space.create_channel("counts", {"count": {"n": "int64"}}, keep="1h")
+    prompt = counts.subscribe(lambda event: None, name="prompt")
+    counts.subscribe(name="away")
+    counts.subscribe(name="eager", modulator=Modulator(filter="{ return input.n > 0; }"))
+    for size in (5, 3):
+        counts.submit([{"n": n} for n in range(size)])
+        clock.go(minutes=40)
+    prompt.run()
+    space.vacuum()
+    assert health() == {"away": (3, 40, 5), "eager": (2, 40, 4), "prompt": (0, None, 0)}
+    other = space.create_channel("other", counts.format, keep="1s")
+    for n in range(210):
+        other.submit({"n": n})
+    for _ in range(3):
+        clock.go(hours=2)
+        space.vacuum(grace=0, linger=0, cut=True)
+    assert health() == {"away": (0, None, None), "eager": (0, None, None), "prompt": (0, None, 0)}
 
 
 def test_tail(pbio: Pbio, root: Path) -> None:

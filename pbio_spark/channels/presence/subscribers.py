@@ -189,10 +189,15 @@ def backlog(history: History, subscriber: Subscriber) -> tuple[int, int]:
     It reads every commit after the subscriber's position.
     """
     info = history.channel(subscriber.channel)
-    first, end = (0, 0) if info is None else (max(info.first, subscriber.position.version), info.last + 1)
+    left = Counter[int]() if info is None else count_unread(history, subscriber, info.first, info.last + 1)
+    return len(left), left.total()
+
+
+def count_unread(history: History, subscriber: Subscriber, first: int, end: int) -> Counter[int]:
+    """By version, the events after a subscriber's position in the commits from `first` to before `end`."""
     left: Counter[int] = Counter()
-    for version, group in history.groups_of(subscriber.channel, range(first, end)):
+    for version, group in history.groups_of(subscriber.channel, range(max(first, subscriber.position.version), end)):
         place = max(Position(version, group.file, group.ordinal), subscriber.position)
         if place.file == group.file and place.ordinal < group.ordinal + group.count:
             left[version] += group.ordinal + group.count - place.ordinal
-    return len(left), left.total()
+    return left

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import time
 from collections import Counter, deque
 from collections.abc import Iterator
+from dataclasses import asdict
 from datetime import timedelta
 from typing import TYPE_CHECKING, Annotated, TypeAlias
 
@@ -254,6 +254,7 @@ def describe(
     versions: Annotated[
         bool, typer.Option("--versions", help="Also show how a derived channel was made over time; this reads the log.")
     ] = False,
+    json: Annotated[bool, typer.Option("--json", help="Its counts and its subscribers, as one JSON object.")] = False,
 ) -> None:
     """Describe a channel: its type, its parent, its subscribers.
 
@@ -261,11 +262,17 @@ def describe(
     Example:
       pbio space describe space readings
     """
-    from pbio_spark.channels import expired, to_datetime
+    from pbio_spark.channels import list_health, to_datetime
+    from pbio_spark.values.json_lines import row_to_line
 
     space = open_space(root)
     channel = space.channel(name)
     info, state = channel.info, space.history.state
+    subscribers = list_health(space.folder, space.history, info)
+    if json:
+        totals = {"channel": info.name, "status": channel.status, "events": info.events, "bytes": info.bytes}
+        print(row_to_line(totals | {"versions": list(info.types), "subscribers": list(map(asdict, subscribers))}))
+        return
     print(f"{printable(info.name)} (channel {info.id})")
     print(f"created: {to_datetime(info.created).isoformat()}")
     print(f"published: {info.events} events ({info.bytes} bytes), the last in commit {info.last}")
@@ -283,22 +290,22 @@ def describe(
     if info.earlier:
         print(f"earlier versions of its type: {', '.join(info.earlier)}")
     print(printable_lines(str(channel.format)))
-    own = [subscriber for subscriber in space.subscribers() if subscriber.channel == info.id]
-    gone = expired(space.folder, own, time.time_ns() // 1000, note=False)
     rows = [
         (
             printable(subscriber.name),
-            str(subscriber.position),
-            *map(str, space.backlog(subscriber)),
-            to_datetime(subscriber.seen).isoformat(timespec="seconds"),
-            "expired" if subscriber in gone else "there",
+            *map(str, (subscriber.position, subscriber.commits, subscriber.events)),
+            subscriber.seen.isoformat(timespec="seconds"),
+            "expired" if subscriber.expired else "there",
+            "-" if subscriber.age is None else f"{subscriber.age:.0f}s",
+            "some" if subscriber.lost is None else str(subscriber.lost),
+            printable(subscriber.modulator or "-"),
         )
-        for subscriber in own
+        for subscriber in subscribers
     ]
     if rows:
         print("subscribers, and what they have not acknowledged:")
-        header = ("subscriber", "at", "commits", "events", "seen", "status")
-        print(table(header, rows, right="commits events"))
+        header = ("subscriber", "at", "commits", "events", "seen", "status", "age", "lost", "modulator")
+        print(table(header, rows, right="commits events age lost"))
 
 
 @app.command()

@@ -7,6 +7,7 @@ returns a column that it had before: no function that decodes or encodes in Pyth
 
 from __future__ import annotations
 
+import io
 import json
 import os
 import tempfile
@@ -14,10 +15,11 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+import fastavro
 import pyarrow as pa
 
 import pbio_spark as pbio
-from benchmarks import Row
+from benchmarks import Row, side_by_side
 from pbio_spark import FolderStore, Format, evolve, from_pbio, to_pbio
 from tests.kafka.broker import running
 from tests.kafka.maven import AVRO, CONNECTOR, jars
@@ -46,6 +48,7 @@ KINDS = {
 def rows() -> Iterator[Row]:
     from pyspark.sql import SparkSession
 
+    yield from deserialized()
     jars_of_spark = ",".join(jars((*CONNECTOR, *AVRO), transitive=False))
     os.environ["PYSPARK_SUBMIT_ARGS"] = f"--jars {jars_of_spark} pyspark-shell"
     spark = pbio.spark_session(SparkSession.builder.master("local[2]").config("spark.driver.memory", "3g"))
@@ -57,6 +60,32 @@ def rows() -> Iterator[Row]:
             yield from evolved(spark)
     finally:
         spark.stop()
+
+
+def deserialized(count: int = 5000) -> Iterator[Row]:
+    """One message at a time. Avro's reader only renames the field, whose unit is also converted here."""
+    old, new = (
+        {"probe": {"id": "int32", name: {"type": "float64", "units": unit}}}
+        for name, unit in (("temp", "degF"), ("celsius", "degC"))
+    )
+    form, store, value = evolve(old, new, changes={"temp": "celsius"}), pbio.MemoryStore(), {"id": 1, "celsius": 100.0}
+    older, written = (
+        fastavro.parse_schema({"type": "record", "name": "probe", "fields": [{"name": "id", "type": "int"}, field]})
+        for field in ({"name": "temp", "type": "double", "aliases": ["celsius"]}, {"name": "celsius", "type": "double"})
+    )
+    fastavro.schemaless_writer(sink := io.BytesIO(), written, value)
+    records, avros = [pbio.PbioSerializer(form, store)(value)] * count, [sink.getvalue()] * count
+
+    def ours(type_: Any) -> Callable[[], object]:
+        deserialize = pbio.PbioDeserializer(store, type_)
+        return lambda: list(map(deserialize, records))
+
+    def theirs(schema: Any) -> Callable[[], object]:
+        return lambda: [fastavro.schemaless_reader(io.BytesIO(data), written, schema) for data in avros]
+
+    for what, type_, schema in (("its own type", form, None), ("an older type", old, older)):
+        for against, other, goal in (("no type", ours(None), 0.5), ("fastavro", theirs(schema), None)):
+            yield Row(f"PbioDeserializer, {what}", against, *side_by_side(ours(type_), other), count, goal=goal)
 
 
 def of_kind(spark: SparkSession, broker: str, what: str, value: str, goal: float) -> Iterator[Row]:
@@ -173,8 +202,6 @@ def ready_made(frame: DataFrame, of: str, type_: DataType | str) -> Column:
 def row(
     what: str, goal: float | None, ours: Callable[[], object], theirs: Callable[[], object], repeats: int = REPEATS
 ) -> Row:
-    from benchmarks import side_by_side
-
     ours()
     theirs()
     first, second = side_by_side(ours, theirs, repeats)

@@ -14,7 +14,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
-from pbio_spark.channels import Channel, Position, Start, Subscription
+from pbio_spark.channels import Channel, Position, Start, Subscription, describe_event
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import with_history
@@ -77,7 +77,7 @@ class RelayOut:
         formats = options.formats or f"kafka://{to.brokers}/{FORMATS}"
         refuse_own(to, formats, f"kafka://{to.brokers}/{options.progress}")
         self._store = open_store(formats, options.settings)
-        self._known: set[Format] = set()
+        self._known: set[tuple[Format, tuple[str, ...]]] = set()
         self._progress = options.progress
         name = options.subscriber or f"kafka {to.topic}"
         self._key = json.dumps([channel.space.id, channel.id, name, to.topic]).encode()
@@ -162,10 +162,20 @@ class RelayOut:
             )
         return Position.parse(position) if position else Position(0)
 
+    def _store_formats(self, formats: set[Format]) -> None:
+        """With the channel's steps, also those of evolutions without a transform, which no format of an event has."""
+        space, info = self._channel.space, self._channel.info
+        for form in formats:
+            if (form, info.lineage) not in self._known:
+                for needed in (
+                    *describe_event(info, form, space.formats, space.history.channel, has_steps=False),
+                    form,
+                ):
+                    self._store.put(with_history(needed, space.formats.get))
+                self._known.add((form, info.lineage))
+
     def _send(self, events: Sequence[RecordEvent]) -> None:
-        for form in {event.format for event in events} - self._known:
-            self._store.put(with_history(form, self._channel.space.formats.get))
-            self._known.add(form)
+        self._store_formats({event.format for event in events})
         if self._is_compacted and any(event.producer is None for event in events):
             raise PbioError(
                 "PBIO_BAD_OPTION",

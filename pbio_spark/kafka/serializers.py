@@ -14,15 +14,18 @@ True
 from __future__ import annotations
 
 import os
+import threading
 from collections.abc import Iterable, Mapping
+from functools import cached_property
 from typing import Any, TypeAlias
 
 import pyarrow as pa
 from cachetools import FIFOCache
 
 from ecode.types import Record
+from morph import Rejection
 from morph.units import NO_UNITS
-from pbio_spark.columns import RowWriter, with_row
+from pbio_spark.columns import RowWriter, SingleConverter, format_to_item_check, with_row
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.spellings import RecordType, is_label, is_spelling, type_to_format, type_to_reader_type
@@ -34,12 +37,13 @@ from pbio_spark.quantities import Duration
 from pbio_spark.reading.batches import MODE_HINT
 from pbio_spark.reading.binary import ValueReader
 from pbio_spark.reading.catalogue import Catalogue, resolve_label
+from pbio_spark.reading.plan import ReadPlan
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.request import ReadRequest
 from pbio_spark.values.python_rows import sound_rows
 from pbio_spark.values.record_to_row import Shown
 from pbio_spark.values.units import record_to_mapper
-from pbio_spark.wire import decode, encode
+from pbio_spark.wire import DATA_ITEM, ITEM_HEAD, decode, encode
 from pbio_spark.wire.container import legible_id
 
 AnyStore: TypeAlias = "FormatStore | str | os.PathLike[str]"
@@ -130,7 +134,7 @@ class PbioDeserializer:
         self._type = None if wanted is None else type_to_reader_type(wanted)
         self._own_formats = [wanted] if isinstance(wanted, Format) else []
         self._known: FIFOCache[bytes, tuple[Format, Shown | None]] = FIFOCache(MOST_FORMATS)
-        self._readers: FIFOCache[bytes, ValueReader] = FIFOCache(MOST_FORMATS)
+        self._readers: FIFOCache[bytes, _TypedReader] = FIFOCache(MOST_FORMATS)
         self._units = NO_UNITS
         self._first: list[Format] = []
 
@@ -154,8 +158,7 @@ class PbioDeserializer:
             if self._type is None:
                 values = decode(form, value, empty=shown is not None)
                 return values if shown is None else shown.shown(values)
-            found = self._reader(form, self._type).read(pa.array([value], pa.binary()))
-            return next(sound_rows(pa.RecordBatch.from_struct_array(found)))
+            return self._reader(form, self._type).read(value)
         except PbioError as error:
             if error.code == "PBIO_BAD_VALUE":
                 error.record, error.hint = None, error.hint or "pbio_spark.decode gives the number that is stored"
@@ -175,7 +178,7 @@ class PbioDeserializer:
         self._known[format_id] = known = form, _shown(form)
         return known
 
-    def _reader(self, form: Format, type_: Record) -> ValueReader:
+    def _reader(self, form: Format, type_: Record) -> _TypedReader:
         reader = self._readers.get(form.id)
         if reader is None:
             planner = ReadPlanner(
@@ -184,8 +187,32 @@ class PbioDeserializer:
             plan = planner.plan(InputSummary([form], units=self._units, earlier=self._first))
             self._first = self._first or [form]
             self._units = plan.selection.units
-            reader = self._readers[form.id] = ValueReader(plan)
+            reader = self._readers[form.id] = _TypedReader(plan, form)
         return reader
+
+
+class _TypedReader:
+    """Records of one format -> dicts of a type. Only a record that needs columns gets them, as a bad one does."""
+
+    def __init__(self, plan: ReadPlan, form: Format) -> None:
+        self._plan, self._format, self._lock = plan, form, threading.Lock()
+        self._is_whole, converter = format_to_item_check(form), plan.converters[form.id]
+        self._single = None if isinstance(converter, Rejection) else SingleConverter(converter)
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return _TypedReader, (self._plan, self._format)
+
+    @cached_property
+    def _columns(self) -> ValueReader:
+        return ValueReader(self._plan)
+
+    def read(self, record: bytes) -> dict[str, Any]:
+        item = (DATA_ITEM + len(record)).to_bytes(ITEM_HEAD) + record
+        with self._lock:
+            if self._single and self._is_whole(item) and isinstance(row := self._single.convert(item), dict):
+                return row
+            structs = self._columns.read(pa.array([record], pa.binary()))
+            return next(sound_rows(pa.RecordBatch.from_struct_array(structs)))
 
 
 def _shown(form: Format) -> Shown | None:

@@ -322,7 +322,7 @@ class Channel:
             seen = find_modulator_input(self, modulator, handlers, options.filter)
             info, presence, is_new = space.attach(seen, modulator, name, expiry)
             stored = None if is_new else subscribers.read(space.folder, info.id, presence)
-            version = find_output(self, info, options.filter) or (stored.format if stored else None)
+            version = find_output(self, info, stored, options.filter)
             info, options = info.as_read(version), replace(options, is_new=is_new, version=version)
             if live is not None:
                 return LiveSubscription(space, info, handlers, presence, options, demodulator, live)

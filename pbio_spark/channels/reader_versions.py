@@ -11,10 +11,12 @@ from copy import copy
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from pbio_spark.channels.derive.check import check_derivation
 from pbio_spark.channels.derive.modulator import Modulator
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.retired import reinstate
+from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.subscribe.consumer import Handlers
 from pbio_spark.channels.subscribe.options import check_handlers
 from pbio_spark.channels.types import channel_format, event_format, stored_format
@@ -24,7 +26,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.catalogue import resolve_label
-from pbio_spark.reading.reader_programs import check_filter
+from pbio_spark.reading.planning.reader_programs import check_filter
 
 if TYPE_CHECKING:
     from pbio_spark.channels.channel import Channel
@@ -99,16 +101,21 @@ def find_modulator_input(
     return seen
 
 
-def find_output(parent: Channel, derived: ChannelInfo, filter_: str | None = None) -> str | None:
-    """The version in which a filtered channel is read through a handle of its parent; None if that names none.
+def find_output(
+    parent: Channel, derived: ChannelInfo, stored: Subscriber | None = None, filter_: str | None = None
+) -> str | None:
+    """The version in which a filtered channel is read through a handle of its parent; None for that of its code.
 
-    A handle from before an evolution has moved on if its code suits only the later version.
+    A program has moved on if its filter suits only the later version, unless its handle named a superseded one.
     """
-    named = find_named(parent)
-    has_moved_on = named in derived.earlier and not parent.binding.is_superseded
-    if has_moved_on or (filter_ and not _suits(filter_, derived.as_of(named), parent.space.formats)):
-        return None
-    return named
+    version, store = find_named(parent) or (stored.format if stored else None), parent.space.formats
+    read = derived.as_read(version)
+    if derived.format in read.later and derived.derivation is not None and not parent.binding.is_superseded:
+        try:
+            check_derivation(form := channel_format(read, store), form, derived.derivation)
+        except PbioError:
+            return None
+    return None if filter_ and not _suits(filter_, read, store) else version
 
 
 def warn_if_superseded(channel: Channel, seen: ChannelInfo, handlers: Handlers | None) -> None:

@@ -160,11 +160,12 @@ def find_version(
     type_: AnyType, lineage: tuple[str, ...], store: FormatStore, *, is_of_first_release: bool = False
 ) -> Format | None:
     """The version that a program means by a type: one of a channel, or one that their transforms lead to."""
-    versions = load_versions(lineage, store)
+    versions, form = load_versions(lineage, store), successor_format(type_, lineage, store)
+    if form in versions.formats:
+        return form
     for number, version in enumerate(versions.formats):
         if is_format_of(type_, version, is_of_first_release=is_of_first_release and not number):
             return version
-    form = successor_format(type_, lineage, store)
     if form in versions.ancestors:
         return form
     bare = (older for older in versions.ancestors if not carries_transforms(form) and _has_type(older, form))

@@ -28,6 +28,7 @@ from morph.units import NO_UNITS
 from pbio_spark.columns import RowWriter, SingleConverter, format_to_item_check, with_row
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.history import prior_ids, with_history
 from pbio_spark.formats.spellings import RecordType, is_label, is_spelling, type_to_format, type_to_reader_type
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.kafka.settings import NO_SETTINGS
@@ -184,11 +185,22 @@ class PbioDeserializer:
             planner = ReadPlanner(
                 ReadRequest.of_type(next(iter(self._own_formats), type_)), Catalogue(self._own_formats, self._formats)
             )
-            plan = planner.plan(InputSummary([form], units=self._units, earlier=self._first))
+            plan = planner.plan(
+                InputSummary([form], self._find_steps(form, type_), units=self._units, earlier=self._first)
+            )
             self._first = self._first or [form]
             self._units = plan.selection.units
             reader = self._readers[form.id] = _TypedReader(plan, form)
         return reader
+
+    def _find_steps(self, form: Format, type_: Record) -> list[Format]:
+        """If no transform links a format to the type: the twins of bare formats, in which a relay stores steps."""
+        history = form, *with_history(form, self._formats.get).history
+        if any(older.record == type_ for older in history) or any(form in own.history for own in self._own_formats):
+            return []
+        stored = list(self._formats)
+        bare = {known.record for known in stored if not prior_ids(known)}
+        return [known for known in stored if prior_ids(known) and known.record in bare]
 
 
 class _TypedReader:

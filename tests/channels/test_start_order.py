@@ -129,6 +129,14 @@ def test_a_handle_that_another_program_has_superseded(space, caplog):
     assert (temps(hot), temps(derived), temps(plain)) == ([212], [212], [100])
 
 
+def test_a_newer_program_derives_the_shared_channel_between_two_calls_of_an_old_one(space):
+    old = restart(space, V1)
+    space.derive_channel("all", restart(space, V2), filter=ALL)
+    shared = old.space.derive_channel("all", old, filter=ALL, exist_ok=True)
+    old.submit(row(1, 1))
+    assert values(shared) == [row(1, 1)]
+
+
 @pytest.mark.parametrize(("least", "backlog"), [(1.0, [9]), (5.0, [9]), (7.0, [])])
 def test_a_subscriber_returns_with_its_first_or_its_last_parameters(space, least, backlog):
     def subscribe(least):

@@ -97,6 +97,20 @@ def test_a_channel_becomes_a_topic_record_by_record(space: ChannelSpace, broker:
     assert (other.run(), numbers(broker, topic)) == (1, [0, 1, 2, 3, 4])
 
 
+def test_steps_without_a_transform_reach_the_readers_of_a_topic(space: ChannelSpace, broker: str, topic: str) -> None:
+    make(broker, topic)
+    first, euros, cents, last = ({"sale": dict.fromkeys(names, "float64")} for names in ("p", "pa", "pab", "pabc"))
+    sales = space.create_channel("sales", first)
+    sales.submit({"p": 2.5})
+    for version in (euros, evolve(euros, cents, changes={"p": "p / 100"}), last):
+        sales = space.evolve_channel(sales, version)
+    sales.submit(dict.fromkeys("pabc", 250.0))
+    assert RelayOut(sales, Address(broker, topic)).run() == 2
+    for type_, price in (first, 2.5), (last, 250.0):
+        decode = PbioDeserializer(f"kafka://{broker}/pbio-formats", type_)
+        assert [decode(message.value())["p"] for message in messages(broker, topic)] == [price] * 2
+
+
 def test_a_derived_channel_becomes_a_topic_and_a_topic_is_archived(
     space: ChannelSpace, broker: str, topic: str, tmp_path: Path
 ) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +15,7 @@ import pbio_spark as pbio
 from pbio_spark import FolderStore, Format, MemoryStore, PbioDeserializer, PbioError, PbioSerializer, evolve
 from pbio_spark.kafka.store import KafkaStore
 from pbio_spark.wire import ItemKind, Scanner
+from tests.channels import sensors
 from tests.kafka.test_store import make
 
 OLD = Format.of(pbio.parse_record({"Load": {"host": "string", "load": "float64"}}))
@@ -214,3 +216,12 @@ def test_a_null_array_is_not_an_empty_one(tmp_path: Path, nulls: str) -> None:
         records = [scanner.read(item) for item in scanner.items() if item.kind is ItemKind.DATA]
     store = MemoryStore(scanner.formats.values())
     assert [PbioDeserializer(store)(one) for one in records] == rows
+
+
+def test_threads_share_a_deserialiser_of_three_versions() -> None:
+    store = MemoryStore()
+    serializers = [PbioSerializer(version, store) for version in sensors.VERSIONS]
+    records = [serializers[n % 3](sensors.row(n % 3 + 1, n)) for n in range(600)]
+    with ThreadPoolExecutor(3) as pool:
+        rows = list(pool.map(PbioDeserializer(store, sensors.V2), records))
+    assert rows == [sensors.row(2, n, "roof" if n % 3 else None) for n in range(600)]

@@ -188,6 +188,17 @@ def store_schema(root):
     path.unlink()
 
 
+def store_skipped(root):
+    """Since 1.3: a channel whose earlier version came second, with code for that version."""
+    space = ChannelSpace.create(str(root / "skipped"))
+    old, new = {"sale": {"euros": "float64"}}, {"sale": {"cents": "float64"}}
+    space.create_channel("sales", evolve(old, new, changes={"euros": "cents / 100"}))
+    sales = space.create_channel("sales", old, exist_ok=True)
+    space.derive_channel("large", sales, filter="{ return input.euros > 2; }")
+    sales.submit({"euros": 3.0})
+    space.history.checkpoint()
+
+
 def store_receipt(root):
     """Since 1.0: a stream that writes to a folder."""
     from pyspark.sql import SparkSession
@@ -227,5 +238,6 @@ if __name__ == "__main__":
         store_swap(Path(sys.argv[1]))
     if IS_SINCE_1_3:
         store_schema(Path(sys.argv[1]))
+        store_skipped(Path(sys.argv[1]))
     if not IS_FIRST_RELEASE:
         store_in_kafka(Path(sys.argv[1]), sys.argv[2])

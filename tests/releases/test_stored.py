@@ -29,6 +29,7 @@ from tests.releases.store import (
     feed,
     meters,
     store_evolution,
+    store_skipped,
     store_swap,
 )
 from tests.spark.local import load, plan
@@ -44,6 +45,14 @@ def test_files_keep_their_values_and_format_ids(root, release):
 @pytest.mark.parametrize("release", [*(n for n in ARCHIVES if not n.startswith(("0.", "1.0.", "1.1."))), store_swap])
 def test_a_type_that_returned_with_another_meaning_keeps_it(root):
     assert list(pbio.read(root / "swapped.ffs", readerFormat="oldest")) == [{"lat": 8.0, "lon": 47.0}]
+
+
+@pytest.mark.parametrize(
+    "release", [*(n for n in ARCHIVES if not n.startswith(("0.", "1.0.", "1.1.", "1.2."))), store_skipped]
+)
+def test_code_goes_on_seeing_a_version_that_its_channel_had_skipped(root):
+    pbio.ChannelSpace.open(root / "skipped").channel("sales").submit([{"cents": 100.0}, {"cents": 400.0}])
+    assert pbio.read_arrow(root / "skipped", channel="large")["euros"].to_pylist() == [3, 4]
 
 
 def test_a_sidecar_gives_the_columns_and_splits_of_a_file_beyond_the_scan_limit(root):

@@ -212,11 +212,12 @@ def _list_empty(route: RecordRoute) -> set[str]:
 
 
 def _find_known(type_: AnyType, form: Format, info: ChannelInfo, store: FormatStore) -> Format | None:
-    """`find_version`, but a correction of the current version is new: one with other notes or programs."""
+    """`find_version`, but other notes make a new version, and so does a correction of the current one's programs."""
     known = find_version(type_, info.types, store)
-    if known is None or known.id.hex() != info.format:
+    if known is None or known == form or known.id.hex() not in info.types:
         return known
-    return known if form == known or (form.record == known.record and not carries_transforms(form)) else None
+    is_correction = known.id.hex() == info.format and carries_transforms(form)
+    return None if is_correction or known.record != form.record else known
 
 
 def _with_same_events(info: ChannelInfo, state: State) -> Iterator[tuple[ChannelInfo, ChannelInfo]]:

@@ -170,7 +170,8 @@ def test_events_that_a_failing_filter_costs_go_to_on_gap(live):
         live.submit([sample(0), sample(1)])
         with pytest.raises(PbioError, match="PBIO_TRAP"):
             list(subscription.events())
-    assert [gap.size for gap in gaps] == [subscription.lost] == [2]
+        assert [event.values["n"] for event in subscription.events()] == [1]
+    assert [gap.size for gap in gaps] == [subscription.lost] == [1]
 
 
 def test_a_full_queue_loses_events_and_says_how_many(live):

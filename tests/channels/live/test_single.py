@@ -88,7 +88,7 @@ def test_derived_events_and_reports_are_those_of_the_batch_path(tmp_path, monkey
 
 @pytest.fixture
 def no_columns(monkeypatch):
-    for owner, method in ((LiveSource, "_derive"), (feed.SocketFeed, "_to_deliveries")):
+    for owner, method in ((LiveSource, "_derive"), (feed, "message_to_deliveries")):
         monkeypatch.setattr(owner, method, lambda *_, **__: pytest.fail("the batch path was taken"))
 
 

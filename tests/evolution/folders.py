@@ -7,8 +7,11 @@ import pyarrow as pa
 import pbio_spark as pbio
 from pbio_spark.formats.arrow.metadata import SPARK_KEY
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from tests.evolution.histories import spell_step
+from tests.evolution.histories import SYMBOLS, spell_step
 from tests.spark.by_hand import save
+
+ARROW = {"decimal(10,2)": pa.decimal128(10, 2), "decimal(12,3)": pa.decimal128(12, 3), "date": pa.date32()}
+ARROW |= {"timestamp": pa.timestamp("us", "UTC"), **dict.fromkeys(SYMBOLS, pa.string())}
 
 
 class Folder:
@@ -33,7 +36,7 @@ class Folder:
         form = pbio.Format.of(history.to_json(version.fields, comment, suffix), machine)
         for parent, step in version.steps.items():
             old = history.to_json(parent.fields) if version in history.with_bare_parent else self.formats[parent]
-            form = pbio.evolve(old, form, **spell_step(parent, step))
+            form = pbio.evolve(old, form, **history.spell(spell_step(parent, step)))
         return form
 
     @property
@@ -63,7 +66,7 @@ class Folder:
             self.write(version, self._chance.choice(["open_writer", "open_writer", "spark", "comment"]))
         sender = self._chance.choice(self.list_known())
         if self._chance.random() < 0.4 and self.history.owns_type(sender):
-            is_flat = not any("." in path for path in sender.fields)
+            is_flat = not any("." in path or member.type in SYMBOLS for path, member in sender.fields.items())
             self.write(sender, self._chance.choice(["bare", "mask", "pointer", "spark mask"]) if is_flat else "bare")
 
     def draw_rows(self, version, nulls="declared"):
@@ -105,12 +108,13 @@ class Folder:
             path.unlink()
 
 
-def to_schema(fields, has_units=False):
+def to_schema(fields, has_units=False, has_map=False):
     places = {"": [], "gps": [], "items": []}
     for path, member in sorted(fields.items()):
-        (outer, _, name), type_ = path.rpartition("."), pa.type_for_alias(member.type)
+        (outer, _, name), type_ = path.rpartition("."), ARROW.get(member.type) or pa.type_for_alias(member.type)
         metadata = {SPARK_KEY: json.dumps({"units": member.unit})} if has_units and member.unit else None
         type_ = pa.list_(type_) if member.is_array else type_
         places[outer].append(pa.field(name, type_, metadata=metadata))
-    nested = {"gps": pa.struct(places["gps"]), "items": pa.list_(pa.struct(places["items"]))}
+    item = pa.struct(places["items"])
+    nested = {"gps": pa.struct(places["gps"]), "items": pa.map_(pa.int32(), item) if has_map else pa.list_(item)}
     return pa.schema([*places[""], *((name, type_) for name, type_ in nested.items() if places[name])])

@@ -5,12 +5,15 @@ Types are small and names few: names then come back with other meanings, and his
 
 from __future__ import annotations
 
+import json
 import operator
 from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime, timedelta
+from decimal import Decimal
 from itertools import count
 from random import Random
 
-from tests.evolution.model import Field, Rule, Step, Version, keep_oldest, scale
+from tests.evolution.model import FALLBACK, Field, Rule, Step, Version, keep_oldest, scale
 
 FIELDS = [
     *[Field("float64")] * 3,
@@ -18,9 +21,12 @@ FIELDS = [
     *(Field("int32", unit) for unit in (None, "s", "ms", "degF")),
     *(Field(type_) for type_ in ("int16", "float32", "string")),
 ]
+RICH_FIELDS = [Field(type_) for type_ in ("decimal(10,2)", "enumeration16", "timestamp", "date")]
+SYMBOLS = {"enumeration16": {"OFF": 0, "ON": 1}, "enumeration32": {"ON": 3, "OFF": 5}}
 OTHER_UNIT = {"degC": "degF", "degF": "degC", "m": "km", "km": "m", "s": "ms", "ms": "s"}
 WIDER = {"int16": "int32", "int32": "int64", "float32": "float64"}
-NAMES = {"flo": "abcd", "int": "klmn", "str": "pq"}
+WIDER |= {"decimal(10,2)": "decimal(12,3)", "enumeration16": "enumeration32"}
+NAMES = {"flo": "abcd", "int": "klmn", "str": "pq", "dec": "ef", "enu": "gh", "tim": "tu", "dat": "vw"}
 DEFAULTS = {"flo": 7.5, "int": 7, "str": "none"}
 KEYS = ("id", "items.id")
 CHANGES = [*["rename", "unit", "drop", "add"] * 3, "move", "widen", "widen", "nullable", "scale", "split", "swap"]
@@ -45,13 +51,18 @@ class History:
     Attributes:
         with_bare_parent: the versions that name their parent by its type alone.
         has_pointer: whether the structure `gps` can be null.
+        is_rich: whether it also has decimals, enumerations, times, `present`, and nulls in and among its `items`.
+        has_map: whether these are the values of a map.
     """
 
-    def __init__(self, seed):
+    def __init__(self, seed, is_rich=False):
         self._chance = chance = Random(seed)
         self._quantities, self._formulas = count(), []
         self._places = chance.choice([[""], [""], [""], ["", "gps."], ["", "gps."], ["", "items."]])
         self._has_arrays, self.has_pointer = chance.random() < 0.2, chance.random() < 0.4
+        self.is_rich, self.has_map = is_rich, is_rich and chance.random() < 0.4
+        if is_rich and chance.random() < 0.6:
+            self._places = ["", "items.", "items."]
         keys = [key for key in KEYS if get_place(key) in self._places]
         fields = {key: Member("int64", quantity=next(self._quantities)) for key in keys}
         for _ in range(chance.randint(2, 3)):
@@ -101,16 +112,19 @@ class History:
 
     def _add_field(self, fields):
         chance = self._chance
-        like, place = chance.choice(FIELDS), chance.choice(self._places)
-        is_number = like.type != "string"
+        like, place = chance.choice(FIELDS + RICH_FIELDS * 2 * self.is_rich), chance.choice(self._places)
+        is_number = like.is_number
         is_array = is_number and self._has_arrays and place != "items." and chance.random() < 0.5
-        is_nullable = is_number and not is_array and place != "items." and chance.random() < 0.2
-        default = DEFAULTS[like.type[:3]] if not (is_array or is_nullable) and chance.random() < 0.25 else None
+        is_nullable = is_number and not is_array and (place != "items." or self.is_rich) and chance.random() < 0.2
+        default = DEFAULTS.get(like.type[:3]) if not (is_array or is_nullable) and chance.random() < 0.25 else None
         self._put(fields, place, Member(like.type, like.unit, is_array, is_nullable, default, next(self._quantities)))
 
     def _change_field(self, fields):
         chance = self._chance
-        paths, change = [path for path in fields if path not in KEYS], chance.choice(CHANGES)
+        paths, change = (
+            [path for path in fields if path not in KEYS],
+            chance.choice(CHANGES + ["fallback", "nullable", "widen"] * 2 * self.is_rich),
+        )
         if change == "add" or not paths:
             self._add_field(fields)
             return
@@ -129,10 +143,12 @@ class History:
         elif change == "swap":
             other = chance.choice([name for name in paths if get_place(name) == place and fields[name] == member])
             fields[path], fields[other] = fields[other], member
-        elif member.type == "string":
+        elif not member.is_number:
             return
         elif change == "nullable":
-            fields[path] = replace(member, is_nullable=not member.is_array and place != "items.", default=None)
+            fields[path] = replace(
+                member, is_nullable=not member.is_array and (place != "items." or self.is_rich), default=None
+            )
         else:
             self._compute_field(fields, path, change)
 
@@ -145,7 +161,10 @@ class History:
         if becomes_float or self._chance.random() < 0.5:
             self._put(fields, place, first)
             del fields[path]
-        if change == "split":
+        if change == "fallback" and not old.is_array:
+            self._put(fields, place, replace(second, is_nullable=True))
+            self._formulas.append((old.quantity, Rule((first.quantity, second.quantity), FALLBACK, operator.pos, None)))
+        elif change == "split":
             self._put(fields, place, replace(second, is_array=False))
             self._formulas.append(
                 (old.quantity, Rule((first.quantity, second.quantity), "{} - {}", operator.sub, None))
@@ -190,26 +209,40 @@ class History:
                 structs["reading"][outer] = (
                     f"items_{suffix}[]" if outer == "items" else "*" * self.has_pointer + f"gps_{suffix}"
                 )
+            if outer == "items" and self.has_map:
+                structs["reading"][outer] = {"type": f"entry_{suffix}[]", "logical": "map"}
+                structs[f"entry_{suffix}"] = {"key": "int32", "value": f"*items_{suffix}"}
+            elif outer == "items" and self.is_rich:
+                structs["reading"][outer] = f"(*items_{suffix})[]"
             notes = {"type": spell_type(member), "units": member.unit, "default": member.default}
+            notes["symbols"] = SYMBOLS.get(member.type)
             notes["comment"] = comment if path == "id" else None
             struct = structs.setdefault(f"{outer}_{suffix}" if outer else "reading", {})
             struct[name] = {key: note for key, note in notes.items() if note}
         return structs
 
+    def spell(self, paths):
+        """Some JSON with the product's paths in place of the model's."""
+        return json.loads(json.dumps(paths).replace("items.", "items.value.")) if self.has_map else paths
+
     def draw_record(self, chance, version, id_, nulls="declared"):
         """`nulls` says where they may be: `nowhere`, where they are `declared`, or `anywhere`."""
         length = chance.randint(nulls == "nowhere", 2)
         lacks_gps = self.has_pointer and nulls != "nowhere" and chance.random() < 0.3
+        lacks_item = self.is_rich and nulls != "nowhere" and length and chance.random() < 0.4
 
         def draw_value(member):
             whole = chance.choice([-1, 1, 1]) * chance.randint(10, 99)
             if not member.is_integer:
-                return f"t{whole}" if member.type == "string" else whole / 4
+                time = datetime(1970, 1, 1, tzinfo=UTC) + timedelta(hours=whole)
+                values = {"str": f"t{whole}", "flo": whole / 4, "dec": Decimal(whole) / 4, "tim": time}
+                return (values | {"dat": time.date(), "enu": "ON" if whole % 2 else "OFF"})[member.type[:3]]
             return whole * 101 if member.unit == "ms" else whole
 
         def draw_field(path, member):
             if get_place(path) == "items.":
-                return [draw_value(member) for _ in range(length)]
+                are_null = [member.is_nullable and nulls != "nowhere" and chance.random() < 0.4 for _ in range(length)]
+                return [None if is_null else draw_value(member) for is_null in are_null] + [None] * lacks_item
             is_nullable = nulls == "anywhere" or member.is_nullable or member.type == "string"
             if (lacks_gps and get_place(path)) or (is_nullable and nulls != "nowhere" and chance.random() < 0.4):
                 return None
@@ -230,6 +263,8 @@ class History:
             row["gps"] = None if self.has_pointer and all(value is None for value in gps.values()) else gps
         if items:
             row["items"] = [dict(zip(items, element, strict=True)) for element in zip(*items.values(), strict=True)]
+            row["items"] = [None if item["id"] is None else item for item in row["items"]]
+            row["items"] = dict(enumerate(row["items"])) if self.has_map else row["items"]
         return row
 
     def __str__(self):
@@ -243,7 +278,7 @@ class History:
 
 def list_numbers(fields):
     """The outermost single numbers, apart from the key."""
-    numbers = [path for path, member in fields.items() if member.type != "string" and not member.is_array]
+    numbers = [path for path, member in fields.items() if member.is_number and not member.is_array]
     return [path for path in numbers if not get_place(path) and path not in KEYS]
 
 

@@ -41,6 +41,10 @@ class Field:
     def is_integer(self):
         return self.type.startswith("int")
 
+    @property
+    def is_number(self):
+        return self.type.startswith(("int", "float"))
+
     def wrap(self, value):
         """What an assignment in C keeps of a value."""
         if not self.is_integer:
@@ -67,6 +71,9 @@ class Rule:
 
     def __str__(self):
         return self.text.format(*self.inputs)
+
+
+FALLBACK = "present({0}) ? {0} : {1}"
 
 
 def scale(source, factor):
@@ -138,12 +145,14 @@ def apply_rule(rule, values, have, want):
         rows = zip(*(value if isinstance(value, list) else [value] * len(arrays[0]) for value in values), strict=True)
         elements = [apply_rule(rule, row, have, want) for row in rows]
         outcomes = [[None if element[0] == EMPTY else element[0] for element in elements]]
-        is_computed = rule.compute or have.unit != want.unit
+        is_computed = (rule.compute or have.unit != want.unit) and rule.text != FALLBACK
         if FAILS in outcomes[0]:
             return [FAILS]
-        if is_computed and (EMPTY in values or None in values or None in outcomes[0]):
+        if is_computed and (EMPTY in values or None in values):
             return [*outcomes, None, FAILS]
         return outcomes + [FAILS] * any(FAILS in element for element in elements)
+    if rule.text == FALLBACK:
+        values = [next((value for value in values if value not in (None, EMPTY)), None)]
     if EMPTY in values:
         return [EMPTY] if rule.factor else [EMPTY, None]
     if None in values:

@@ -3,6 +3,7 @@
 import io
 from contextlib import redirect_stdout
 from dataclasses import dataclass, replace
+from itertools import pairwise
 from random import Random
 from unittest.mock import patch
 
@@ -13,7 +14,7 @@ from morph import MorphError
 from pbio_spark import cli
 from tests.evolution import model
 from tests.evolution.folders import Folder, to_schema
-from tests.evolution.histories import KEYS, History, describe_fields, list_numbers
+from tests.evolution.histories import KEYS, History, describe_fields, list_numbers, spell_step
 from tests.evolution.model import FAILS
 from tests.spark.channels.query import Query
 from tests.spark.channels.query import columns as to_spark
@@ -63,15 +64,17 @@ def is_same(path, value, outcome):
         return all(element is None for element in value or [])
     if outcome == [] and path.startswith("items."):
         return not value
-    return value == outcome or value == pytest.approx(outcome, abs=1e-6)
+    is_float = any(isinstance(part, int | float) for part in (outcome if isinstance(outcome, list) else [outcome]))
+    return value == outcome or (is_float and value == pytest.approx(outcome, abs=1e-6))
 
 
 def flatten(row):
     values = {name: value for name, value in row.items() if name not in ("gps", "items")}
     values |= {f"gps.{name}": value for name, value in (row.get("gps") or {}).items()}
-    for element in row.get("items") or []:
-        for name, value in element.items():
-            values.setdefault(f"items.{name}", []).append(value)
+    items = row.get("items") or []
+    items = [*items.values()] if isinstance(items, dict) else [i[1] if isinstance(i, tuple) else i for i in items]
+    for name in {name for item in items for name in item or ()}:
+        values[f"items.{name}"] = [item and item[name] for item in items]
     return values
 
 
@@ -180,7 +183,11 @@ def read_schema(folder, chance):
                 other for other in known if path in other.fields and other.fields[path].unit == member.unit
             ]
     label = f"schema {describe_fields(fields) if has_units else sorted(fields)}"
-    yield Read(label, read_rows(folder.path, schema=to_schema(fields, has_units)), expect(folder, bindings, fields))
+    yield Read(
+        label,
+        read_rows(folder.path, schema=to_schema(fields, has_units, folder.history.has_map)),
+        expect(folder, bindings, fields),
+    )
 
 
 def read_subset(folder, chance):
@@ -215,9 +222,13 @@ def read_columns(folder, chance):
     whole, options, fields = read_whole(folder, chance)
     yield whole
     paths = list(choose_fields(chance, fields))
+    columns = paths
+    if folder.history.has_map:  # which is read whole
+        paths = [path for path in fields if path in paths or path.startswith("items.")]
+        columns = list(dict.fromkeys("items" if path.startswith("items.") else path for path in paths))
     has_failed = isinstance(whole.rows, str)
     allowed = {path: whole.allowed[path] for path in paths} if has_failed else expect_same(whole.rows, paths)
-    yield Read(f"{whole.label}, columns={paths}", read_rows(folder.path, columns=paths, **options), allowed)
+    yield Read(f"{whole.label}, columns={paths}", read_rows(folder.path, columns=columns, **options), allowed)
 
 
 def read_matching(folder, chance, option, conditions):
@@ -259,7 +270,9 @@ def read_stream(folder, chance):
     def restart():
         nonlocal offset
         if columns:
-            schema = to_spark(*((column.name, column.type) for column in to_schema(columns)))
+            schema = to_spark(
+                *((column.name, column.type) for column in to_schema(columns, has_map=folder.history.has_map))
+            )
             query = Query(folder.path, offset, schema, **QUIET)
         else:
             query = Query(folder.path, offset, readerFormat=names[way], **QUIET)
@@ -344,6 +357,37 @@ def read_checked(folder, chance):
         yield read
 
 
+def read_with_entries(folder, chance):
+    """Bare files of a chain of versions. The reader gives its steps with types, and without if names suffice."""
+    history, chain = folder.history, folder.history.versions[:1]
+    for version in history.versions:
+        if list(version.steps) == chain[-1:] and all(version.fields != other.fields for other in chain):
+            chain.append(version)
+    typed, untyped = [], []
+    for version in chain:
+        folder.write(version, "bare")
+        for parent, step in version.steps.items():
+            untyped.append(history.spell(spell_step(parent, step)))
+            typed.append({"from": history.to_json(version.fields), "to": history.to_json(parent.fields), **untyped[-1]})
+        reader = chance.choice(folder.written)
+        forms = {"typed": typed} if version is chain[-1] else {}
+        if any(entry["changes"] for entry in untyped) and are_told_by_names(folder.written):
+            forms["untyped"] = chance.sample(untyped, len(untyped))
+        for label, entries in forms.items():
+            rows = read_rows(folder.path, readerFormat=history.to_json(reader.fields), transforms=entries or None)
+            yield Read(f"as {reader} by {label} entries up to {version}", rows, expect(folder, bind_to(reader)))
+
+
+def are_told_by_names(chain):
+    """Whether each name has one meaning and one life, and no version between two others would add to their values."""
+    for path in merge_fields(chain):
+        members = [version.fields.get(path) for version in chain]
+        births = sum(bool(after and not before) for before, after in pairwise([None, *members]))
+        if births > 1 or len({(member.quantity, member.unit) for member in members if member}) > 1:
+            return False
+    return not any(member.default for version in chain[1:-1] for member in version.fields.values())
+
+
 KINDS = {
     "named": read_named,
     "oldest": read_oldest,
@@ -358,10 +402,11 @@ KINDS = {
     "channel": read_channel,
     "topic": read_topic,
     "check": read_checked,
+    "entries": read_with_entries,
 }
 
 
 def run_reads(path, seed, kind):
     """The folder and the reads of one kind. All kinds get the same files, and so share their kernels."""
-    folder = Folder(path / kind / "in", History(seed), Random(f"files {seed}"))
+    folder = Folder(path / kind / "in", History(seed, is_rich=seed % 3 == 0), Random(f"files {seed}"))
     return folder, list(KINDS[kind](folder, Random(f"{kind} {seed}")))

@@ -31,6 +31,7 @@ from ecode.types import (
     references,
 )
 from morph.analysis.slots import list_fields
+from morph.comparison.convertible import DECIMAL
 from morph.in_place import in_place
 from morph.units import Path, field_at
 
@@ -58,14 +59,9 @@ def to_nullable_twin(record: Record) -> Record:
                 notes, bits = replace(notes, null_bit=bits), bits + 1
             else:
                 notes = replace(notes, null_bit=None)
-            if (
-                isinstance(type_, Array)
-                and len(type_.dims) == 1
-                and notes.logical not in ("map", "item")
-                and (_is_number(type_.element) or isinstance(type_.element, Ref))
-            ):
+            if isinstance(type_, Array) and _may_mark(type_, notes):
                 notes = replace(notes, null_items=(marks := field.notes.null_items or f"nulls of {field.name}"))
-                fields.append(Field(marks, Array(UINT8, type_.dims), Notes(hidden=True)))
+                fields.append(Field(marks, Array(UINT8, type_.dims[:1]), Notes(hidden=True)))
             fields.append(Field(field.name, type_, notes))
         flags = Field("null bits", Array(UINT8, (-(-bits // 8),)), Notes(logical=NULL_BITS, hidden=True))
         return Struct(struct.name, (*fields, *[flags] * bool(bits)))
@@ -134,14 +130,22 @@ def with_null_elements(record: Record) -> Record:
         for field in struct.fields:
             array, marks = field.type, f"nulls of {field.name}"
             is_open = not (field.notes.hidden or has_null_elements(field))
-            if is_open and isinstance(array, Array) and len(array.dims) == 1 and _is_number(array.element):
+            if is_open and isinstance(array, Array) and _may_mark(array, field.notes) and not any(references(array)):
                 fields.append(replace(field, notes=replace(field.notes, null_items=marks)))
-                fields.append(Field(marks, Array(UINT8, array.dims), Notes(hidden=True)))
+                fields.append(Field(marks, Array(UINT8, array.dims[:1]), Notes(hidden=True)))
             else:
                 fields.append(field)
         return Struct(struct.name, tuple(fields))
 
     return Record(tuple(map(mark, record.structs)))
+
+
+def _may_mark(array: Array, notes: Notes) -> bool:
+    """Whether it is a list of numbers, wide decimals included, or of structures that are no entries or wrappers."""
+    if array.element == CHAR:
+        return array.dims[1:] == (16,) and (notes.logical or "").startswith(DECIMAL)
+    is_structure = isinstance(array.element, Ref) and notes.logical not in ("map", "item")
+    return len(array.dims) == 1 and (is_structure or _is_number(array.element))
 
 
 def _is_number(type_: Type) -> bool:

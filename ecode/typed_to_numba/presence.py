@@ -11,7 +11,7 @@ from ecode.in_a_row import EACH, Inputs
 from ecode.typed import Structs, ValueType
 from ecode.typed_to_numba.bindings import Binding, Site
 from ecode.typed_to_numba.emitter import Emitter
-from ecode.types import Array, Basic, Field, Pointer, Ref, Struct
+from ecode.types import Array, Basic, Field, Pointer, Ref, Struct, static_count
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,6 +29,8 @@ class _Marks:
 
     of: _Value
     number: str = ""
+    width: int = 1
+    """How many elements one mark stands for."""
 
 
 class NullAwareBinding:
@@ -47,14 +49,16 @@ class NullAwareBinding:
             array = next((array for array in struct.fields if array.notes.null_items == field.name), None)
             if array is None:
                 return _Marks(site)
-            if isinstance(array.type, Array) and array.type.dims == field.type.dims:
-                return _Marks(self._enter(emitter, site, array.name))
+            if isinstance(array.type, Array) and array.type.dims[: len(field.type.dims)] == field.type.dims:
+                width = static_count(array.type) // max(static_count(field.type), 1)
+                return _Marks(self._enter(emitter, site, array.name), width=width)
         return _Value(self._binding.field(emitter, site.site, field), field.type, site)
 
     def element(self, emitter: Emitter, site: _Value | _Marks, array: Array, index: str) -> _Value | _Marks:
         if isinstance(site, _Value):
             return self._index(emitter, site, index)
         if isinstance(site.of.type, Array):
+            index = f"({index}) * {site.width}" if site.width > 1 else index
             return replace(site, number=f"(0 if {self.present(emitter, self._index(emitter, site.of, index))} else 1)")
         bits = ["0"]
         for field in self._struct(site.of).fields:

@@ -23,7 +23,7 @@ from ecode.typed_to_numba.emitter import Emitter
 from ecode.typed_to_numba.event import Destinations, ProgramWriter, Shared
 from ecode.typed_to_numba.fitting import fitted
 from ecode.typed_to_numba.presence import ask_presence
-from ecode.types import CHAR, STRING, UINT8, Array, Basic, Default, Field, Kind, Pointer, Ref, Struct
+from ecode.types import CHAR, STRING, UINT8, Array, Basic, Default, Field, Kind, Pointer, Ref, Struct, static_count
 
 MOST_ENDS = 64
 """How often the text of a program may be repeated, since the programs before it may end in several places."""
@@ -184,7 +184,7 @@ class _Made:
         if isinstance(field.type, Array):
             self._check_extents(site, made, field.type)
             marks = struct.find(theirs.notes.null_items or "")
-            if marks is not None and isinstance(marks.type, Array) and len(marks.type.dims) == len(field.type.dims):
+            if marks is not None and isinstance(marks.type, Array):
                 made = replace(made, marks=(self._reader.field(emitter, site.site, marks), marks.type))
         elif field.type == STRING and isinstance(made.type, Array):
             (dim,) = made.type.dims
@@ -203,6 +203,8 @@ class _Made:
         found = self._reader.element(emitter, site.site, site.type, index)
         made = _MadeSite(found, site.type.element, array.element, site.path, theirs=site.theirs, shown=site.shown)
         if site.marks is not None:
+            width = static_count(site.type) // max(static_count(site.marks[1]), 1)  # of the row that a mark stands for
+            index = f"quotient_int64({index}, {width})" if width > 1 else index
             mark = self._reader.number(emitter, self._reader.element(emitter, *site.marks, index), UINT8)
             made = replace(made, shown=_all(site.shown, f"{mark} == 0"))
         return self._value(emitter, made)

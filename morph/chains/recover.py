@@ -43,6 +43,7 @@ def rewrite_for_twins(program: Program, names: frozenset[str]) -> Program:
     does more with them than copies and generated statements do."""
     source, target = parameter_type(program, Mode.IN), parameter_type(program, Mode.OUT)
     effects, texts, fills = programs_to_effects([program]), recover_expressions(program), dict[Path, Fill]()
+    counts = {name for struct in source.structs for name in struct.controls}
     for path in (path for path in record_to_leaves(target) if path[0] in names):
         if origin := find_exact_source(effects[path]):
             fills[path] = Take(origin, SAME)
@@ -50,8 +51,11 @@ def rewrite_for_twins(program: Program, names: frozenset[str]) -> Program:
             dependence = program_to_dependences(program).fields[path]
             expects_null = any(record_to_slots(source)[slot] for slot in dependence.read - dependence.tested)
             try:
-                fills[path] = parse_formula("" if expects_null else texts.get(path, ""), source, program.params[0].name)
+                fills[path] = formula = parse_formula(texts.get(path, ""), source, program.params[0].name)
             except NotExpressibleError:
+                return program
+            unnamed = effects[path].sources - {mention.path for mention in formula.mentions}  # as the bound of a loop
+            if expects_null or any(read in record_to_leaves(source) and read[-1] not in counts for read in unnamed):
                 return program
     twins = to_nullable_twin(source), to_nullable_twin(target)
     draft = ProgramDraft(*twins, add_structures(fills, *twins), by_name=False, may_use_twins=False)

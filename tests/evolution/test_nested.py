@@ -76,11 +76,12 @@ def test_each_element_keeps_its_null_whichever_twin_has_the_step(tmp_path, chang
     assert read(tmp_path, "oldest") == [[1], *[results[:1], results][::order]]
 
 
-def test_the_elements_of_a_list_become_wide_decimals(tmp_path):
-    cell = [Decimal("-1.25"), Decimal(3)]
-    append(tmp_path, pa.list_(pa.decimal128(10, 2)), [cell])
-    append(tmp_path, pa.list_(pa.decimal128(30, 2)), [cell], {"changes": {}})
-    assert read(tmp_path, "oldest") == read(tmp_path, "latest") == [cell, cell]
+@pytest.mark.parametrize("nulls", [None, "pointer"])
+def test_the_elements_of_a_list_become_wide_decimals(tmp_path, nulls):
+    cells = [[Decimal("-1.25")], [Decimal(3), None, Decimal(4)]]
+    append(tmp_path, pa.list_(pa.decimal128(10, 2)), cells, nulls=nulls)
+    append(tmp_path, pa.list_(pa.decimal128(30, 2)), cells, {"changes": {}}, nulls=nulls)
+    assert read(tmp_path, "oldest") == read(tmp_path, "latest") == cells * 2
 
 
 @pytest.mark.parametrize("order", [1, -1], ids=["plain", "masked"])

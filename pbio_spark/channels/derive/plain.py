@@ -141,7 +141,12 @@ def _marks(values: Mapping[str, Any], struct: Struct) -> dict[str, list[int]]:
                 made[bits.name][byte] |= 1 << bit
     for field in struct.fields:
         items = values.get(field.name)
-        if items and field.notes.null_items is not None and isinstance(field.type, Array) and len(field.type.dims) == 1:
+        if (
+            items
+            and field.notes.null_items is not None
+            and isinstance(field.type, Array)
+            and field.type.dims[1:] in ((), (16,))
+        ):
             made[field.notes.null_items] = [int(item is None) for item in items]
     return made
 

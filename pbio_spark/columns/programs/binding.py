@@ -110,7 +110,9 @@ class WireBinding(WireRecord):
             there = " and ".join(filter(None, (site.there, unmarked(site, index))))
             address = self._place(emitter, level, site.address, index, there)
         made = WireSite(wanted, site.levels[-1].element, address, site.struct, site.home, site.path)
-        return self._value(emitter, replace(made, shown=there) if site.marks else made)
+        return self._value(
+            emitter, replace(made, shown=there) if site.marks or (wanted == CHAR and site.levels[1:]) else made
+        )
 
     def _number_at(self, emitter: Emitter, site: WireSite, level: ArrayLevel, wanted: Type, index: str) -> WireSite:
         """A number in an array that may not be there. The number is chosen, not the address: the address then moves
@@ -286,7 +288,7 @@ class WireBinding(WireRecord):
             if number:
                 type_, there = site.levels[number - 1].element, ""
                 while isinstance(type_, Pointer):
-                    address, _ = self._follow(emitter, address, type_.target)
+                    address, there = self._follow(emitter, address, type_.target)
                     type_ = type_.target
                 if level.is_dynamic:
                     address, there = self._behind(emitter, address, level)

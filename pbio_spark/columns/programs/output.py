@@ -228,14 +228,14 @@ class ProgramOutput:
             return self._chars(mapped, items, extents[0], place)
         outer = extents[:-1] if mapped.rule is FieldRule.ROWS else extents
         sizes = outer[0] if len(outer) == 1 else np.prod(outer, axis=0)
-        marks = self._unmarked(mapped, items, place)
+        marks = self._unmarked(mapped, int(sizes.sum()), place)
 
         def below() -> npt.NDArray[np.int64]:
             return np.repeat(place.rows(), sizes)
 
         if mapped.rule is FieldRule.ROWS:
             lengths = np.repeat(extents[-1], sizes)
-            part = self._chars(mapped.parts[0], items, lengths, replace(place, made=items, present=None, rows=below))
+            part = self._chars(mapped.parts[0], items, lengths, replace(place, made=items, present=marks, rows=below))
         else:
             part = self._items(mapped, array, items, replace(place, made=items, present=marks, rows=below))
         return nest(part, shape_lengths(outer), mapped.arrow, place.present)
@@ -247,7 +247,7 @@ class ProgramOutput:
         def below() -> npt.NDArray[np.int64]:
             return np.repeat(place.rows(), np.diff(offsets))
 
-        marks = self._unmarked(mapped, items, place)
+        marks = self._unmarked(mapped, items.length, place)
         part = self._items(mapped, array, items, replace(place, made=items, present=marks, rows=below))
         buffers = [bitmap(place.present), pa.py_buffer(offsets)]
         return pa.Array.from_buffers(mapped.arrow, made.length, buffers, children=[part])
@@ -262,12 +262,12 @@ class ProgramOutput:
         wanted = pa.struct((mapped.arrow.key_field, mapped.arrow.item_field))
         return pa.Array.from_buffers(wanted, items.length, [None], children=children)
 
-    def _unmarked(self, mapped: Mapped, items: Column, place: _Place) -> Mask:
+    def _unmarked(self, mapped: Mapped, count: int, place: _Place) -> Mask:
         """Where the array beside one does not say that an element is null; None if none can be."""
         name = None if mapped.field is None else mapped.field.notes.null_items
         made = None if name is None else place.made.children.get(name)
         marks = None if made is None else np.asarray(made.children[ITEMS].data, np.uint8)
-        return None if marks is None or len(marks) != items.length else marks == 0
+        return None if marks is None or len(marks) != count else marks == 0
 
     def _chars(self, mapped: Mapped, items: Column, lengths: npt.NDArray[np.int64], place: _Place) -> pa.Array:
         """Runs of characters of such lengths, one after the other."""

@@ -11,6 +11,7 @@ from typing import NoReturn
 from ecode.errors import TrapKind
 from ecode.typed_to_numba.emitter import Emitter
 from ecode.types import (
+    CHAR,
     UINT8,
     Basic,
     Default,
@@ -137,7 +138,8 @@ class WireRecord:
         address, (level,) = f"{site.home} + {self._offsets[site.struct][name]}", site.levels
         if not level.is_dynamic:
             return emitter.temp(address), ""
-        return self._behind(emitter, address, replace(level, element=UINT8))
+        extents = level.extents[: len(level.extents) - _has_rows(level)]
+        return self._behind(emitter, address, replace(level, element=UINT8, extents=extents))
 
     # Slots and counts
 
@@ -216,10 +218,16 @@ def unravelled(emitter: Emitter, index: str, extents: tuple[str, ...]) -> list[s
     return [rest, *reversed(indices)]
 
 
+def _has_rows(level: ArrayLevel) -> bool:
+    """Whether each mark stands for the 16 characters of a wide decimal."""
+    return level.element == CHAR and level.dims[1:] == (16,)
+
+
 def unmarked(site: WireSite, place: str) -> str:
     """The condition that the element at a place in memory is not null; "" if none can be."""
     if site.marks is None:
         return ""
     address, there = site.marks
+    place = f"({place}) >> 4" if _has_rows(site.levels[0]) else place
     unmarked = f"load_uint8({address} + ({place})) == 0"
     return f"(not ({there}) or {unmarked})" if there else unmarked

@@ -117,6 +117,8 @@ class _Values:
             return self._chars(mapped, items, start, end)
         extents, part = self._extents(array, place), mapped.parts[0]
         if mapped.rule is FieldRule.ROWS:
+            if mapped.field and mapped.field.notes.null_items:
+                raise NotImplementedError("rows of characters that may be null")
             width = extents.pop()
             rows = text.elements(
                 mapped.arrow,

@@ -30,6 +30,7 @@ from pbio_spark.channels.subscribe.eager import EagerSubscription
 from pbio_spark.channels.subscribe.options import Start, Subscribing, SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Subscription
 from pbio_spark.channels.types import AnyType, channel_format, event_format, is_event_type
+from pbio_spark.channels.versions import as_read
 from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
@@ -323,7 +324,7 @@ class Channel:
             info, presence, is_new = space.attach(seen, modulator, name, expiry)
             stored = None if is_new else subscribers.read(space.folder, info.id, presence)
             version = find_output(self, info, stored, options.filter)
-            info, options = info.as_read(version), replace(options, is_new=is_new, version=version)
+            info, options = as_read(info, version), replace(options, is_new=is_new, version=version)
             if live is not None:
                 return LiveSubscription(space, info, handlers, presence, options, demodulator, live)
             return EagerSubscription(space, info, handlers, presence, options, demodulator)

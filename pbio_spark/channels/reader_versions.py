@@ -20,7 +20,7 @@ from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.subscribe.consumer import Handlers
 from pbio_spark.channels.subscribe.options import check_handlers
 from pbio_spark.channels.types import channel_format, event_format, stored_format
-from pbio_spark.channels.versions import find_redefined, find_version, needs_step
+from pbio_spark.channels.versions import as_read, find_redefined, find_version, needs_step
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import with_history
@@ -109,7 +109,7 @@ def find_output(
     A program has moved on if its filter suits only the later version, unless its handle named a superseded one.
     """
     version, store = find_named(parent) or (stored.format if stored else None), parent.space.formats
-    read = derived.as_read(version)
+    read = as_read(derived, version)
     if derived.format in read.later and derived.derivation is not None and not parent.binding.is_superseded:
         try:
             check_derivation(form := channel_format(read, store), form, derived.derivation)

@@ -172,6 +172,11 @@ def find_version(
     return versions.find(form) or next(bare, None)
 
 
+def as_read(info: ChannelInfo, version: str | None) -> ChannelInfo:
+    """A derived channel in a version of its parent, if it passes the parent's events on."""
+    return info.as_of(version) if info.derivation and info.derivation.transform is None else info
+
+
 def is_successor(form: Format, info: ChannelInfo, store: FormatStore) -> bool:
     """Whether the transforms of a format lead to a channel's type."""
     own = stored_format(info.format, store)

@@ -98,10 +98,6 @@ class ChannelInfo:
         place = lineage.index(format_id)
         return replace(self, format=format_id, earlier=lineage[:place], later=lineage[place + 1 :])
 
-    def as_read(self, format_id: str | None) -> ChannelInfo:
-        """`as_of` a version of its parent, if it passes the parent's events on."""
-        return self.as_of(format_id) if self.derivation and self.derivation.transform is None else self
-
     @property
     def is_live(self) -> bool:
         """Whether its events go straight to the current subscribers, and never touch the log."""

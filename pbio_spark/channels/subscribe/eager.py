@@ -17,7 +17,7 @@ from pbio_spark.channels.subscribe.log_feed import LogFeed
 from pbio_spark.channels.subscribe.options import SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Subscription
 from pbio_spark.channels.types import channel_format
-from pbio_spark.channels.versions import find_redefined
+from pbio_spark.channels.versions import as_read, find_redefined
 from pbio_spark.formats.history import with_history
 from pbio_spark.quantities import Duration
 
@@ -61,7 +61,7 @@ class EagerSubscription(Subscription):
         ):
             later = consumer.stages[0]._replace(first=own.position.version)
             consumer.stages[:1] = ChannelStage(left, 0, [(0, demodulator)]), later
-            consumer.follow_type(channel_format(left.as_read(consumer.options.version), consumer.formats))
+            consumer.follow_type(channel_format(as_read(left, consumer.options.version), consumer.formats))
 
     def replace(
         self,
@@ -98,7 +98,7 @@ class EagerSubscription(Subscription):
         consumer = self._consumer
         if before.input and not now.input:
             consumer.options = replace(consumer.options, version=None)
-        read = now.as_read(consumer.options.version)
+        read = as_read(now, consumer.options.version)
         if read is not now and (fields := find_redefined(read, now.format, consumer.formats)):
             message = (
                 "the new code sees the version of the old, in which %s has another meaning than for its subscriber"

@@ -62,7 +62,7 @@ Upgrade: TypeAlias = tuple[tuple[str, str | None], ...]
 """Fields, with dots between nested names, and their expressions; None leaves a field unwritten."""
 
 
-class Link(NamedTuple):
+class StepChain(NamedTuple):
     """The steps that stand for a transform, each way, and the types between them, which are no versions."""
 
     down: Route
@@ -96,7 +96,7 @@ class Transform:
     is_derived: bool = False
     lacking: tuple[Path, ...] = ()
     meets_nulls: bool = False
-    link: Link | None = dataclasses.field(default=None, compare=False, repr=False)
+    link: StepChain | None = dataclasses.field(default=None, compare=False, repr=False)
 
     @property
     def hops(self) -> Route:
@@ -335,7 +335,7 @@ class TransformGraph:
             self.report(Problem("MORPH_TRANSFORMS_DISAGREE", reason, str(transform)))
 
     def add_extension(self, key: Key, base: Key) -> None:
-        """Link two described formats, of which the first only adds fields to the second, or widens them.
+        """StepChain two described formats, of which the first only adds fields to the second, or widens them.
 
         Raises MORPH_TOO_COMPLEX.
         """

@@ -23,7 +23,7 @@ from morph.planning.plans import ColumnSource, FormatPlan
 from morph.shortform.expressions import Formula, Mention
 from morph.shortform.factors import SAME
 from morph.shortform.numbers import type_to_c
-from morph.shortform.writer import Fill, ProgramDraft, Take, fill_to_mentions
+from morph.shortform.writer import Fill, ProgramDraft, Take, ZippingDraft, fill_to_mentions
 from morph.transforms import Route, compile_transform
 from morph.twins import to_nullable_twin
 from morph.units import Path, field_at
@@ -131,7 +131,7 @@ def _origin(fill: Fill) -> Path:
 
 @lru_cache(maxsize=256)
 def _write(source: Record, target: Record, fills: Sequence[tuple[Path, Fill]]) -> ecode.Program:
-    draft = ProgramDraft(source, target, dict(fills), zips_arrays=True)
+    draft = ZippingDraft(source, target, dict(fills))
     _check_gaps(draft, target)
     return compile_transform(draft.render(), source, target)
 

@@ -1,4 +1,4 @@
-"""`Rule`: what an entry without types says of one field; and the types of the fields that rules name."""
+"""`EntryRule`: what an entry without types says of one field; and the types of the fields that rules name."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ Entry: TypeAlias = tuple[tuple[tuple[str, str | None], ...], ...]
 
 
 @dataclass(frozen=True, eq=False, slots=True)
-class Rule:
+class EntryRule:
     """
     Attributes:
         entry: the number of its entry.
@@ -44,7 +44,7 @@ class Rule:
         return not self.is_upgrade and (len(self.reads) == 1 or self.operators.startswith("{"))
 
 
-def parse_rules(entries: Sequence[Entry], records: Sequence[Record]) -> Iterator[Rule]:
+def parse_rules(entries: Sequence[Entry], records: Sequence[Record]) -> Iterator[EntryRule]:
     """Raises MORPH_BAD_CHANGES."""
     paths = {".".join(path): path for record in records for path in record_to_fields(record)}
     notes = (field.notes for record in records for field in record_to_fields(record).values())
@@ -64,7 +64,7 @@ def parse_rules(entries: Sequence[Entry], records: Sequence[Record]) -> Iterator
                     )
                     raise MorphError("MORPH_BAD_CHANGES", reason, name, "name the two types with `from` and `to`")
                 path, *reads = (paths.get(own) or tuple(own.split(".")) for own in dict.fromkeys((name, *parts[1::2])))
-                yield Rule(number, prefix == "old", path, text, tuple(reads), "".join(parts[::2]))
+                yield EntryRule(number, prefix == "old", path, text, tuple(reads), "".join(parts[::2]))
 
 
 def move_fields(fields: Fields, origin: Path, place: Path) -> dict[Path, Field]:
@@ -72,7 +72,7 @@ def move_fields(fields: Fields, origin: Path, place: Path) -> dict[Path, Field]:
     return {place + path[len(origin) :]: field for path, field in fields.items() if path[: len(origin)] == origin}
 
 
-def infer_fields(known: Fields, rules: Sequence[Rule]) -> Mapping[Path, Field]:
+def infer_fields(known: Fields, rules: Sequence[EntryRule]) -> Mapping[Path, Field]:
     """With the fields that only absent types have: as before or after a rename, or as an expression gives them."""
     fields, count = dict(known), 0
     while count != (count := sum(path in fields for rule in rules for path in (rule.path, *rule.reads))):
@@ -95,7 +95,7 @@ def infer_fields(known: Fields, rules: Sequence[Rule]) -> Mapping[Path, Field]:
     return fields
 
 
-def _infer_result(rule: Rule, fields: Fields) -> Field:
+def _infer_result(rule: EntryRule, fields: Fields) -> Field:
     if rule.text is None:
         return Field("", INT64)
     tops, texts = {read[0] for read in rule.reads}, split_list(rule.text)

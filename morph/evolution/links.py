@@ -28,11 +28,11 @@ from morph.analysis.slots import list_fields, list_prefixes
 from morph.comparison.convertible import shape
 from morph.errors import MorphError
 from morph.evolution.complete import complete_transform
-from morph.evolution.entries import Entry, Rule, infer_fields, move_fields, parse_rules
+from morph.evolution.entries import Entry, EntryRule, infer_fields, move_fields, parse_rules
 from morph.evolution.waypoints import STRUCTURE, Fields, fields_to_record, record_to_bare_fields
 from morph.history import History
 from morph.shortform.writer import ProgramDraft, Take
-from morph.transforms import BY_NAME, Key, Link, Route, Transform
+from morph.transforms import BY_NAME, Key, Route, StepChain, Transform
 from morph.twins import count_nullable
 from morph.units import Path, record_to_leaves
 
@@ -60,14 +60,14 @@ class _Move(NamedTuple):
 
     new: _Waypoint
     old: _Waypoint
-    rules: tuple[Rule, ...]
+    rules: tuple[EntryRule, ...]
     is_up: bool
 
 
 class _Use(NamedTuple):
     """A rule as it is written, or inverted."""
 
-    rule: Rule
+    rule: EntryRule
     reads: tuple[Path, ...]
     fills: tuple[Path, ...]
     is_up: bool
@@ -85,7 +85,7 @@ def link_types(history: History, entries: tuple[Entry, ...], names: frozenset[st
     graph = history.graph
     keys = [max(version.keys, key=lambda key: count_nullable(graph.known(key))) for version in history.versions]
     rules = list(parse_rules(entries, list(map(graph.known, keys))))
-    transforms, fitting, warnings = list[Transform](), set[Rule](), list[str]()
+    transforms, fitting, warnings = list[Transform](), set[EntryRule](), list[str]()
     for name in sorted(names):
         linker = _Linker(name, {key: graph.known(key) for key in keys if graph.known(key).name == name}, rules)
         transforms += linker.link(history, f"// {_digest((entries, keys))}") if linker.fitting else ()
@@ -101,7 +101,7 @@ class _Linker:
         fitting: the changes that lead from one type to another, or of which each type has one side.
     """
 
-    def __init__(self, name: str, records: Mapping[Key, Record], rules: Sequence[Rule]) -> None:
+    def __init__(self, name: str, records: Mapping[Key, Record], rules: Sequence[EntryRule]) -> None:
         self._name, self._rules, self.warnings = name, rules, list[str]()
         self._find_moves, self._make_move, self._write_hop = cache(self._search), cache(self._apply), cache(self._write)
         self._fields = {key: record_to_bare_fields(record) for key, record in records.items()}
@@ -161,7 +161,7 @@ class _Linker:
                 sorted(pair, key=lambda key: (self._ages[key], len(paths[key]))) for pair in product(first, second)
             )
             old, new = min(pairs, key=lambda pair: (len(paths[pair[0]] ^ paths[pair[1]]), age[pair[1]] - age[pair[0]]))
-            link = Link(find_hops(new, old, False), find_hops(old, new, True), waypoints)
+            link = StepChain(find_hops(new, old, False), find_hops(old, new, True), waypoints)
             yield Transform(new, old, identity, is_own=True, link=link)
 
     def _search(self, start: _Waypoint, end: _Waypoint) -> tuple[_Move, ...]:
@@ -256,7 +256,7 @@ class _Linker:
         return Transform(new.key, old.key, step.ecode, is_own=True, upgrade=step.upgrade)
 
 
-def _has_side(rule: Rule, fields: Fields) -> bool:
+def _has_side(rule: EntryRule, fields: Fields) -> bool:
     return rule.path in fields or all(read in fields for read in rule.reads or [()])
 
 

@@ -85,7 +85,6 @@ class ProgramDraft:
         names: of the arriving record, and of the record to fill.
         strict: numbers that cannot be null, for which a null ends the record.
         may_use_twins: whether it is written for the nullable twins, where the types' own storage of nulls will not do.
-        zips_arrays: whether the parts of an element may come from several arrays, at the same index.
 
     Attributes:
         uses_twins: whether it is.
@@ -96,6 +95,8 @@ class ProgramDraft:
 
     Raises MORPH_TOO_COMPLEX.
     """
+
+    _zips_arrays = False
 
     def __init__(
         self,
@@ -108,13 +109,12 @@ class ProgramDraft:
         names: tuple[str, str] = ("new", "old"),
         strict: Collection[Path] = (),
         may_use_twins: bool = True,
-        zips_arrays: bool = False,
     ) -> None:
         self.fills, self._handwritten, self._by_name, self._strict = fills, handwritten, by_name, strict
         self._above = {path[:depth] for path in (*fills, *handwritten) for depth in range(1, len(path))}
         self._type_names = {struct.name for struct in (*source.structs, *target.structs)}
         self._target_name = names[1]
-        self._lacks_room, self._zips_arrays = False, zips_arrays
+        self._lacks_room = False
         self._write(source, target, names)
         self.uses_twins = may_use_twins and self._lacks_room
         if self.uses_twins:
@@ -475,6 +475,12 @@ class ProgramDraft:
         while name in self._type_names:
             name += "_"
         return name
+
+
+class ZippingDraft(ProgramDraft):
+    """A draft in which the parts of an element may come from several arrays, at the same index."""
+
+    _zips_arrays = True
 
 
 def _loses_null(effect: Effect) -> bool:

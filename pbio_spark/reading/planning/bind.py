@@ -41,20 +41,15 @@ def bind_request(
 ) -> BoundRequest | None:
     """What MaxMatch and the reader's programs need of a request; None if fields simply fill the columns.
 
-    Args:
-        formats: those whose records are read. Programs without a reader type are written for their union; in a stream
-            a filter is written for the columns, and a transform needs a reader type.
-        channel: the type of the channel that the records come from. It is the wanted type if the request gives none,
-            and programs are written for it.
-        earlier, kept: the formats that a stream has read, and the versions that its columns have meant.
+    Programs without a reader type are written for the union of `formats`, whose records are read; in a stream a filter
+    is written for the columns. The type of a `channel` stands in for a reader type. `InputSummary` has the others.
 
     Raises PBIO_NO_SCHEMA, PBIO_BAD_OPTION, and what `Catalogue.find`, `bind_transforms` and `merge_formats` raise.
     """
     columns = request.selection.data_schema if request.is_projection else None
     has_program = request.filter is not None or request.transform is not None
     wanted = _find_wanted(request, catalogue, formats, channel)
-    if request.transform is not None and request.context.output is None:
-        _check_types_of_transform(columns, bool(wanted) or not request.is_stream)
+    _check_types_of_transform(request, wanted)
     targets = records_to_targets(type_.record for type_ in wanted)
     versions = {name: type_.format for (name, _), type_ in zip(targets, wanted, strict=True) if type_.format}
     types = [record for _, record in targets]
@@ -62,14 +57,10 @@ def bind_request(
     is_noted = columns is not None and has_notes(columns)
     if not (targets or has_program or request.transforms or carries or is_noted or request.pins):
         return None
-    if not request.is_stream:
-        _check_weights(request.policy, [*types, *(form.record for form in formats)])
+    _check_weights(request, [*types, *(form.record for form in formats)])
     own = bind_transforms(request, catalogue, formats, types or _find_unwritten(request, formats))
     output = request.context.output if columns is None else _columns_to_type(columns, request)
     read = [form for form in formats if form not in earlier] if len(versions) < max(len(targets), 1) else []
-    policy = (
-        _for_latest(request, catalogue, formats) if channel is None else _on_channel(request.policy, types, channel)
-    )
     reader = ReaderSpec(
         types=targets,
         named=tuple((name, form.id.hex()) for name, form in versions.items()),
@@ -79,7 +70,7 @@ def bind_request(
         earlier=tuple(form.id.hex() for form in earlier),
         kept=(*list_claims(columns or ()), *kept),
         channel=None if channel is None else channel.id.hex(),
-        policy=policy,
+        policy=_on_channel(request.policy, types, channel) if channel else _for_latest(request, catalogue, formats),
         has_threshold=request.has_threshold,
         pins=request.pins,
     )
@@ -167,15 +158,17 @@ def _on_channel(policy: Policy, types: Sequence[Record], channel: Format) -> Pol
     return replace(policy, same_name=False, unwritten_is_missing=list(types) not in ([], [channel.record]))
 
 
-def _check_types_of_transform(columns: pa.Schema | None, has_input_type: bool) -> None:
+def _check_types_of_transform(request: ReadRequest, wanted: Sequence[ReaderType]) -> None:
     """Check that a transform has a known source and target type."""
-    if columns is None:
+    if request.transform is None or request.context.output is not None:
+        return
+    if not request.is_projection:
         raise PbioError(
             "PBIO_NO_SCHEMA",
             "the option transform makes columns, but no schema names them",
             hint="name them with .schema(...)",
         )
-    if not has_input_type:
+    if request.is_stream and not wanted:
         raise PbioError(
             "PBIO_BAD_OPTION",
             "a stream's transform needs a fixed input type, since later versions are not known yet",
@@ -183,10 +176,10 @@ def _check_types_of_transform(columns: pa.Schema | None, has_input_type: bool) -
         )
 
 
-def _check_weights(policy: Policy, types: Sequence[Record]) -> None:
+def _check_weights(request: ReadRequest, types: Sequence[Record]) -> None:
     """Raise PBIO_BAD_OPTION for the weight of an unknown field."""
     names = list(dict.fromkeys(field.name for record in types for field in record.fields))
-    for path, _ in policy.field_weights if types else ():
+    for path, _ in request.policy.field_weights if types and not request.is_stream else ():
         if path not in names and path.partition(".")[0] not in names:
             raise PbioError(
                 "PBIO_BAD_OPTION",

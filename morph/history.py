@@ -21,7 +21,7 @@ from itertools import permutations
 from ecode.types import Record
 from morph.errors import MorphError
 from morph.namesakes import means_same
-from morph.transforms import Key, Route, Transform, TransformGraph
+from morph.transforms import Key, Route, Transform, TransformGraph, list_hops
 from morph.versions import Version, VersionFinder
 
 
@@ -159,13 +159,13 @@ class History:
                     if is_derived not in directions or other in routes:
                         continue
                     if (
-                        usable := [hop for hop in hops if not any(part in without for part in hop.hops)]
+                        usable := [hop for hop in hops if not any(part in without for part in list_hops(hop))]
                         if without
                         else hops
                     ):
                         reached += (ends := merged.get(other, [other]))
                         hop = self._choose(usable, route[-1].target if route else source, named)
-                        routes |= dict.fromkeys(ends, (*route, *hop.hops))
+                        routes |= dict.fromkeys(ends, (*route, *list_hops(hop)))
         return routes
 
     @cached_property

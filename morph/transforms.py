@@ -25,7 +25,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import lru_cache
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, TypeAlias
 
 import ecode
 from ecode.suggest import did_you_mean
@@ -62,14 +62,6 @@ Upgrade: TypeAlias = tuple[tuple[str, str | None], ...]
 """Fields, with dots between nested names, and their expressions; None leaves a field unwritten."""
 
 
-class StepChain(NamedTuple):
-    """The steps that stand for a transform, each way, and the types between them, which are no versions."""
-
-    down: Route
-    up: Route
-    waypoints: Mapping[Key, Record]
-
-
 @dataclass(frozen=True, slots=True)
 class Transform:
     """E-code that converts one format to another, not necessarily to an older one.
@@ -85,7 +77,6 @@ class Transform:
         lacking: for a derived transform, the fields of its source that earlier transforms of a route leave unwritten.
         meets_nulls: whether the records of a route have nulls that its source may have no place for, since they are of
             a twin of a type on the way.
-        link: if it is composed of others. It then has no program, and `ecode` only tells it from other links.
     """
 
     source: Key
@@ -96,25 +87,37 @@ class Transform:
     is_derived: bool = False
     lacking: tuple[Path, ...] = ()
     meets_nulls: bool = False
-    link: StepChain | None = dataclasses.field(default=None, compare=False, repr=False)
-
-    @property
-    def hops(self) -> Route:
-        """The steps that a record takes for it."""
-        return (self,) if self.link is None else self.link.up if self.is_derived else self.link.down
 
     def __str__(self) -> str:
         return f"{self.source} -> {self.target}{' (derived)' * self.is_derived}"
 
     def invert(self) -> Transform:
         """The derived transform of a written one, and the other way round."""
-        return Transform(
-            self.target, self.source, self.ecode, self.is_own, self.upgrade, not self.is_derived, link=self.link
-        )
+        return Transform(self.target, self.source, self.ecode, self.is_own, self.upgrade, not self.is_derived)
 
 
 Route: TypeAlias = tuple[Transform, ...]
 """Transforms in the order in which a record passes through them; empty for an unchanged record."""
+
+WAYPOINT = "waypoint "
+"""How the key of a type begins that only lies inside a `ComposedTransform`, and is no version."""
+
+
+@dataclass(frozen=True, slots=True)
+class ComposedTransform(Transform):
+    """It has steps, there and back, in place of a program; `ecode` only tells it from others."""
+
+    hops: Route = dataclasses.field(default=(), compare=False, repr=False)
+    back: Route = dataclasses.field(default=(), compare=False, repr=False)
+    waypoints: Mapping[Key, Record] = dataclasses.field(default_factory=dict, compare=False, repr=False)
+
+    def invert(self) -> Transform:
+        turned = replace(self, source=self.target, target=self.source, is_derived=not self.is_derived)
+        return replace(turned, hops=self.back, back=self.hops)
+
+
+def list_hops(transform: Transform) -> Route:
+    return transform.hops if isinstance(transform, ComposedTransform) else (transform,)
 
 
 @lru_cache(maxsize=1 << 12)
@@ -277,8 +280,7 @@ class TransformGraph:
         """The same lists, by each of their formats."""
         self.bases: dict[Key, Key] = {}
         """For the formats of extensions, the format that each extends."""
-        self.waypoints: dict[Key, Record] = {}
-        """The types inside links."""
+        self._waypoints: dict[Key, Record] = {}
         self._reported: list[Problem] = []
         self._programs: dict[Transform, ecode.Program | MorphError] = {}
         for key, record in (records or {}).items():
@@ -326,7 +328,7 @@ class TransformGraph:
             self._records.setdefault(key, None)
         known = self._transforms.setdefault((transform.source, transform.target, transform.is_own), transform)
         if known is transform:
-            self.waypoints |= transform.link.waypoints if transform.link else {}
+            self._waypoints |= transform.waypoints if isinstance(transform, ComposedTransform) else {}
             self.revision += 1
             self._from.setdefault(transform.source, []).append(transform)
             self._inverses.setdefault(transform.target, []).append(transform.invert())
@@ -361,7 +363,7 @@ class TransformGraph:
 
     def record(self, key: Key) -> Record | None:
         """The record type of a format; None if its description is missing."""
-        return self._records.get(key) or self.waypoints.get(key)
+        return self._records.get(key) or self._waypoints.get(key)
 
     def known(self, key: Key) -> Record:
         """The record type of a format. Raises MORPH_UNKNOWN_FORMAT."""
@@ -458,7 +460,8 @@ class TransformGraph:
         # The transforms that a format carries itself; if it carries none, those of its record type.
         carried = (one for key in routes for one in self.transforms_of(key) or self.transforms_from(key))
         transforms = sorted(
-            (hop for hop in carried if not hop.link), key=lambda one: (one.source, one.target, not one.is_own)
+            (hop for hop in carried if not isinstance(hop, ComposedTransform)),
+            key=lambda one: (one.source, one.target, not one.is_own),
         )
         places = {*routes, *map(str, transforms)}
         reported = (problem for problem in self._reported if problem.at in places)
@@ -603,7 +606,7 @@ class TransformGraph:
 
         Raises MORPH_UNKNOWN_FORMAT, MORPH_BAD_TRANSFORM, MORPH_TOO_COMPLEX.
         """
-        return programs_to_effects([self.program(hop) for step in route for hop in step.hops]) if route else {}
+        return programs_to_effects([self.program(hop) for step in route for hop in list_hops(step)]) if route else {}
 
     def can_trap(self, route: Route, paths: Iterable[Path]) -> bool:
         """Whether a route may end in a trap while it fills some fields of its last format. Raises what `effects`

@@ -144,7 +144,7 @@ def _carry(program: ecode.Program, carried: tuple[tuple[Path, Donor], ...]) -> e
         source, target = to_nullable_twin(source), to_nullable_twin(target)
     fills = {path: Take(path, SAME) for path, _ in carried}
     names = program.params[0].name, program.params[1].name
-    draft = ProgramDraft(source, target, fills, by_name=False, names=names, may_use_twins=False)
+    draft = ProgramDraft(source, target, fills, (), by_name=False, names=names)
     _check_gaps(draft, target, fills)
     lexer = Lexer(program.source, (), Limits().nesting)
     block = program.source[next(iter(lexer)).at :].rstrip()

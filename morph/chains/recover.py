@@ -58,7 +58,7 @@ def rewrite_for_twins(program: Program, names: frozenset[str]) -> Program:
             if expects_null or any(read in record_to_leaves(source) and read[-1] not in counts for read in unnamed):
                 return program
     twins = to_nullable_twin(source), to_nullable_twin(target)
-    draft = ProgramDraft(*twins, add_structures(fills, *twins), by_name=False, may_use_twins=False)
+    draft = ProgramDraft(*twins, add_structures(fills, *twins), (), by_name=False)
     if any(gap is not NO_SOURCE for gap in draft.gaps.values()):
         return program
     return compile_transform(FOR_NULLABLE_TWINS + draft.render(), source, target)

@@ -114,7 +114,7 @@ def write_program(
         includes, handwritten = lexer.includes, written_fields(program.typed, "old")
     if () in handwritten:
         handwritten = frozenset((field.name,) for field in old.fields)
-    write = partial(ProgramDraft, new, old, fills, handwritten, may_use_twins=may_use_twins and ecode is None)
+    write = partial(ProgramDraft, new, old, fills, None if may_use_twins and ecode is None else handwritten)
     draft = write()
     check_gaps(draft.gaps, "changes", old)
     program = compile_transform(draft.render(block, includes), new, old)

@@ -32,7 +32,7 @@ from morph.evolution.entries import Entry, EntryRule, infer_fields, move_fields,
 from morph.evolution.waypoints import STRUCTURE, Fields, fields_to_record, record_to_bare_fields
 from morph.history import History
 from morph.shortform.writer import ProgramDraft, Take
-from morph.transforms import BY_NAME, Key, Route, StepChain, Transform
+from morph.transforms import BY_NAME, WAYPOINT, ComposedTransform, Key, Route, Transform
 from morph.twins import count_nullable
 from morph.units import Path, record_to_leaves
 
@@ -161,8 +161,8 @@ class _Linker:
                 sorted(pair, key=lambda key: (self._ages[key], len(paths[key]))) for pair in product(first, second)
             )
             old, new = min(pairs, key=lambda pair: (len(paths[pair[0]] ^ paths[pair[1]]), age[pair[1]] - age[pair[0]]))
-            link = StepChain(find_hops(new, old, False), find_hops(old, new, True), waypoints)
-            yield Transform(new, old, identity, is_own=True, link=link)
+            down, up = find_hops(new, old, False), find_hops(old, new, True)
+            yield ComposedTransform(new, old, identity, is_own=True, hops=down, back=up, waypoints=waypoints)
 
     def _search(self, start: _Waypoint, end: _Waypoint) -> tuple[_Move, ...]:
         """The moves that give one waypoint as many fields of another as the rules can."""
@@ -235,7 +235,7 @@ class _Linker:
         if (identity := frozenset(fields.items())) not in self._waypoints:
             record = fields_to_record(self._name, fields, self._recursive)
             paths = frozenset(path for path, _ in list_fields(record))
-            self._waypoints[identity] = _Waypoint(f"waypoint {_digest(record)}", record, fields, paths)
+            self._waypoints[identity] = _Waypoint(WAYPOINT + _digest(record), record, fields, paths)
         return self._waypoints[identity]
 
     def _write(self, move: _Move) -> Transform:

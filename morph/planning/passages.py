@@ -13,7 +13,7 @@ from morph.effects import Computed, Effects, Linear, compose_effects, effect_to_
 from morph.errors import MorphError, Problem
 from morph.history import History
 from morph.namesakes import Kinship, find_kinships, means_same
-from morph.transforms import Key, Route, Transform, nominal_cost
+from morph.transforms import WAYPOINT, Key, Route, Transform, nominal_cost
 from morph.units import record_to_leaves
 from morph.versions import Version
 
@@ -81,7 +81,7 @@ class Passages:
             history, route = self._history, self.routes[version]
             if history.has_returns:
                 passage = self._follow(self._cut_loops(route))
-                carriers = set(map(_carrier, route)) - self._graph.waypoints.keys()
+                carriers = (key for key in map(_carrier, route) if not key.startswith(WAYPOINT))
                 returns = any(history.is_return(history.version_of(key)) for key in carriers)
                 self._by_version[version] = replace(passage, is_detour=passage.is_detour or returns)
             else:
@@ -146,7 +146,7 @@ class Passages:
         version_of = self._history.version_of
         for start, first in enumerate(route):
             for end in range(len(route), start + 1, -1):
-                are_versions = self._graph.waypoints.keys().isdisjoint((first.source, route[end - 1].target))
+                are_versions = not (first.source.startswith(WAYPOINT) or route[end - 1].target.startswith(WAYPOINT))
                 if are_versions and version_of(route[end - 1].target) in self._history.equals_of(
                     version_of(first.source)
                 ):
@@ -170,7 +170,7 @@ class Passages:
             route,
             self._graph.known(hop.target),
             compose_effects(passage.effects, program) if passage.route else programs_to_effects([program]),
-            passage.is_detour or (hop.is_derived != route[0].is_derived and hop.source not in self._graph.waypoints),
+            passage.is_detour or (hop.is_derived != route[0].is_derived and not hop.source.startswith(WAYPOINT)),
             passage.can_run and not (self._flaws and hop in self._flaws),
         )
 

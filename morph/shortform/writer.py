@@ -81,13 +81,12 @@ class ProgramDraft:
 
     Args:
         fills: by path. Any other field takes the one of its name, if `by_name`.
-        handwritten: fields that other code writes.
+        handwritten: fields that other code writes, which needs the types as they are; None without such code.
         names: of the arriving record, and of the record to fill.
         strict: numbers that cannot be null, for which a null ends the record.
-        may_use_twins: whether it is written for the nullable twins, where the types' own storage of nulls will not do.
 
     Attributes:
-        uses_twins: whether it is.
+        uses_twins: whether it is written for the nullable twins, since the types' own storage of nulls will not do.
         gaps: the fields that could not be filled, and why.
         copies: for the fields that take one field, converted at most, that field.
         reshaped: the fields that become another sort of value, as text of a number, or null of a marker. Only a
@@ -103,20 +102,19 @@ class ProgramDraft:
         source: Record,
         target: Record,
         fills: Mapping[Path, Fill],
-        handwritten: Collection[Path] = (),
+        handwritten: Collection[Path] | None = None,
         *,
         by_name: bool = True,
         names: tuple[str, str] = ("new", "old"),
         strict: Collection[Path] = (),
-        may_use_twins: bool = True,
     ) -> None:
-        self.fills, self._handwritten, self._by_name, self._strict = fills, handwritten, by_name, strict
-        self._above = {path[:depth] for path in (*fills, *handwritten) for depth in range(1, len(path))}
+        self.fills, self._handwritten, self._by_name, self._strict = fills, handwritten or (), by_name, strict
+        self._above = {path[:depth] for path in (*fills, *self._handwritten) for depth in range(1, len(path))}
         self._type_names = {struct.name for struct in (*source.structs, *target.structs)}
         self._target_name = names[1]
         self._lacks_room = False
         self._write(source, target, names)
-        self.uses_twins = may_use_twins and self._lacks_room
+        self.uses_twins = handwritten is None and self._lacks_room
         if self.uses_twins:
             self._write(to_nullable_twin(source), to_nullable_twin(target), names)
 

@@ -19,7 +19,7 @@ from ecode.types import Record
 from morph import Rejection, Route, edit_script
 from morph.evolution.lineages import labels_of
 from morph.evolution.renames import suspected_renames
-from morph.transforms import record_to_meaning
+from morph.transforms import ComposedTransform, record_to_meaning
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
@@ -230,7 +230,9 @@ class Unfilled:
         used = {hop.invert() if hop.is_derived else hop for plan, form in pairs for hop in self.hops_of(plan, form)}
         read = {history.version_of(form.id.hex()) for form in formats}
         for transform in (
-            transform for transform in request.transforms if not transform.link and transform not in used
+            transform
+            for transform in request.transforms
+            if transform not in used and not isinstance(transform, ComposedTransform)
         ):
             ends = {history.version_of(transform.source), history.version_of(transform.target)}
             if not (ends <= read or read <= {*history.find_family(ends)}):

@@ -21,7 +21,7 @@ from itertools import permutations
 from ecode.types import Record
 from morph.errors import MorphError
 from morph.namesakes import means_same
-from morph.transforms import Key, Route, Transform, TransformGraph, list_hops
+from morph.transforms import Key, Route, Transform, TransformGraph, find_priors, list_hops
 from morph.versions import Version, VersionFinder
 
 
@@ -105,7 +105,7 @@ class History:
         """Sorts versions from old to new. A reader's own steps order only what stored steps leave unordered."""
         if version not in self._ages:
             stored = len(version.ancestors) if self._finder.unordered.isdisjoint(version.keys) else 0
-            priors = max(len(self.graph.find_priors([key])) for key in version.keys)
+            priors = max(len(find_priors(self.graph, [key])) for key in version.keys)
             self._ages[version] = len(self.find_family([version], [False])), stored, priors
         return self._ages[version]
 

@@ -336,27 +336,6 @@ class TransformGraph:
             reason = "a second transform between these formats has different E-code and is not used"
             self.report(Problem("MORPH_TRANSFORMS_DISAGREE", reason, str(transform)))
 
-    def add_extension(self, key: Key, base: Key) -> None:
-        """StepChain two described formats, of which the first only adds fields to the second, or widens them.
-
-        Raises MORPH_TOO_COMPLEX.
-        """
-        self.add_transform(self.copy_by_name(key, base))
-        self.bases[key] = base
-
-    def copy_by_name(self, source: Key, target: Key) -> Transform:
-        """The step that nobody has declared: each field takes its namesake. Raises MORPH_TOO_COMPLEX."""
-        return Transform(source, target, _write_by_name(self.known(source), self.known(target)))
-
-    def find_priors(self, keys: Iterable[Key]) -> list[Key]:
-        """Some formats, and those that their own transforms name, directly or in turn."""
-        priors = list(met := dict.fromkeys(keys))
-        for key in priors:  # grows while it is walked
-            older = {hop.target: None for hop in self.transforms_of(key) if hop.target not in met}
-            met |= older
-            priors += older
-        return priors
-
     def report(self, problem: Problem) -> None:
         """Add a problem: every answer that involves its format or transform then lists it."""
         self._reported.append(problem)
@@ -612,3 +591,27 @@ class TransformGraph:
         """Whether a route may end in a trap while it fills some fields of its last format. Raises what `effects`
         raises."""
         return can_trap([self.program(hop) for hop in route], paths)
+
+
+def add_extension(graph: TransformGraph, key: Key, base: Key) -> None:
+    """StepChain two described formats, of which the first only adds fields to the second, or widens them.
+
+    Raises MORPH_TOO_COMPLEX.
+    """
+    graph.add_transform(copy_by_name(graph, key, base))
+    graph.bases[key] = base
+
+
+def copy_by_name(graph: TransformGraph, source: Key, target: Key) -> Transform:
+    """The step that nobody has declared: each field takes its namesake. Raises MORPH_TOO_COMPLEX."""
+    return Transform(source, target, _write_by_name(graph.known(source), graph.known(target)))
+
+
+def find_priors(graph: TransformGraph, keys: Iterable[Key]) -> list[Key]:
+    """Some formats, and those that their own transforms name, directly or in turn."""
+    priors = list(met := dict.fromkeys(keys))
+    for key in priors:  # grows while it is walked
+        older = {hop.target: None for hop in graph.transforms_of(key) if hop.target not in met}
+        met |= older
+        priors += older
+    return priors

@@ -10,7 +10,13 @@ from functools import lru_cache
 from ecode.types import Record, Struct
 from morph.errors import MorphError
 from morph.namesakes import means_same
-from morph.transforms import Key, TransformGraph, record_to_meaning, record_to_version
+from morph.transforms import (
+    Key,
+    TransformGraph,
+    find_priors,
+    record_to_meaning,
+    record_to_version,
+)
 
 
 @dataclass(eq=False, slots=True)
@@ -120,7 +126,7 @@ class VersionFinder:
         """Whether a step leads to the type of an extension from other types. A bare type then means its result."""
         shape = self._shapes[extension]
         return any(
-            all(self._shapes.get(prior) != shape for prior in self._graph.find_priors([key])[1:])
+            all(self._shapes.get(prior) != shape for prior in find_priors(self._graph, [key])[1:])
             for key in self._evolved[shape]
             if key not in self._graph.bases
         )

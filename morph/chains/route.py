@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from typing import Any, TypeVar
 
 import ecode
 from ecode.types import Default, Record
 from morph.planning.plans import FormatPlan
 from morph.transforms import Route, Transform
 from morph.units import Path
+
+Spec = TypeVar("Spec", bound=Any)
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +54,10 @@ class RecordRoute:
     def programs(self) -> tuple[ecode.Program, ...]:
         """Those of `transforms`."""
         return tuple(program for _, program in self.transforms)
+
+    def fill(self, spec: Spec) -> Spec:
+        """Add the target type's defaults and array counts to a dataclass that describes columns."""
+        return replace(spec, defaults={**self.defaults, **spec.defaults}, counts=self.counts)
 
 
 @dataclass

@@ -23,7 +23,7 @@ from hashlib import sha256
 from itertools import combinations, permutations, product
 from typing import NamedTuple
 
-from ecode.types import Basic, Field, Kind, Record, references
+from ecode.types import Basic, Field, Kind, Record, Struct, references
 from morph.analysis.slots import list_fields, list_prefixes
 from morph.comparison.convertible import shape
 from morph.errors import MorphError
@@ -121,6 +121,7 @@ class _Linker:
         self._deepest = max(map(len, self._known), default=0)
         self._waypoints: dict[frozenset[tuple[Path, Field]], _Waypoint] = {}
         named = {path[0] for rule in rules for path in (rule.path, *rule.reads)}
+        named |= {path[0] for path, own in pairs if any(Struct("", (own,)).controls)}  # it would overwrite its count
         others = {
             path: replace(own, notes=replace(own.notes, default=None))
             for path, own in dict(pairs).items()

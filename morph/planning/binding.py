@@ -27,7 +27,7 @@ from morph.namesakes import Kinship, find_kinships
 from morph.planning.reader import ReaderSpec
 from morph.policy import PAPER, Policy
 from morph.resolution import Candidate, Verdict
-from morph.transforms import Key, Route
+from morph.transforms import Key, Route, copy_by_name
 from morph.units import NO_UNITS, Path, Units, record_to_fields, record_to_leaves
 from morph.versions import Version
 
@@ -99,7 +99,7 @@ class Binder:
             remedy = "its fields match by name until a transform links it to one of them"
             self.doubts[f"the format {record.name} ({key}) {doubt}; {remedy}"] = None
             return ()
-        entry = graph.copy_by_name(key, nearest[0].key)
+        entry = copy_by_name(graph, key, nearest[0].key)
         graph.program(entry)
         return (entry,)
 

@@ -36,7 +36,7 @@ from morph.planning.written import without_fields
 from morph.policy import PAPER
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
 from morph.shortform.numbers import count_decimals
-from morph.transforms import LOOP, OTHER_PROGRAMS, Key, Route, Transform
+from morph.transforms import LOOP, OTHER_PROGRAMS, Key, Route, Transform, find_priors
 from morph.twins import has_null_elements
 from morph.units import Path, record_to_fields
 
@@ -99,7 +99,7 @@ class FormatPlanner:
     def _named(self) -> set[Key]:
         """The formats that the reader names or whose channel it reads, and those that they evolved from."""
         parents = (hop.target for _, key in self._reader.named for hop in self._graph.transforms_of(key))
-        return set(self._graph.find_priors([*self._reader.chosen, *parents, *filter(None, [self._reader.channel])]))
+        return set(find_priors(self._graph, [*self._reader.chosen, *parents, *filter(None, [self._reader.channel])]))
 
     def _plan_table(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Decision:
         binding, asked = self.binder.bind(None, passages.routes, key), self._reader.columns

@@ -19,6 +19,7 @@ from functools import lru_cache
 from morph import MorphError, Problem, Transform, TransformGraph
 from morph.evolution.lineages import Relative, history_to_lineage
 from morph.history import History
+from morph.transforms import add_extension
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.history import base_id, prior_ids
@@ -67,7 +68,7 @@ def formats_to_graph(
     for format_ in waiting:
         if (base := base_id(format_)) and graph.record(base.hex()) is not None:
             with suppress(MorphError):  # its fields still match by name
-                graph.add_extension(format_.id.hex(), base.hex())
+                add_extension(graph, format_.id.hex(), base.hex())
     return graph
 
 

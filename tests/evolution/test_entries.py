@@ -153,3 +153,9 @@ def test_an_expression_on_the_numbers_of_an_enumeration_gives_the_readers_names(
     write_rows(tmp_path, (old, {"s": "A"}), (new, {"s": "B"}))
     step = {"from": new, "to": old, "changes": {"s": "s * 1"}, "upgrade": {"s": "s * 1"}}
     assert [read(tmp_path, [step], readerFormat=type_)["s"] for type_ in (old, new)] == [["A", "A"], ["B", "B"]]
+
+
+def test_a_count_outlives_its_array(tmp_path):
+    old = {"r": {"a": "int", "n": "int", "v": "int[n]"}}, {"a": 1, "n": 1, "v": [5]}
+    write_rows(tmp_path, old, ({"r": {"b": "int", "n": "int"}}, {"b": 2, "n": 4}))
+    assert read(tmp_path, [{"changes": {"a": "b"}}])["n"] == [1, 4]

@@ -32,7 +32,7 @@ from morph.refusals import NOT_NULLABLE, find_refusal
 from pbio_spark.columns.decode.converter import AnyDecoder, CompiledPlan, Converter, Decoded, SharedPlans
 from pbio_spark.columns.decode.runner import Int64s
 from pbio_spark.columns.programs.binding import WireBinding
-from pbio_spark.columns.programs.direct import ColumnGroup, fill_spec, find_fallible, split_columns
+from pbio_spark.columns.programs.direct import ColumnGroup, find_fallible, split_columns
 from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED, BlockFilter, program_to_excluding
 from pbio_spark.columns.programs.inputs import fields_read_by, hops_before, reporting_gaps
 from pbio_spark.columns.programs.joining import JoiningDecoder, OptionalDecoder, RetryingDecoder
@@ -95,7 +95,7 @@ def _with_own_programs(
         )
     assert route.transform is not None
     programs = _own_programs(form, route, {FILTER: route.filter, TRANSFORM: route.transform}, spec)
-    output = ProgramOutput(_output(route.transform), fill_spec(route, spec))
+    output = ProgramOutput(_output(route.transform), route.fill(spec))
     return _tried(ProgramConverter(programs, output, route.text, route.target))
 
 

@@ -50,14 +50,9 @@ class SplitColumns:
     computed: tuple[ColumnGroup, ...] = ()
 
 
-def fill_spec(route: RecordRoute, spec: ColumnSpec) -> ColumnSpec:
-    """With the defaults and the counts of arrays that the wanted type has."""
-    return replace(spec, defaults={**route.defaults, **spec.defaults}, counts=route.counts)
-
-
 def split_columns(form: Format, route: RecordRoute, spec: ColumnSpec) -> SplitColumns:
     """Which columns need the transforms of a route. Raises what `format_to_plan` raises."""
-    spec, plan = fill_spec(route, spec), route.plan
+    spec, plan = route.fill(spec), route.plan
     if plan is None or plan.is_direct:
         return SplitColumns(format_to_plan(form, spec))
     tracer, direct = _Tracer(plan, route, spec), list[Path]()

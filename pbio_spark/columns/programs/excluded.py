@@ -26,7 +26,6 @@ from morph.linear import Operations
 from morph.planning.plans import FormatPlan
 from pbio_spark.columns.defaults import default_of
 from pbio_spark.columns.numbers import field_to_conversion
-from pbio_spark.columns.programs.direct import fill_spec
 from pbio_spark.columns.programs.scaling import can_scale, scaled_statistics
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec, FieldRule, Mapped, map_columns
@@ -148,7 +147,7 @@ def stored_predicate(predicate: Predicate, form: Format, route: RecordRoute, spe
     """What the stored fields of a record meet, if its row meets a predicate on some columns."""
     if route.transform is not None:
         return TRUE
-    spec = fill_spec(route, spec)
+    spec = route.fill(spec)
     plan = route.plan or FormatPlan(form.record)
     columns = map_columns(plan.reached.flattened() if plan.route else plan.reached, spec)
 

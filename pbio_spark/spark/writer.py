@@ -16,7 +16,7 @@ from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.overwrite_guard import files_read
 from pbio_spark.tables.files.read_listing import ReadListing
-from pbio_spark.tables.write.job import TaskOutput, WriteJob
+from pbio_spark.tables.write.job import RowOrigin, TaskOutput, WriteJob
 
 OVERWRITES = "spark.sql.sources.partitionOverwriteMode"
 
@@ -40,7 +40,7 @@ class PbioWriter(DataSourceArrowWriter):
         *,
         reads: Sequence[ReadListing] = (),
     ) -> None:
-        self.job = WriteJob(path, options, schema, overwrite, replaced, reads=reads)
+        self.job = WriteJob(path, options, schema, overwrite, replaced, origin=RowOrigin(reads=reads))
         self._schema = schema
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> TaskMessage:

@@ -23,7 +23,7 @@ from pbio_spark.tables.files.partitions import folder_names
 from pbio_spark.tables.files.planning import FileScan
 from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.frames.lazy import LazyTable
-from pbio_spark.tables.write.job import TaskOutput, WriteJob
+from pbio_spark.tables.write.job import RowOrigin, TaskOutput, WriteJob
 from pbio_spark.tables.write.overwrite import SUFFIXES
 from pbio_spark.tables.write.record_writer import write_file
 from pbio_spark.values.frames import as_batches, count_bytes, find_gaps
@@ -81,7 +81,7 @@ def write_frame(frame: Any, path: Path, mode: str, given: dict[str, Any]) -> int
             hint = "append to a folder, or with open_writer(append=True), which keeps the rows before a failure"
             raise PbioError("PBIO_CANNOT_APPEND", "a file cannot grow whole or not at all", file=path, hint=hint)
         return write_file(path, options, options_to_strings(given), schema, batches, reads=reads)
-    job = WriteJob(path, options, schema, mode == "overwrite", reads=reads, gaps=find_gaps(frame))
+    job = WriteJob(path, options, schema, mode == "overwrite", origin=RowOrigin(reads=reads, gaps=find_gaps(frame)))
     try:
         files = job.write(batches, 0, 0)
         job.commit([TaskOutput(files)])

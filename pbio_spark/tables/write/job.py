@@ -15,7 +15,7 @@ from concurrent.futures import Future, wait
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import pyarrow as pa
 
@@ -82,6 +82,23 @@ class TaskOutput:
     read: tuple[str, ...] = ()
 
 
+class RowOrigin(NamedTuple):
+    """What an entry knows of where its rows come from.
+
+    Attributes:
+        earlier: None, unless a stream continues: then any of its files, which stand in for a look at the folder.
+        reads: what the query of the rows has listed.
+        gaps: see `place_rows`.
+    """
+
+    earlier: Sequence[ListedFile] | None = None
+    reads: Sequence[ReadListing] = ()
+    gaps: Mapping[str, pa.Array] = NOTHING
+
+
+UNKNOWN_ORIGIN = RowOrigin()
+
+
 def refuse_spaces(fs: AbstractFileSystem, root: str, files: Iterable[StagedFile] = ()) -> None:
     """Raise PBIO_CHANNEL_SPACE if a folder, or the place of a file below it, is inside a channel space."""
     fs.invalidate_cache()
@@ -119,17 +136,12 @@ class WriteJob:
         overwrite: bool,
         replaced: Predicate | None = None,
         *,
-        earlier: Sequence[ListedFile] | None = None,
-        reads: Sequence[ReadListing] = (),
-        gaps: Mapping[str, pa.Array] = NOTHING,
+        origin: RowOrigin = UNKNOWN_ORIGIN,
     ) -> None:
         """
         Args:
             replaced: on partition columns, selects the folders that an overwrite replaces, unless the option
                 `partitionOverwriteMode` is dynamic. With None, the session's setting counts too.
-            earlier: None, unless a stream continues: then any of its files, which stand in for a look at the folder.
-            reads: what the query of the rows has listed, as far as that is known.
-            gaps: see `place_rows`.
 
         Raises:
             PbioError: PBIO_CHANNEL_SPACE; what `place_rows` and both of `refuse_other_types` raise;
@@ -146,19 +158,14 @@ class WriteJob:
         self.replaced = replaced
         refuse_row_condition(replaced or TRUE, self.folders)
         self._is_new = False
+        earlier, reads, gaps = origin
         files, present = (earlier, ()) if earlier else self._check_folder()
         self._own_reads = OwnReads(path, options, reads if overwrite else (), present)
         self.suffix = f"{self._own_reads.mark}.ffs{codec.suffixes[0] if codec else ''}"
         if overwrite:
             self.folders = self.folders.with_spellings(present)
-        mode = (
-            WriteMode.REPLACE_ALL
-            if self._may_replace_all
-            else WriteMode.REPLACE_SOME
-            if overwrite
-            else WriteMode.APPEND
-        )
-        target = read_target(mode, path, files, options, self.folders.rest)
+        replacing = WriteMode.REPLACE_ALL if self._may_replace_all else WriteMode.REPLACE_SOME
+        target = read_target(replacing if overwrite else WriteMode.APPEND, path, files, options, self.folders.rest)
         is_up_to_session = bool(self.folders.names) and (options.partition_overwrite_mode, replaced) == (None, None)
         target = replace(target, may_stay=is_up_to_session, continues_stream=earlier is not None)
         self.placement = place_rows(options, self.folders.rest, target, gaps)

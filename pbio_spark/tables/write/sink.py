@@ -33,7 +33,7 @@ from pbio_spark.storage.listing import FolderTree, PathEntry, find_file, map_req
 from pbio_spark.storage.locations import full_path, is_local, like, locate
 from pbio_spark.tables.files.unfinished import list_marks, list_stagings
 from pbio_spark.tables.write.commit import end_writes
-from pbio_spark.tables.write.job import WriteJob, refuse_spaces, warn_of_masks
+from pbio_spark.tables.write.job import RowOrigin, WriteJob, refuse_spaces, warn_of_masks
 from pbio_spark.tables.write.staging import StagedFile, place_files
 from pbio_spark.tables.write.target import files_there
 from pbio_spark.tables.write.write_format import find_label
@@ -99,13 +99,13 @@ def plan_batch(path: str, options: Options, schema: pa.Schema) -> WriteJob:
         if last is not None and last.files and find_file(fs, f"{root}/{last.files[0].path}") is not None:
             last_file = like(f"{path}/{last.files[0].path}", path)
             with suppress(PbioError, MorphError):  # `to` may name a version of other files
-                job = WriteJob(path, options, schema, overwrite=False, earlier=files_there(last_file))
+                job = WriteJob(path, options, schema, overwrite=False, origin=RowOrigin(files_there(last_file)))
                 if _shape(job) == last.shape:
                     job.placement = replace(job.placement, warning="")  # the first such batch gave it
                     return job
     with translated(root, fs):
         end_writes(fs, list_stagings(root, list_marks(fs, root)))
-    return WriteJob(path, options, schema, overwrite=False, earlier=() if receipts else None)
+    return WriteJob(path, options, schema, overwrite=False, origin=RowOrigin(() if receipts else None))
 
 
 def stage_batch(

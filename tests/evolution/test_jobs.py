@@ -57,7 +57,7 @@ def run(caplog, outcomes):
     return run
 
 
-@pytest.mark.parametrize("seed", range(1000 if LONG else 12))
+@pytest.mark.parametrize("seed", range(1000) if LONG else [*range(12), 444])
 def test_meaning_survives_any_jobs(tmp_path, run, seed):
     play(Pipeline(tmp_path / "root", seed), run)
 

@@ -83,8 +83,9 @@ class _Write:
     def _brought(self) -> KnownVersions:
         """The versions that the columns were read as, with their histories."""
         ids = dict.fromkeys(bytes.fromhex(key) for _, key in list_claims(self._schema))
-        known = KnownVersions((*self._given.formats, *list_carried(self._schema)) if ids else ())
-        return KnownVersions(known.with_ancestors(known.by_id[id_]) for id_ in ids if id_ in known.by_id)
+        carried = list_carried(self._schema)
+        known = KnownVersions((*self._given.formats, *carried) if ids else ())
+        return KnownVersions((*(known.with_ancestors(known.by_id[id_]) for id_ in ids if id_ in known.by_id), *carried))
 
     def _meet(self, name: str, formats: Sequence[Format]) -> Candidates:
         """The columns among some formats and those that they bring, which take the name of the records."""

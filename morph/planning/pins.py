@@ -53,7 +53,9 @@ class PinnedSources:
             elif (version := self._find_version(pin)) is None:
                 own = pin.field if pin.field in self._own else self._spellings.get(fold(pin.field))
                 if own is not None and _fits(self._record, self._known(pin.key), own, pin.field):
-                    by_name.setdefault(own, []).append(pin)
+                    # A column without a unit takes none, or two senders could bring two.
+                    is_open = self._field_of(pin).notes.units or not self._own[own].notes.units
+                    by_name.setdefault(own, []).extend([pin] if is_open else ())
             elif (routed := finder.find_one(pin.field, version, pin.column)).reference is not None:
                 source = routed
             elif _fits(self._record, self._known(pin.key), pin.field):

@@ -50,8 +50,8 @@ def is_mentioned(text: str, name: str) -> bool:
 def new_columns(paths: Iterable[Path]) -> PbioError:
     return PbioError(
         "PBIO_NEW_COLUMNS",
-        f"the stream needs columns that this query lacks: {', '.join('.'.join(path) for path in paths)}",
-        hint="run the job again from load(), with the same checkpoint: it then has them, and no row is lost",
+        f"the columns of the stream differ from those of this query in: {', '.join('.'.join(path) for path in paths)}",
+        hint="run the job again from load(), with the same checkpoint: it then has the right ones, and no row is lost",
     )
 
 

@@ -120,7 +120,7 @@ def partition_value(text: str | None, field: pa.Field, path: str) -> pa.Scalar:
             "PBIO_BAD_PARTITIONS",
             f"the folder {field.name}={text} does not have a value of type {field.type}",
             file=path,
-            hint=f"give the column {field.name} its type with .schema()",
+            hint=f"give the column {field.name} its type with .schema(), or in the last file at schemaLocation",
         ) from None
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
@@ -23,6 +24,8 @@ from pbio_spark.tables.stored_schema.location import update_schema
 from pbio_spark.tables.stored_schema.schema import StoredSchema
 
 NO_FOLDERS = pa.schema([])
+
+log = logging.getLogger("pbio_spark.source")
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,8 +77,18 @@ class SchemaTracker:
             stored = with_formats(stored if stored.columns else self.schema, (*described, *meanings.values()))
             if meanings and not stored.is_in_use:
                 own = (path for path, form in meanings.items() if path in record_to_leaves(form.record))
-                stored = replace(stored, columns=tuple(field_to_column(path, meanings[path], path) for path in own))
+                loaded = {(column.column, column.format): column for column in stored.columns}  # maybe widened by hand
+                meant = (field_to_column(path, meanings[path], path) for path in own)
+                columns = (loaded.get((column.column, column.format), column) for column in meant)
+                folders = tuple(column for column in stored.columns if not column.format)
+                stored = replace(stored, columns=(*columns, *folders))
                 stored = self._add(grow(stored, list(dict.fromkeys(meanings.values())), self._options), self._loaded)
+                log.warning(
+                    "%s takes over the meanings of a checkpoint, which records no types. If the query had a schema, "
+                    "compare the types of its target with these columns: %s",
+                    self._location,
+                    ", ".join(f"{c.name!r} {c.type}" for c in stored.to_arrow(presentation_of(self._options))),
+                )
             self._check_meanings(stored, meanings, units)
             return replace(stored, is_in_use=True)
 

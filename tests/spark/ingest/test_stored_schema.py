@@ -1,5 +1,6 @@
 """With `schemaLocation`, a column keeps its name, type and meaning, and new fields become columns."""
 
+import json
 import os
 import shutil
 import struct
@@ -195,6 +196,42 @@ def test_a_value_beyond_its_column_follows_the_mode_until_that_is_widened(job, t
     widen(tmp_path, "long")
     assert job.run() == [{"n": 2**41}]
     assert len(Job(job.folder, schemaLocation=tmp_path / "knows both").run()) == 4
+
+
+def edit_columns(top, change):
+    stored = json.loads((path := max((top / "schema").iterdir())).read_text())
+    path.write_text(json.dumps(stored | {"columns": change(stored["columns"])}))
+
+
+def test_a_column_that_cannot_hold_a_conversion_can_be_removed(job, tmp_path):
+    job.land(coarse := typed(n="int16 m"), {"n": 1})
+    job.run()
+    job.land(pbio.evolve(coarse, typed(n="int64 mm"), changes={}), {"n": 10**8})
+    job.land(coarse, {"n": 2})
+    with fails("PBIO_VALUE_BEYOND_TYPE"):
+        job.run()
+    edit_columns(tmp_path, lambda columns: columns[1:])
+    assert job.run() == [{"n_2": 10**8}, {"n_2": 2000}]
+
+
+def test_two_units_for_a_column_without_one_stop_nothing(job):
+    job.land(typed(u="float64"), {"u": 1})
+    job.run()
+    for value, kind in enumerate(("float64", "float64 m", "float64 km")):
+        job.land(typed(u=kind), {"u": value})
+    assert [[*row.values()] for row in job.run()] == [[0, None, None], [None, 1, None], [None, None, 2]]
+
+
+def test_a_query_with_a_schema_can_keep_its_types(tmp_path, caplog):
+    job = Job(tmp_path / "landing")
+    job.land(typed(n="int32"), {"n": 1}, name="k=01/a.ffs")
+    job.run(StructType().add("n", "long").add("k", "string"))
+    job.load(schemaLocation=tmp_path / "schema")
+    edit_columns(tmp_path, lambda columns: [columns[0] | {"type": "long"}, columns[1] | {"type": "string"}])
+    job.land(typed(n="int32"), {"n": 2}, name="k=02/a.ffs")
+    assert job.run(schemaLocation=tmp_path / "schema") == [{"n": 2, "k": "02"}]
+    assert job.schema.simpleString() == "struct<n:bigint,k:string>"
+    assert "'n' int64" in caplog.text
 
 
 def test_integers_are_widened_to_fractions(job, tmp_path):

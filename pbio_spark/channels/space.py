@@ -233,6 +233,8 @@ class ChannelSpace:
         type_ = form if modulator.type is None else modulator.type
         channel = self._create(name, type_, (info, checked.derivation), keep, exist_ok, source.is_live)
         derived = channel._info
+        if handle.binding.is_named:
+            self._control.warn_of_kept_version(name, derived, handle.binding.version)
         if modulator.transform is None and (named := find_output(handle, derived)) in derived.lineage:
             is_superseded = handle.binding.is_superseded or named != derived.format
             channel.binding = replace(self.preparer.bind(derived, named), is_superseded=is_superseded)

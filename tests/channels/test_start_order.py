@@ -41,6 +41,27 @@ def test_any_order(space, order, live):
     assert (again(space).channels(), list(problems(space))) == (space.channels(), [])
 
 
+@pytest.mark.parametrize(("code", "warnings"), [(ALL, 0), (HOT, 2)])
+def test_code_that_keeps_another_meaning_is_named(space, caplog, code, warnings):
+    for version in (V1, V3):
+        channel = restart(space, version)
+        channel.space.derive_channel("some", channel, filter=code, exist_ok=True)
+        channel.subscribe(name="display", modulator=Modulator(filter=code)).close()
+    assert caplog.text.count("temp has another meaning") == warnings
+
+
+def test_a_parameter_in_another_unit_is_not_the_one_that_was_set(space):
+    def subscribe(version, least):
+        warm = Modulator(filter="{ return input.temp > param.least; }", parameters={"least": least})
+        return restart(space, version).subscribe(name="display", modulator=warm)
+
+    with subscribe(V1, 122.0) as old:
+        old.set_parameters({"least": 50.0})
+    with subscribe(V3, 50.0) as new:
+        restart(space, V3).submit([row(3, 1) | {"temp": temp} for temp in (20.0, 60.0)])
+        assert [event["temp"] for event in taken(new)] == [60]
+
+
 @pytest.mark.parametrize("step", [1, -1])
 def test_programs_of_schemas(space, step):
     old = pa.table({"a": [1.0, None]})

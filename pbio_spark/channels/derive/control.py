@@ -27,11 +27,12 @@ from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, new_anonymous
 from pbio_spark.channels.presence.watch import watch
 from pbio_spark.channels.types import channel_format, stored_format
-from pbio_spark.channels.versions import load_versions, needs_step
+from pbio_spark.channels.versions import find_redefined, load_versions, needs_step
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.quantities import Duration, span_to_microseconds
+from pbio_spark.reading.names import is_mentioned
 
 _LONGEST_PARENT = 150
 
@@ -129,6 +130,26 @@ class Control:
         if used and used != parent.format and used in parent.types and not self._only_adds(parent, used):
             message = "the new code of %r sees version %d of %r, not version %d as before; check its units and meanings"
             log.warning(message, name, len(parent.types), parent.name, parent.types.index(used) + 1)
+
+    def warn_of_kept_version(self, name: str, derived: ChannelInfo, named: str) -> None:
+        """Code that is at the sources keeps its version, also when a program of another one gives the same text."""
+        if fields := self._find_redefined(derived, named):
+            log.warning(
+                "the code of %r is at the sources already, and keeps a version in which %s has another meaning than "
+                "in this program; if the code is meant for this program's version, give it a new name",
+                name,
+                ", ".join(fields),
+            )
+
+    def _find_redefined(self, derived: ChannelInfo, named: str) -> list[str]:
+        """The fields that a channel's code mentions, and that have another meaning in one version of its parent."""
+        how = self._derivation(derived)
+        parent = self.history.channel(how.parent)
+        if parent is None or named not in parent.lineage or (seen := parent.as_of(derived.input)).format == named:
+            return []
+        code = " ".join(filter(None, (how.filter, how.transform, how.dequeue)))
+        fields = find_redefined(seen, named, self.formats)
+        return [field for field in fields if is_mentioned(code, field.rpartition(".")[2])]
 
     def _only_adds(self, info: ChannelInfo, earlier: str) -> bool:
         pair = stored_format(earlier, self.formats), channel_format(info, self.formats)
@@ -303,6 +324,7 @@ class Control:
             info = self.history.channel_named(name)
             is_new = info is not None and subscribers.read(folder, info.id, presence) is None
             if info is not None and watch(self.history, folder, info, presence, expire_after):
+                self.warn_of_kept_version(presence, info, seen if attached else parent.format)
                 if not is_new and self._derivation(info).parameters.values != derivation.parameters.values:
                     log.warning("%r keeps the parameters that were set: set_parameters changes them", presence)
                 if is_new and subscriber and not is_moving and self._has_other_code(folder, parent, info, subscriber):
@@ -319,7 +341,7 @@ class Control:
         self, folder: Folder, parent: ChannelInfo, modulator: Modulator, subscriber: str
     ) -> tuple[str, ChannelInfo] | None:
         """The name of a returning subscriber's channel that has its code, or began with it, and the parent as seen."""
-        parent, attached = self.history.channel(parent.id) or parent, None
+        named, parent, attached = parent.format, self.history.channel(parent.id) or parent, None
         channels = {stored.channel for stored in subscribers.of_name(folder, subscriber)}
         for child in self.history.children(parent.id):
             if child.id in channels and (how := self._derivation(child)).is_temporary:
@@ -329,8 +351,8 @@ class Control:
                     names = (_own_name(seen, own, given, subscriber, is_shared=flag) for flag in (True, False))
                     if child.name in names:
                         return child.name, seen
-                    if given.parameters.values == how.parameters.values:  # those that it has set last
-                        given = replace(given, parameters=how.parameters)
+                    if given.parameters.values == how.parameters.values and not self._find_redefined(child, named):
+                        given = replace(given, parameters=how.parameters)  # those that it has set last
                     has_limits = (given.max_cost, given.max_traps) == (how.max_cost, how.max_traps)
                     if has_limits and making(given) == making(how) and own.id.hex() == child.format:
                         attached = child.name, seen

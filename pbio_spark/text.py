@@ -7,7 +7,10 @@ from collections.abc import Sequence
 
 from ecode.errors import printable as printable
 
-LOGGERS = ("pbio_spark", *(f"pbio_spark.{name}" for name in ("source", "columns", "channels", "kafka", "gateways")))
+LOGGERS = (
+    "pbio_spark",
+    *(f"pbio_spark.{name}" for name in ("source", "source.write", "columns", "channels", "kafka", "gateways")),
+)
 LONGEST = 700
 
 

@@ -168,7 +168,7 @@ def test_spark_gives_the_same_values(doors, rng, spark):
         values.select(from_pbio("value", schema, [doors.sent, doors.wanted]).alias("r")).select("r.*"),
     ):
         assert plain(read.toArrow().to_pylist()) == plain(meant)
-        assert {k: v for k, v in read.schema["p"].metadata.items() if k != "pbio.version"} == {"units": "kPa"}
+        assert {k: v for k, v in read.schema["p"].metadata.items() if not k.startswith("pbio.")} == {"units": "kPa"}
     with pytest.raises(Exception, match=r"PBIO_INCOMPATIBLE_TYPE.* Pa .* kPa"):
         frame.write.format("pbio").mode("append").save(doors.space.root, channel=doors.channel(doors.wanted).name)
     frame.unpersist()

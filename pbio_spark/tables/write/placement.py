@@ -21,7 +21,6 @@ from pbio_spark.formats.evolve import evolve, with_base
 from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.text import printable
 
 log = logging.getLogger("pbio_spark.source.write")
 
@@ -68,7 +67,7 @@ class Placement:
 
     def warn(self, place: str) -> None:
         if self.warning:
-            log.warning("%s: %s", place, printable(self.warning))
+            log.warning("%s: %s", place, self.warning)
 
     def widen(self) -> Placement:
         """The placement in the columns' own type, which holds all their values; itself if it has that type."""

@@ -78,7 +78,9 @@ def test_through_a_table_whose_records_keep_their_name(
     spark.sql(f"CREATE TABLE {table} USING pbio LOCATION '{tmp_path / 'data'}'")
     for _ in range(2):
         spark.sql(f"INSERT INTO {table} WITH ({there}, nulls = 'mask') SELECT * FROM given")
-    check(spark.sql(f"SELECT * FROM {table} WITH ({there})"), rows.union(rows))
+    stored = spark.sql(f"SELECT * FROM {table} WITH ({there})")
+    assert len({column.metadata["pbio.version"] for column in stored.schema}) == 1
+    assert_df_equality(stored.orderBy("i"), rows.union(rows).orderBy("i"), ignore_nullable=True, ignore_metadata=True)
     assert {name for file in (tmp_path / "data").glob("*.ffs") for name in names(file)} == {"reading"}
 
 

@@ -21,7 +21,7 @@ CONVERTIBLE: Conversions = SAME_KIND | {
         Kind.INTEGER: (Kind.UNSIGNED, Kind.FLOAT),
         Kind.UNSIGNED: (Kind.INTEGER, Kind.FLOAT),
         Kind.CHAR: (Kind.INTEGER, Kind.UNSIGNED),
-        Kind.BOOLEAN: (Kind.INTEGER, Kind.UNSIGNED),
+        Kind.BOOLEAN: (Kind.INTEGER, Kind.UNSIGNED, Kind.FLOAT),
         Kind.ENUMERATION: (Kind.INTEGER, Kind.UNSIGNED),
     }.items()
     for wanted in becomes

@@ -25,7 +25,7 @@ from morph.effects import unwritten_paths
 from morph.errors import Problem
 from morph.field_map import fills_by_name
 from morph.history import History
-from morph.planning.binding import Binder, BoundColumns, record_to_folded
+from morph.planning.binding import Binder, BoundColumns, fold, record_to_folded
 from morph.planning.passages import FlawedStepError, Passages
 from morph.planning.pins import PinnedSources
 from morph.planning.plans import FormatPlan
@@ -106,7 +106,8 @@ class FormatPlanner:
         references = binding.references
         own = record_to_fields(passages.direct.record)
         if self._reader.is_inferring and not any(map(has_null_elements, own.values())):
-            references = {path: references[path] for path in own if path in references}
+            folded = record_to_folded(passages.direct.record)
+            references = {path: version for path, version in references.items() if fold(path) in folded}
         named = {} if asked is None else record_to_folded(asked)
         finder = SourceFinder(self._graph, passages, self._fits, self._table, True, named)
         plan = FormatPlan(passages.direct.record, finder.find(references))

@@ -15,7 +15,7 @@ from morph.planning.binding import field_to_kind, fold, record_to_folded
 from morph.planning.passages import Passage, Passages
 from morph.planning.plans import ColumnSource
 from morph.shortform.numbers import count_decimals
-from morph.transforms import TransformGraph
+from morph.transforms import WAYPOINT, TransformGraph
 from morph.units import Path, record_to_fields, record_to_leaves
 from morph.versions import Version, record_to_shape
 
@@ -75,7 +75,8 @@ class SourceFinder:
             better = _find_effect(other, path)
             if better.sources or (isinstance(effect, Unwritten) and isinstance(better, Computed)):
                 passage, effect = other, better
-        if own is None and passage.is_detour and not effect.sources and fold(path) in record_to_folded(self._record):
+        is_by_name = passage.is_detour or any(hop.target.startswith(WAYPOINT) for hop in passage.route)
+        if own is None and is_by_name and not effect.sources and fold(path) in record_to_folded(self._record):
             return ColumnSource(Unwritten(), ())  # the column finds the field in its other spelling
         is_optional = isinstance(effect, Computed) and self.asked is not None and fold(path) not in self.asked
         is_optional = is_optional and (own is None or self.fits(self._record, passage.record, path))

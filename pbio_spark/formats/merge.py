@@ -14,7 +14,7 @@ reading {
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import reduce
 from itertools import count
@@ -47,7 +47,7 @@ def merge(records: Iterable[Record]) -> Record:
     values of an enumeration are its names; if the number of a later name is taken, the name gets the next free number.
     Other later notes override earlier ones, but units must be equal if both versions have them.
 
-    A string also holds an array of characters, and the names of an enumeration.
+    A string also holds an array of characters, and the names of an enumeration. A number also holds a truth value.
     A field of untyped nulls takes the type that another version has.
     A field that is null by a bit in one version becomes a pointer in the union of several.
 
@@ -57,6 +57,37 @@ def merge(records: Iterable[Record]) -> Record:
     if not others:
         return first
     return reduce(lambda old, new: _Merger(old, new).merged(), map(_by_pointers, others), _by_pointers(first))
+
+
+def join_spellings(union: Record, versions: Iterable[Record], apart: Iterable[str]) -> Record:
+    """A union in which a field that changed its letter case shows once, in its first spelling.
+
+    Names stay apart if a version has both, or if no type holds both.
+    """
+    kept = {*map(str.lower, apart), *(name.lower() for version in versions for _, name, _ in _list_twins(version))}
+    while twins := next((twins for twins in _list_twins(union) if twins[1].lower() not in kept), None):
+        holder, first, later = twins
+        try:
+            union = merge(_respell(union, holder, names, later) for names in ({}, {first: later, later: first}))
+        except PbioError:
+            kept.add(first.lower())
+    return union
+
+
+def _list_twins(record: Record) -> Iterator[tuple[str, str, str]]:
+    """The name of a structure, and two names in it that differ only in case."""
+    for struct in record.structs:
+        spellings: dict[str, str] = {}
+        for name in (field.name for field in struct.fields if not field.notes.hidden):
+            if (first := spellings.setdefault(name.lower(), name)) != name:
+                yield struct.name, first, name
+
+
+def _respell(record: Record, holder: str, names: Mapping[str, str], hidden: str) -> Record:
+    """A field is hidden and not removed, since it may count an array."""
+    renamed = (replace(field, name=names.get(field.name, field.name)) for field in record.struct(holder).fields)
+    fields = tuple(replace(f, notes=replace(f.notes, hidden=True)) if f.name == hidden else f for f in renamed)
+    return Record(tuple(Struct(holder, fields) if struct.name == holder else struct for struct in record.structs))
 
 
 def extends(wide: Record, narrow: Record) -> bool:
@@ -219,6 +250,8 @@ def _wider(old: Basic, new: Basic) -> Basic | None:
     kinds = {old.kind, new.kind}
     if len(kinds) == 1:
         return max(old, new, key=lambda basic: basic.size)
+    if Kind.BOOLEAN in kinds and kinds & {Kind.INTEGER, Kind.UNSIGNED, Kind.FLOAT}:
+        return new if old.kind is Kind.BOOLEAN else old
     if kinds == {Kind.INTEGER, Kind.UNSIGNED}:
         signed, unsigned = (old, new) if old.kind is Kind.INTEGER else (new, old)
         size = max(signed.size, 2 * unsigned.size)

@@ -156,9 +156,14 @@ class ReadPlanner:
         """What the reader's types mean for the records of some formats. Raises what `bind_request` raises."""
         return find_reader_types(self.request, self.catalogue, formats)
 
-    def find_table_type(self, formats: Sequence[Format], is_needed: Callable[[str], bool] | None = None) -> Record:
+    def find_table_type(
+        self,
+        formats: Sequence[Format],
+        is_needed: Callable[[str], bool] | None = None,
+        apart: Iterable[str] | None = None,
+    ) -> Record:
         """The record type of the rows: that of the reader types, or else of all versions of some formats together.
-        Fields that conflict are left out unless they are needed; by default all are.
+        Fields that conflict are left out unless they are needed; by default all are. See `merge_formats`.
 
         Raises PBIO_CANNOT_MERGE, and what `bind_request` raises.
         """
@@ -166,7 +171,7 @@ class ReadPlanner:
         if self.request.reader_types:
             return merge(type_.record for type_ in self.find_types(formats))
         bound = bind_request(self.request, self.catalogue, formats, None) or BoundRequest()
-        return merge_formats(bound, formats, self.catalogue, is_needed)
+        return merge_formats(bound, formats, self.catalogue, is_needed, apart)
 
     def find_sources(self, form: Format) -> FormatPlan:
         """How a format fills the pinned columns, also if it has new fields. Raises what `bind_request` raises."""

@@ -13,7 +13,8 @@ class Change:
         old, new: `name:type` for each field, with a unit after `@`; or a whole type.
         same: the values of one record in both versions, old first.
         down, up: likewise, for a record that only gives the other in this direction; or an error code in its place.
-        plain: where the table of all versions differs from these reads: columns of the new records, or an error.
+        plain: where the table of all versions differs from these reads: columns of the new records, "oldest", or an
+            error.
     """
 
     old: object
@@ -178,9 +179,7 @@ CHANGES = {
     "27 empty array": Change(
         "p:float64[]", "p:float64[] effort:float64[]", {}, ([[1.0]], [[1.0], []]), upgrade={"effort": "{}"}
     ),
-    "28 lower case": Change(
-        "K:float64[2]", "k:float64[2]", {"K": "k"}, ([[1.0, 2.0]], [[1.0, 2.0]]), plain="PBIO_NAME_COLLISION"
-    ),
+    "28 lower case": Change("K:float64[2]", "k:float64[2]", {"K": "k"}, ([[1.0, 2.0]], [[1.0, 2.0]]), plain="oldest"),
     "29 packed time": Change(
         "packed:uint16 uid:uint16",
         "elapsed:float32 uid:uint32",

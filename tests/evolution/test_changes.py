@@ -53,7 +53,9 @@ def test_a_change_works_in_every_direction(tmp_path, caplog, name, by):
                 read(tmp_path, readerFormat=version, **options)
         mode = "FAILFAST" if all(rows) else "DROPMALFORMED"
         assert read(tmp_path, readerFormat=version, mode=mode, **options) == comparable([*filter(None, rows)])
-    if isinstance(change.plain, str):
+    if change.plain == "oldest":
+        assert read(tmp_path, **options) == comparable(as_old)
+    elif isinstance(change.plain, str):
         with pytest.raises(pbio.PbioError, match=change.plain):
             read(tmp_path, **options)
     else:

@@ -64,6 +64,8 @@ UNIONS: list[tuple[Type, Type, Type]] = [(type_, type_, type_) for type_ in SAME
     (INT32, INT64, INT64),
     (UINT8, UINT32, UINT32),
     (FLOAT32, FLOAT64, FLOAT64),
+    (BOOLEAN, INT32, INT32),
+    (BOOLEAN, FLOAT32, FLOAT32),
     (BOOLEAN, Basic(Kind.BOOLEAN, 4), Basic(Kind.BOOLEAN, 4)),
     (ENUMERATION, Basic(Kind.ENUMERATION, 1), ENUMERATION),
     (INT8, UINT8, INT16),
@@ -96,8 +98,8 @@ def test_of_two_counts_the_first_stays() -> None:
 @pytest.mark.parametrize(
     ("one", "other"),
     [
-        *((INT32, type_) for type_ in (STRING, CHAR, BOOLEAN, ENUMERATION, Array(INT32, (1,)), Ref("s"))),
-        *((INT64, UINT64), (INT8, UINT64), (STRING, Array(CHAR, (8, 2))), (FLOAT64, BOOLEAN), (ENUMERATION, FLOAT32)),
+        *((INT32, type_) for type_ in (STRING, CHAR, ENUMERATION, Array(INT32, (1,)), Ref("s"))),
+        *((INT64, UINT64), (INT8, UINT64), (STRING, Array(CHAR, (8, 2))), (STRING, BOOLEAN), (ENUMERATION, FLOAT32)),
         *(
             (Array(INT32, (2, 2)), Array(INT32, (4,))),
             (Pointer(STRING), INT32),

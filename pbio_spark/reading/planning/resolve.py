@@ -7,7 +7,7 @@ infer them.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
@@ -16,7 +16,7 @@ from morph import Key, Problem, Rejection, Transform
 from morph.effects import Unwritten, effect_to_assignment
 from morph.grafts import Donor, graft
 from morph.history import History
-from morph.planning.binding import field_to_kind
+from morph.planning.binding import field_to_kind, fold, record_to_folded
 from morph.planning.pins import find_new_fields
 from morph.planning.planner import FormatPlanner
 from morph.planning.plans import FormatPlan
@@ -28,7 +28,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.names import record_to_counts
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.formats.merge import merge
+from pbio_spark.formats.merge import join_spellings, merge
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.names import new_columns
@@ -175,29 +175,39 @@ def merge_formats(
     formats: Sequence[Format],
     catalogue: Catalogue,
     is_needed: Callable[[str], bool] | None = None,
+    apart: Iterable[str] | None = None,
 ) -> Record:
     """The record type of the table of some formats: their fields, each in the form that its column is bound to.
 
     Args:
         is_needed: of an outermost field. The others are left out if they conflict.
+        apart: the names that stay beside their spellings in another letter case; by default, all.
 
     Raises PBIO_CANNOT_MERGE.
     """
-    records = [form.record for form in formats]
+    records = versions = [form.record for form in formats]
+    dropped: list[str] = []
     request = replace(request, table=None, read=(*formats, *request.read)).with_reader(columns=None, is_inferring=True)
     if len(set(records)) > 1 and (planner := make_planner(request, catalogue)) is not None:
         plans = [planner.plan(form.id.hex()).plan for form in formats]
         records = [_select_own(plan).reached for plan in plans]  # which give the order of the columns
         records += [plan.reached for plan in plans if plan.foreign.keys() - record_to_fields(plan.record).keys()]
+        dropped = [path[-1] for plan in plans for path in _list_dropped(plan)]
     while True:
         try:
-            return merge(records)
+            return merge(records) if apart is None else join_spellings(merge(records), versions, (*apart, *dropped))
         except PbioError as error:
             paths = ((field.name,) for record in records for field in record.fields)
             path = next((path for path in paths if f"{error.field}.".replace("[]", "").startswith(f"$.{path[0]}.")), ())
             if not path or is_needed is None or is_needed(path[0]):
                 raise
             records = [without_fields(record, [path]) for record in records]
+
+
+def _list_dropped(plan: FormatPlan) -> list[Path]:
+    """The columns that a step keeps from the record's field in another letter case."""
+    own = record_to_folded(plan.record)
+    return [path for path, source in plan.foreign.items() if fold(path) in own and not source.effect.sources]
 
 
 def _select_own(plan: FormatPlan) -> FormatPlan:

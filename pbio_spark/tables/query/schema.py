@@ -114,12 +114,15 @@ def new_format(format: Format) -> PbioError:  # noqa: A002
     )
 
 
-def infer_schema(formats: Sequence[Format], options: Options, described: Sequence[Format] = ()) -> pa.Schema:
+def infer_schema(
+    formats: Sequence[Format], options: Options, described: Sequence[Format] = (), *, is_exact: bool = False
+) -> pa.Schema:
     """The columns of `readerFormat`, else the union of all formats, or with `mergeSchema=false` the columns of the last
     one.
 
     Args:
         described: more formats that `readerFormat` may name.
+        is_exact: whether a name that changes its letter case makes two columns.
 
     Raises PBIO_NO_SCHEMA without formats, PBIO_CANNOT_MERGE, and what `record_to_arrow` raises.
     """
@@ -127,14 +130,17 @@ def infer_schema(formats: Sequence[Format], options: Options, described: Sequenc
         raise PbioError(
             "PBIO_NO_SCHEMA",
             "there is no file, or no file has a format",
-            hint="check the path; or name the columns with .schema(...)",
+            hint="check the path, and set recursiveFileLookup=true for files in subfolders; "
+            "or name the columns with .schema(...)",
         )
     request = ReadRequest(reader_types=options.reader_format, transforms=options.transforms)
     planner = ReadPlanner(request, options_to_catalogue(options, (*described, *formats)))
     mentions = f"{' '.join(options.columns)} {options.predicate} {options.field_aliases}"
     is_needed = partial(is_mentioned, mentions) if options.columns else None
     union = planner.find_table_type(
-        formats if options.merge_schema or options.reader_format else formats[-1:], is_needed
+        formats if options.merge_schema or options.reader_format else formats[-1:],
+        is_needed,
+        None if is_exact else options.field_aliases.values(),
     )
     if not options.reader_format and any(form.record != formats[0].record for form in formats):
         union = _without_defaults(union)

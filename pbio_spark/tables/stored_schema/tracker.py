@@ -122,7 +122,7 @@ class SchemaTracker:
                 raise several_formats(names)
         schema = grow(schema if schema.pins else grow(schema, types.leading, options), types.formats, options)
         if not schema.pins:
-            hint = "check the path, and formatName; the first start needs a record type to begin with"
+            hint = "check the path, formatName and recursiveFileLookup; the first start needs a record type"
             reason = "no schema is stored yet, and the input has no format"
             raise PbioError("PBIO_NO_SCHEMA", reason, file=self._location, hint=hint)
         schema.to_arrow(presentation_of(options))  # a field that cannot be a column must not be stored

@@ -140,7 +140,7 @@ def refuse_other_types(target: WriteTarget, form: Format) -> None:
     if not versions or not _is_table(versions) or not _is_table([form]):
         return
     try:
-        check_names(infer_schema([*versions, form], Options(), target.described))
+        check_names(infer_schema([*versions, form], Options(), target.described, is_exact=True))
     except PbioError as error:
         raise PbioError(
             error.code,
@@ -155,7 +155,7 @@ def refuse_other_types(target: WriteTarget, form: Format) -> None:
 
 def _is_table(formats: Sequence[Format]) -> bool:
     try:
-        check_names(infer_schema(formats, Options()))
+        check_names(infer_schema(formats, Options(), is_exact=True))
     except PbioError:
         return False
     return True

@@ -20,7 +20,6 @@ import typer
 from ecode.errors import printable_lines as printable_lines
 from ecode.tracebacks import print_frames
 from pbio_spark.errors import PbioError, after_record
-from pbio_spark.formats.ulog import ULOG_MAGIC
 from pbio_spark.quantities import parse_duration, parse_size
 from pbio_spark.storage.compressed import decompressed
 from pbio_spark.storage.errors import translated
@@ -31,7 +30,7 @@ from pbio_spark.storage.listing import SPACE, PathEntry, find_entry, folder_entr
 from pbio_spark.storage.locations import for_reading, locate
 from pbio_spark.text import printable as printable
 from pbio_spark.text import table as table
-from pbio_spark.wire import Item, ItemKind, Scanner, refuse_bp_folder
+from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, refuse_bp_folder
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -86,14 +85,20 @@ def each_file(
 @contextmanager
 def _as_items(scanner: Scanner, skip_bad: bool, is_strict: bool) -> Iterator[Scanner]:
     """A ULog file as the FFS file of its sound records. Its first damage is raised afterwards, or only reported."""
-    if scanner.window.read(0, len(ULOG_MAGIC)) != ULOG_MAGIC:
+    if scanner.window.read(0, len(MAGIC)) == MAGIC:  # without the imports below, which are slow
         yield scanner
         return
-    from pbio_spark.reading.walking.ulog import ulog_to_items
+    from pbio_spark.reading.request import BatchLimits
+    from pbio_spark.reading.walking.chunkers import choose_chunker
+    from pbio_spark.reading.walking.ulog import ULogChunker, ulog_to_items
 
+    chunker = choose_chunker(cast(BinaryIO, scanner.window.source), scanner.window.name, None, BatchLimits(), ())
+    if not isinstance(chunker, ULogChunker):
+        yield scanner
+        return
     damage = None
     with TemporaryFile() as file:
-        for item in ulog_to_items(cast(BinaryIO, scanner.window.source), scanner.window.name):
+        for item in ulog_to_items(chunker, scanner.window.name):
             if isinstance(item, bytes):
                 file.write(item)
             elif is_strict:

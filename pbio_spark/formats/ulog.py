@@ -1,15 +1,16 @@
 """The declarations of a ULog file -> the struct of a topic's messages, from their first byte.
 
->>> struct = topic_to_struct("gps", {"gps": "uint64_t timestamp;int32_t lat;uint8_t[4] _padding0;"})
->>> [field.name for field in struct.format.record.fields], struct.size
+>>> gps = topic_to_struct("gps", {"gps": "uint64_t timestamp;int32_t lat;uint8_t[4] _padding0;"})
+>>> [field.name for field in gps.format.record.fields], gps.size
 (['multi_id', 'timestamp', 'lat'], 17)
 """
 
 from __future__ import annotations
 
 import re
+import struct
 from collections.abc import Mapping
-from functools import lru_cache
+from functools import cache, lru_cache
 
 from ecode.types import CHAR, FLOAT32, FLOAT64, INT8, INT64, UINT8, UINT64, Array, Basic, Kind, Ref
 from pbio_spark.errors import PbioError
@@ -20,6 +21,10 @@ from pbio_spark.formats.format import Format
 from pbio_spark.formats.machine import MACHINES
 
 ULOG_MAGIC = b"ULog\x01\x12\x35"
+INFO = "ulog_info"
+"""The name of the records that the messages of information become."""
+FRAME = 3
+"""The length and the letter of a message, in bytes."""
 INSTANCE, PAYLOAD = 3, 5
 """Offsets in a message of data. A reader puts the instance in place of the number of the subscription."""
 
@@ -88,6 +93,32 @@ def _lay_out(declared: tuple[tuple[str, str], ...]) -> CStruct:
     top = lay_out(topic, 0)
     form = Format.from_structs((top, *reversed(inner.values())), MACHINES["x86-64"])
     return CStruct(form, top.record_length, None, frozenset(), (), topic)
+
+
+@cache
+def info_struct() -> CStruct:
+    fields = FieldLayout("key", "string", 8, 0), FieldLayout("value", "string", 8, 8)
+    form = Format.from_structs([StructLayout(INFO, fields, 16)], MACHINES["x86-64"])
+    return CStruct(form, FRAME, None, frozenset(), (), INFO, to_image=_info_to_image)
+
+
+def _info_to_image(message: bytes) -> bytes:
+    end = FRAME + 1 + message[FRAME]
+    spelling, _, name = message[FRAME + 1 : end].decode(errors="replace").partition(" ")
+    key, value = name.encode(), _value_to_text(_TYPES.get(spelling.partition("[")[0]), message[end:]).encode()
+    return struct.pack("<2Q", 16, 17 + len(key)) + key + b"\0" + value + b"\0"
+
+
+def _value_to_text(type_: Basic | None, value: bytes) -> str:
+    """Numbers are separated by commas, and other bytes are hexadecimal."""
+    import numpy as np
+
+    if type_ == CHAR:
+        return value.decode(errors="replace")
+    if type_ is None or len(value) % type_.size:
+        return value.hex()
+    letter = {Kind.FLOAT: "f", Kind.INTEGER: "i"}.get(type_.kind, "u")
+    return ",".join(map(str, np.frombuffer(value, f"<{letter}{type_.size}")))
 
 
 def _refusal(topic: str, reason: str) -> PbioError:

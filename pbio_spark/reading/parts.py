@@ -16,11 +16,10 @@ from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.formats.store import FormatFinder
 from pbio_spark.reading.batches import BatchMaker
 from pbio_spark.reading.plan import FilePart, ReadPlan
-from pbio_spark.reading.walking.chunkers import choose_chunker
+from pbio_spark.reading.walking.chunkers import StructChunker, choose_chunker
 from pbio_spark.reading.walking.chunks import Chunker, Resumption
 from pbio_spark.reading.walking.raw import RawChunker
 from pbio_spark.reading.walking.raw_frames import FrameChunker
-from pbio_spark.reading.walking.ulog import ULogChunker
 
 
 def read_batches(
@@ -35,17 +34,7 @@ def read_batches(
         PbioError: the errors of the file or, under FAILFAST, of its first bad record; PBIO_SEVERAL_FORMATS for an
             unexpected name if none were requested; PBIO_ROWS_GONE if there are fewer or more records than planned.
     """
-    resumption = Resumption(part.anchors, plan.errors.resync)
-    store = plan.store if finder is None else finder
-    topics = None if part.start else plan.selection.names
-    of_structs = choose_chunker(source, part.name, part.raw, plan.limits, topics)
-    chunker = of_structs or Chunker(source, part.name, plan.formats, store, plan.limits, plan.walk, resumption)
-    if isinstance(chunker, ULogChunker):
-        part = replace(part, raw=chunker.layout)
-    elif isinstance(chunker, FrameChunker):
-        chunker.is_split = plan.errors.tail == "planned"
-    elif isinstance(chunker, RawChunker) and plan.errors.tail == "error" and plan.errors.mode == "FAILFAST":
-        chunker.check_length(part.end)
+    chunker, part = open_chunker(plan, part, source, finder)
     maker = BatchMaker(plan, part, chunker.formats)
     if isinstance(chunker, Chunker):
         chunker.find_sweeper = maker.find_sweeper
@@ -53,7 +42,7 @@ def read_batches(
     try:
         for chunk in chunker.chunks(part.start, part.end, part.ordinal, joins=True):
             records += len(chunk.positions) - (chunk.error is not None)
-            for batch in maker.chunk_to_batches(chunk):
+            for batch in maker.chunk_to_batches(chunk.select_asked()):
                 if batch.num_rows:
                     yield batch
     except MemoryError as error:
@@ -72,3 +61,19 @@ def read_batches(
             hint="start the query again",
         )
     maker.log_omissions()
+
+
+def open_chunker(
+    plan: ReadPlan, part: FilePart, source: BinaryIO, finder: FormatFinder | None
+) -> tuple[Chunker | StructChunker, FilePart]:
+    """What finds the records of a part, and the part with its layout. Raises PBIO_TRUNCATED."""
+    is_of_ffs = part.start and part.raw is None and part.records is None  # only streams begin inside a ULog file
+    chunker = None if is_of_ffs else choose_chunker(source, part.name, part.raw, plan.limits, plan.selection.names)
+    if chunker is None:
+        store, resumption = plan.store if finder is None else finder, Resumption(part.anchors, plan.errors.resync)
+        return Chunker(source, part.name, plan.formats, store, plan.limits, plan.walk, resumption), part
+    if isinstance(chunker, FrameChunker):
+        chunker.is_split = plan.errors.tail == "planned"
+    elif isinstance(chunker, RawChunker) and plan.errors.tail == "error" and plan.errors.mode == "FAILFAST":
+        chunker.check_length(part.end)
+    return chunker, replace(part, raw=chunker.layout)

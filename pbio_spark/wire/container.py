@@ -350,7 +350,7 @@ def _what_it_is(head: bytes, name: str) -> tuple[str, str]:
     """What the first bytes say about a file that is not an FFS file, and a hint."""
     base = os.path.basename(name)
     if head.startswith(ULOG_MAGIC):
-        return "a ULog file cannot be streamed, indexed, continued or dumped", "read it in a batch"
+        return "a ULog file cannot be indexed, continued or dumped", "read a topic of it as a table"
     if base in _BP_FILES or head[:4] == b"ADIO":
         return "this is a file of an ADIOS2 BP folder", _BP_HINT
     if any(head[:8] == (12).to_bytes(8, order) for order in ("little", "big")) and head[16:17] == b"\2":

@@ -6,6 +6,7 @@ import random
 import re
 import struct
 from collections import Counter
+from itertools import pairwise
 
 import pyarrow as pa
 import pytest
@@ -27,6 +28,10 @@ def subscribe(tag, topic, instance=0):
     return message("A", struct.pack("<BH", instance, tag) + topic.encode())
 
 
+def inform(key, value):
+    return message("I", bytes([len(key)]) + key.encode() + value)
+
+
 def make_log(latitude=OLD, tag=0, more="", appended=0, count=50):
     """Two receivers, of which the second comes late, and motors with a nested type."""
     flags = message("B", struct.pack("<8xQQ16x", bool(appended), appended))
@@ -36,7 +41,13 @@ def make_log(latitude=OLD, tag=0, more="", appended=0, count=50):
         f"{GPS}:uint64_t timestamp;{latitude[0]};{more}uint8_t[4] _padding0;",
     ]
     parts = [b"ULog\x01\x12\x35\x01", bytes(8), flags, *(message("F", text.encode()) for text in types)]
-    parts += [subscribe(tag, GPS), subscribe(tag + 1, "motors"), message("L", b"6" + bytes(8) + b"take-off")]
+    parts.append(inform("uint32_t ver_sw_release", struct.pack("<I", 0x010D00FF if latitude is OLD else 0x010F00FF)))
+    parts += [
+        inform("char[4] ver_hw", b"SITL"),
+        subscribe(tag, GPS),
+        subscribe(tag + 1, "motors"),
+        message("L", b"6" + bytes(8) + b"take-off"),
+    ]
     for n in range(count):
         parts += [subscribe(tag + 300, GPS, 1)] * (n == 40)
         value = 475_000_000 if latitude is OLD else 47.5
@@ -146,5 +157,61 @@ def test_describe_the_commands_and_mistakes(flights, pbio):
     for options, words in (({}, "PBIO_SEVERAL_FORMATS"), ({"formatName": "motrs"}, "did you mean 'motors'")):
         with pytest.raises(pb.PbioError, match=words):
             pb.read_arrow(flights, **options)
-    with pytest.raises(pb.PbioError, match="cannot be streamed"):
-        Query(flights, None, columns(("timestamp", pa.int64())), formatName=GPS).batch()
+
+
+@pytest.mark.parametrize(
+    "head",
+    [
+        struct.pack("<HcH", 59 * 3 + 39, b"D", 1),
+        struct.pack("<Hc", 59 * 3 + 39, b"L"),
+        b"\xff\xffX",
+        subscribe(0, "none"),
+    ],
+)
+def test_a_corrupt_message_of_another_topic_hides_no_row(tmp_path, head):
+    log, at = make_log(), -59 * 5 - 42
+    (tmp_path / "a").write_bytes(log[:at] + head + log[at + len(head) :])
+    with pytest.raises(pb.PbioError, match="PBIO_BAD_ITEM"):
+        times(tmp_path)
+    assert times(tmp_path, mode="DROPMALFORMED") == list(range(50))
+
+
+def test_a_bad_sector_costs_only_its_own_rows(tmp_path):
+    chance, log = random.Random(0), make_log(count=9000)
+    for size in [512] * 30 + [150_000]:
+        at = chance.randrange(5000, 300_000)
+        (tmp_path / "a").write_bytes(log[:at] + chance.randbytes(size) + log[at + size :])
+        assert 0 <= len(times(tmp_path, mode="DROPMALFORMED", maxBatchBytes=1 << 16)) - (9000 - size // 59 - 1) <= 1
+
+
+def test_information_is_read_only_by_its_name(tmp_path):
+    more = inform("int32_t offset", struct.pack("<i", -3)) + inform("float mass", struct.pack("<f", 1.5))
+    (path := tmp_path / "a").write_bytes(make_log() + more)
+    rows = pb.read(path, formatName="ulog_info")
+    assert {row["key"]: row["value"] for row in rows} == {k: str(v) for k, v in ULog(str(path)).msg_info_dict.items()}
+    assert {form.name for form in pb.read_formats(path)} == {GPS, "motors"}
+
+
+@pytest.mark.parametrize("topic", [GPS, "ulog_info"])
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_stream_reads_each_row_of_two_uploads_once(tmp_path, topic, restarts):
+    schema = columns(*[("timestamp", pa.int64()), ("multi_id", pa.int32())] if topic == GPS else [("key", pa.string())])
+    log, rows, query = make_log(), [], Query(tmp_path, None, schema, formatName=topic)
+    for start, end in pairwise([0, 3, 9, 16, *range(30, len(log), 97), len(log)]):
+        for name in "ab":
+            with (tmp_path / name).open("ab") as file:
+                file.write(log[start:end])
+        query = Query(tmp_path, query.offset, schema, formatName=topic) if restarts else query
+        rows += query.batch() or []
+    assert sorted(rows, key=str) == sorted(pb.read(tmp_path, formatName=topic, columns=schema.names), key=str)
+
+
+def test_a_stored_schema_grows_with_a_firmware(flights, tmp_path):
+    options = {"formatName": GPS, "schemaLocation": str(tmp_path / "schema"), "maxBytesPerTrigger": 2000}
+    query = Query(flights, **options)
+    assert sum(map(len, query.batches())) == 150
+    (flights / "d").write_bytes(make_log(more="uint8_t jamming;"))
+    with pytest.raises(pb.PbioError, match="PBIO_NEW_COLUMNS"):
+        query.batches()
+    rows = [row for batch in Query(flights, query.offset, **options).batches() for row in batch]
+    assert [(row["timestamp"], row["jamming"]) for row in rows] == [(n, 0) for n in range(50)]

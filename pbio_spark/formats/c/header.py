@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Literal, TypedDict
 
@@ -51,6 +51,7 @@ class CStruct:
         chosen: those of `union_members` and `skip_fields` that it has.
         paths: of the members that were met, for suggestions.
         name: in the header.
+        to_image: makes the record, in place of `unpacking`, of a message that no struct describes.
     """
 
     format: Format
@@ -60,6 +61,7 @@ class CStruct:
     paths: tuple[str, ...]
     name: str
     flexible: FlexibleArray | None = None
+    to_image: Callable[[bytes], bytes] | None = None
 
 
 class CLists(TypedDict, total=False):

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import BinaryIO, TypeAlias
 
+from pbio_spark.formats.ulog import ULOG_MAGIC
 from pbio_spark.reading.request import BatchLimits
 from pbio_spark.reading.walking.raw import RawChunker, RawLayout
 from pbio_spark.reading.walking.raw_frames import FrameChunker
-from pbio_spark.reading.walking.ulog import ULogChunker, is_ulog
+from pbio_spark.reading.walking.ulog import ULogChunker
 
 StructChunker: TypeAlias = RawChunker | FrameChunker | ULogChunker
 
@@ -16,11 +17,14 @@ StructChunker: TypeAlias = RawChunker | FrameChunker | ULogChunker
 def choose_chunker(
     source: BinaryIO, name: str, raw: RawLayout | None, limits: BatchLimits, topics: Collection[str] | None
 ) -> StructChunker | None:
-    """None for an FFS file.
+    """None for an FFS file. It leaves the file at its start.
 
     Args:
-        topics: those of a ULog file, or empty for all. None if the read may begin in the middle, which ULog forbids.
+        topics: those of a ULog file, or empty for all, or None for none.
     """
     if raw is not None:
         return (RawChunker if raw.framing is None else FrameChunker)(source, name, raw, limits)
-    return ULogChunker(source, name, limits, topics) if topics is not None and is_ulog(source) else None
+    source.seek(0)
+    head = source.read(len(ULOG_MAGIC))
+    source.seek(0)
+    return ULogChunker(source, name, limits, topics) if head and ULOG_MAGIC.startswith(head) else None

@@ -43,6 +43,8 @@ UNKNOWN_FORMAT, DAMAGE = -1, -2
 """The values of `Chunk.formats` for a record of unknown format, and for bytes that are not a record."""
 OTHER_TAG, JUNK = -3, -4
 """The same in a framed log, for a record whose tag has no struct, and for bytes between records."""
+UNASKED = -5
+"""The same in a ULog file, for a sound message that is no record of a wanted topic."""
 
 FIRST_WINDOW = 1 << 18
 
@@ -83,6 +85,18 @@ class Chunk:
     left_out: tuple[int, int | None] = (0, None)
     is_counted: bool = True
     decoded: tuple[pa.RecordBatch, npt.NDArray[np.int64]] | None = None
+
+    def select(self, entries: npt.NDArray[np.int64]) -> Chunk:
+        """Some entries, which lose their ordinals unless they are all."""
+        if len(entries) == len(self.formats):
+            return self
+        columns = {
+            name: getattr(self, name)[entries] for name in ("positions", "starts", "ends", "formats", "is_valid")
+        }
+        return replace(self, **columns, is_counted=False)
+
+    def select_asked(self) -> Chunk:
+        return self if self.is_counted else self.select(np.flatnonzero(self.formats != UNASKED))
 
 
 @dataclass(frozen=True, slots=True)

@@ -159,7 +159,7 @@ class RawLayout:
                 )
             return PbioError("PBIO_BAD_RECORD", reason, format=form.name, hint=SIZE_HINT)
         data = np.frombuffer(record if self.framing else record[-struct.size :], np.uint8)
-        edges = address_of(data) + np.array([0, len(data) if struct.flexible else struct.size])
+        edges = address_of(data) + np.array([0, len(data) if struct.flexible or struct.to_image else struct.size])
         memory, starts, ends = unpack_structs(struct, data, edges[:1], edges[1:])
         image = memory[: ends[0] - starts[0]].tobytes()
         error = explain(header_to_bytes(form, len(image)) + image, form, plan, status, encoding, "", 0)
@@ -192,12 +192,12 @@ class RawChunker:
 
     def __init__(self, source: BinaryIO, name: str, layout: RawLayout, limits: BatchLimits) -> None:
         self.formats = list(layout.formats)
-        self._source, self._name, self._declared = source, name, layout
+        self._source, self._name, self.layout = source, name, layout
         self._most = max(min(limits.most_records, limits.most_bytes // layout.size), 1)
 
     @cached_property
     def _layout(self) -> RawLayout:
-        return self._declared.of_file(self._source, self._name)
+        return self.layout.of_file(self._source, self._name)
 
     def chunks(self, start: int, end: int, ordinal: int | None, *, joins: bool = False) -> Iterator[Chunk]:
         """The records from one record boundary, or 0, up to an offset; a torn one at the end is a chunk of damage.

@@ -64,7 +64,7 @@ class FrameChunker:
     def __init__(self, source: BinaryIO, name: str, layout: RawLayout, limits: BatchLimits) -> None:
         self.formats = list(layout.formats)
         self.is_split = self.is_growing = self._has_warned = False
-        self._source, self._name, self._layout, self._limits = source, name, layout, limits
+        self._source, self._name, self.layout, self._limits = source, name, layout, limits
 
     def chunks(self, start: int, end: int, ordinal: int | None, *, joins: bool = False) -> Iterator[Chunk]:
         """The entries from the start of a record, or 0, up to an offset; a torn last record is a chunk of damage.
@@ -75,7 +75,7 @@ class FrameChunker:
         if start == 0:
             check_raw(source, name)
         size = source.seek(0, os.SEEK_END)
-        layout, end = self._layout.of_file(source, name), min(end, size)
+        layout, end = self.layout.of_file(source, name), min(end, size)
         start = max(start, layout.skip)
         most = None if layout.records is None else max(layout.records - ordinal, 0)
         for chunk in self._walk(start, end, size if self.is_split else end, most):
@@ -109,7 +109,7 @@ class FrameChunker:
 
     def _walk(self, offset: int, stop: int, bound: int, most: int | None, *, is_lost: bool = False) -> Iterator[Chunk]:
         """At most so many entries that begin before `stop`, by the bytes before `bound`."""
-        framing, limits = self._layout.framing, self._limits
+        framing, limits = self.layout.framing, self._limits
         assert framing is not None
         sure = CERTAIN if is_lost else SURE
         scratch = np.frombuffer(bytearray(TABLES) + (framing.tables or bytes(8 * CLEARED)), np.int64)

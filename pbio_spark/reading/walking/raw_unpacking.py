@@ -19,6 +19,12 @@ Int64s: TypeAlias = npt.NDArray[np.int64]
 def unpack_structs(struct: CStruct, data: Bytes, starts: Int64s, ends: Int64s) -> tuple[Bytes, Int64s, Int64s]:
     """Memory with records of a struct's format, and where they start and end, for ascending addresses in `data`."""
     unpacking, flexible, order = struct.unpacking, struct.flexible, struct.format.byte_order
+    if struct.to_image is not None:
+        spans = zip(starts - address_of(data), ends - address_of(data), strict=True)
+        images = [struct.to_image(data[start:end].tobytes()) for start, end in spans]
+        memory = np.frombuffer(b"".join(images), np.uint8)
+        edges = address_of(memory) + np.cumsum([0, *map(len, images)])
+        return memory, edges[:-1], edges[1:]
     if unpacking is None:
         return data, starts, ends
     places, fixed = starts - address_of(data), len(starts) * unpacking.length

@@ -3,7 +3,7 @@
 A frame is *valid* if it passes `cSync` and gives a possible length. Right after a record, that is enough. After
 corruption it could be chance, so a place must collect `SURE` points from the frames that follow each other from there:
 one for passing `cSync`, one more if its tag is known, and another if `cLength` also agrees with that struct. The first
-gets a point for the third and the fourth byte that `cSync` fixes, and one if that and the tag fix four.
+gets a point for the third and the fourth byte that `cSync` fixes, or two if that, the tag and the length fix four.
 
 A checksum, or a fixed distance between records, needs no such guess: see `_BY_PROOF`.
 """
@@ -49,16 +49,24 @@ def is_erased(at, size):
     return True
 
 
+@within
+def has_own_length(at, scratch):
+    size = measure(at, scratch)
+    return size > 0 and 0 <= load_int64(scratch + {MOST}) - size <= {SPARE}
+
+
 @inline
 def count_fixed(at, scratch, number):
-    # How many bytes of a valid frame cannot change without failing cSync, or losing the struct of a number; up to 4.
+    # How many bytes of a valid frame cannot change without failing cSync, or losing the struct of a number or
+    # its length; up to 4.
+    is_exact = number >= 0 and has_own_length(at, scratch)
     count = 0
     for place in range(at, at + FRAME):
         byte = load_uint8(place)
         store_uint8(place, byte ^ 0x81)
         is_same = is_synced(at, scratch)
         if is_same and number >= 0 and measure(at, scratch) > 0:
-            is_same = load_int64(scratch + {NUMBER}) == number
+            is_same = load_int64(scratch + {NUMBER}) == number and (not is_exact or has_own_length(at, scratch))
         count += 0 if is_same else 1
         store_uint8(place, byte)
         if count == 4:
@@ -145,7 +153,7 @@ _BY_POINTS = f"""
 def score_first(at, scratch):
     # The further points of a frame that has just been measured.
     number = load_int64(scratch + {NUMBER})
-    return max(count_fixed(at, scratch, -1) - 2, count_fixed(at, scratch, number) // 4)
+    return max(count_fixed(at, scratch, -1) - 2, count_fixed(at, scratch, number) // 4 * 2)
 
 
 @inline
@@ -311,13 +319,9 @@ def compile_framing(
         source = f"{functions}@within\ndef is_sound(at, size, scratch):\n    return True\n\n{_COMMON}{_BY_PROOF}"
         kernel = _compile(source, FRAME=frame.size, STEP=min(sizes), PROOF=CERTAIN, UNCHECKED=0)
         return Framing(frame.size, kernel, True, min(sizes))
-    kernel = compile_walk(functions, frame.size, has_sync=has_sync, may_cover=has_sync and has_length)
+    source = functions + _COMMON + _BY_POINTS
+    kernel = _compile(source, FRAME=frame.size, HAS_SYNC=has_sync, MAY_COVER=has_sync and has_length)
     return Framing(frame.size, kernel, has_sync)
-
-
-def compile_walk(functions: str, frame: int, *, has_sync: bool, may_cover: bool = False) -> Kernel:
-    """The walk by points, for the functions `is_synced` and `measure` of a frame of a size."""
-    return _compile(functions + _COMMON + _BY_POINTS, FRAME=frame, HAS_SYNC=has_sync, MAY_COVER=may_cover)
 
 
 def _compile(source: str, **constants: int) -> Kernel:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import BinaryIO
 
@@ -61,6 +61,7 @@ def advance(
     digest: Digest,
     known: Mapping[bytes, Format],
     room: int | None,
+    topics: Collection[str],
 ) -> Advance:
     """The next part of a file.
 
@@ -69,11 +70,12 @@ def advance(
         digest: the digest up to `start`, which is extended.
         known: the known formats of records before `start`.
         room: about how many bytes to read, but at least one record; None for all.
+        topics: those whose formats are wanted of a ULog file; empty for all.
 
     Raises PBIO_NOT_FFS, or what is wrong with a format body.
     """
     before = digest.copy()
-    chunker = chunker_of(source, file, known.values())
+    chunker = chunker_of(source, file, known.values(), topics=topics)
     if isinstance(chunker, FrameChunker):
         chunker.is_growing = time.time() - file.modified < ABANDONED
     used, to = set[int](), start
@@ -107,17 +109,17 @@ def advance(
         digest.add(chunk, count, len(ends))
         junk = int(ends[-1]) - to.offset
     if UNKNOWN_FORMAT in used and start.offset:
-        earlier = formats_before(source, file, start.offset)
+        earlier = formats_before(source, file, start.offset, topics)
         if not earlier.keys() <= known.keys():
-            return advance(source, file, end, start, before, {**known, **earlier}, room)
+            return advance(source, file, end, start, before, {**known, **earlier}, room, topics)
     formats = {form.id: form for form in chunker.formats}
     forms = tuple(form for number, form in enumerate(chunker.formats) if number in used)
     return Advance(start, to, digest.head, formats, forms, is_all, damage, cut, junk if is_all else 0)
 
 
-def formats_before(source: BinaryIO, file: ListedFile, end: int) -> dict[bytes, Format]:
+def formats_before(source: BinaryIO, file: ListedFile, end: int, topics: Collection[str]) -> dict[bytes, Format]:
     """The formats that a file describes before an offset."""
-    chunker = chunker_of(source, file)
+    chunker = chunker_of(source, file, topics=topics)
     for _ in chunker.chunks(0, end, 0):
         pass
     return {form.id: form for form in chunker.formats}

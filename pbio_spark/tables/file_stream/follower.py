@@ -180,7 +180,7 @@ class FileFollower:
         """The known formats of a file before a mark."""
         if mark.digest not in self._formats:
             with open_unchanged(stat) as source:
-                self._formats[mark.digest] = formats_before(source, stat.file, mark.offset)
+                self._formats[mark.digest] = formats_before(source, stat.file, mark.offset, self._options.format_name)
         return self._formats[mark.digest]
 
     def refuse_new_formats(self) -> None:
@@ -305,19 +305,20 @@ class FileFollower:
         return None if step is None or step.is_empty else step
 
     def _read_on(self, stat: FileStat, origin: FileProgress | None, end: int, room: int | None) -> Advance | None:
+        topics = self._options.format_name
         with open_unchanged(stat) as source:
             if origin is None:
-                return advance(source, stat.file, end, NOWHERE, Digest(), {}, room)
+                return advance(source, stat.file, end, NOWHERE, Digest(), {}, room, topics)
             mark, formats = origin.to, self._formats.get(origin.to.digest, {})
             if not mark.digest:
-                return advance(source, stat.file, end, mark, Digest(), {}, room)
+                return advance(source, stat.file, end, mark, Digest(), {}, room, topics)
             if mark.base.offset and not formats:
-                formats = formats_before(source, stat.file, min(mark.base.offset, HEAD))
+                formats = formats_before(source, stat.file, min(mark.base.offset, HEAD), topics)
             read = read_marks(source, stat.file, [mark.offset], mark.base, formats.values(), origin.head)
             reread = read.by_offset.get(mark.offset)
             if reread is None or reread.digest != mark.digest:
                 return None  # overwritten since the check: the next check finds out
-            return advance(source, stat.file, end, mark, read.digest, {**formats, **read.formats}, room)
+            return advance(source, stat.file, end, mark, read.digest, {**formats, **read.formats}, room, topics)
 
     def _next(
         self, start: Progress, stats: Sequence[FileStat], matched: Matched, taken: Mapping[str, Advance]

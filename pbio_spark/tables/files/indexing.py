@@ -32,7 +32,7 @@ from pbio_spark.reading.ranges import RangeFinder
 from pbio_spark.reading.request import BatchLimits
 from pbio_spark.reading.walking.chunkers import StructChunker, choose_chunker
 from pbio_spark.reading.walking.chunks import Chunker, Resumption
-from pbio_spark.reading.walking.ulog import is_ulog
+from pbio_spark.reading.walking.ulog import ULogChunker
 from pbio_spark.storage.compressed import decompressed, frames_of
 from pbio_spark.storage.files import opened_as_stored
 from pbio_spark.storage.locations import locate
@@ -158,7 +158,7 @@ def index_heads(files: Sequence[ListedFile], options: Options, *, all_formats: b
     tolerant = Options(
         format_store=options.format_store, kafka=options.kafka, ignore_corrupt_files=True, ignore_missing_files=True
     )
-    return index_files(files, tolerant, all_formats=all_formats)
+    return index_files(files, replace(tolerant, format_name=options.format_name), all_formats=all_formats)
 
 
 def sample_files(files: Iterable[ListedFile]) -> list[ListedFile]:
@@ -217,8 +217,8 @@ def _file_index(
         stored.seek(0)
         source = decompressed(stored, file.path)
         with suppress(PbioError):  # of a codec, which the walk reports
-            if is_ulog(source):
-                return index_ulog(file, source, options.format_name, None if walk else HEAD)
+            if isinstance(chunker := choose_chunker(source, file.path, None, CHUNKS, options.format_name), ULogChunker):
+                return index_ulog(file, source, chunker, options.format_name, None if walk else HEAD)
         walker = partial(index_file, stop=None if walk else HEAD, store=store, resync=options.resync)
         if source is stored:
             file_index, error = _by_heads(file, source) or walker(file, source)

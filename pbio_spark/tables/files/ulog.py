@@ -11,7 +11,7 @@ from typing import BinaryIO
 import numpy as np
 
 from pbio_spark.errors import PbioError
-from pbio_spark.reading.request import BatchLimits
+from pbio_spark.formats.ulog import INFO
 from pbio_spark.reading.walking.ulog import ULogChunker
 from pbio_spark.storage.compressed import frames_of
 from pbio_spark.tables.files.listing import ListedFile
@@ -19,26 +19,26 @@ from pbio_spark.wire.hints.sidecar import FileIndex
 
 
 def index_ulog(
-    file: ListedFile, source: BinaryIO, topics: Collection[str], stop: int | None
+    file: ListedFile, source: BinaryIO, chunker: ULogChunker, topics: Collection[str], stop: int | None
 ) -> tuple[FileIndex, PbioError | None]:
     """The formats of some topics, or of all. With a `stop`, a topic that is declared counts as having a record."""
     counts = Counter[int]()
     try:
         size = file.size if (frames := frames_of(source)) is None else frames.size
-        chunker = ULogChunker(source, file.path, BatchLimits(), topics)
-        is_whole = stop is None or (stop >= size and not topics)
-        if topics and not is_whole:
+        is_whole = stop is None or (stop >= size and chunker.reads_all)
+        if not (is_whole or chunker.reads_all):
             has_data = chunker.read_declarations(size)
         else:
             for chunk in chunker.chunks(0, stop or size, None):
                 counts.update(dict(enumerate(np.bincount(chunk.formats[chunk.is_valid]).tolist())))
-            has_data = bool(chunker.formats) or chunker.read_declarations(size)
+            has_data = any(form.name != INFO for form in chunker.formats) or chunker.read_declarations(size)
         topics = topics if has_data else ()  # the declarations may be torn
-        declared = [topic for topic in topics if topic in chunker.declared]
-        numbers = [chunker.find_number(topic) for topic in declared]
-        counts |= Counter(() if is_whole else numbers)
-        if topics and not declared and chunker.declared:  # for the hint, if no other log has it
-            return index_ulog(file, source, _find_nearest(min(topics), frozenset(chunker.declared)), stop)
+        for topic in filter(chunker.declared.__contains__, topics):
+            chunker.find_number(topic)
+        is_other = bool(topics) and not chunker.formats
+        for topic in _find_nearest(min(topics), frozenset(chunker.declared)) if is_other else ():
+            chunker.find_number(topic)  # for the hint, if no other log has the topic
+        counts |= Counter(() if is_whole or chunker.reads_all else range(len(chunker.formats)))
     except PbioError as error:
         return FileIndex(file.size, file.modified, (), (), (), False), error
     records = tuple(counts[number] for number in range(len(chunker.formats)))

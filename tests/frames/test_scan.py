@@ -77,11 +77,30 @@ def test_polars_pushes_filters_and_limits_down(days):
         frame.collect()
 
 
-def test_polars_decodes_only_its_columns(tmp_path):
+@pytest.mark.parametrize("engine", ["in-memory", "streaming"])
+def test_polars_takes_the_first_rows_of_a_sort(days, engine):
+    table, n = pbio.scan(days), pl.col("n")
+    for tests in ([], [n < 30], [n / 2 < inf, n / 2 != nan, pl.col("day") == 1]):
+        frames = (frame.filter(True, *tests) for frame in (table.to_polars(), pl.LazyFrame(table.to_arrow())))
+        ours, theirs = (frame.sort("n", descending=True).head(3).collect(engine=engine).rows() for frame in frames)
+        assert ours == theirs != []
+
+
+def test_duckdb_pushes_filters_down_through_polars(days):
+    trips = pbio.scan(days, maxPartitionBytes=1).to_polars()  # noqa: F841 - DuckDB finds it by its name
+    next(days.glob("day=3/*.ffs")).unlink()
+    for test in ("day = 1", "day > 0 AND day < 2", "day < 2 AND n >= 10"):
+        assert duckdb.sql(f"SELECT sum(n) FROM trips WHERE {test}").fetchall() == [(sum(range(10, 20)),)]
+    with pytest.raises(Exception, match="PBIO_PATH_NOT_FOUND"):
+        duckdb.sql("SELECT sum(n) FROM trips").fetchall()
+
+
+def test_polars_and_duckdb_decode_only_their_columns(tmp_path):
     with pbio.open_writer(tmp_path / "a.ffs", {"r": {"n": "int32", "wide": "int64"}}) as writer:
         writer.write({"n": 1, "wide": 2**40})
     frame = pbio.scan(tmp_path, schema=pa.schema({"n": pa.int32(), "wide": pa.int32()})).to_polars()
     assert frame.select("n").collect().item() == 1
+    assert duckdb.sql("SELECT n FROM frame").fetchall() == [(1,)]
     with pytest.raises(Exception, match="PBIO_"):
         frame.collect()
 

@@ -78,10 +78,11 @@ class LazyTable:
         import polars as pl
         from polars.io.plugins import register_io_source
 
-        from pbio_spark.tables.frames.polars import filter_to_predicate
+        from pbio_spark.tables.frames.polars import drop_sort_hints, filter_to_predicate
 
         def read(names: list[str] | None, test: pl.Expr | None, limit: int | None, _: object) -> Iterator[pl.DataFrame]:
             columns = self.schema if names is None else pa.schema(map(self.schema.field, names))
+            test = None if test is None else drop_sort_hints(test)
             # The limit counts the rows before the filter.
             predicate = TRUE if test is None or limit is not None else filter_to_predicate(test, self.schema)
             batches = self._read(Pushdown(columns, predicate))

@@ -19,13 +19,34 @@ from pbio_spark.pushdown.predicates import TRUE, Condition, Predicate, all_of, a
 
 _OPERATORS = {"Eq": "in", "NotEq": "not in", "Lt": "<", "LtEq": "<=", "Gt": ">", "GtEq": ">="}
 _MIRRORED = str.maketrans("<>", "><")
+_SORT_HINT = "dynamic_pred"
 
 
 def filter_to_predicate(expression: pl.Expr, schema: pa.Schema) -> Predicate:
     """The bound predicate."""
-    with suppress(pl.exceptions.PolarsError, ValueError, RecursionError):  # such as a function of Python's
-        return _convert(json.loads(expression.meta.serialize(format="json")), schema)
+    with suppress(pl.exceptions.PolarsError, ValueError, RecursionError):
+        return _convert(_serialize(expression), schema)
     return TRUE
+
+
+def drop_sort_hints(expression: pl.Expr) -> pl.Expr:
+    """The filter without the terms that some versions of Polars add for `sort().head()`, and panic on.
+
+    They only save work. The other terms are not rebuilt from JSON, which has no NaN.
+    """
+    match node := _serialize(expression):
+        case {"Display": {"fmt_str": str(text)}} if text.startswith(_SORT_HINT):
+            return pl.lit(True)
+        case {"BinaryExpr": {"op": "And" | "LogicalAnd"}} if _SORT_HINT in str(node):
+            right, left = map(drop_sort_hints, expression.meta.pop())
+            return left & right
+    return expression
+
+
+def _serialize(expression: pl.Expr) -> Any:
+    with suppress(pl.exceptions.PolarsError, ValueError, RecursionError):  # such as a function of Python's
+        return json.loads(expression.meta.serialize(format="json"))
+    return None
 
 
 def _convert(node: Any, schema: pa.Schema) -> Predicate:

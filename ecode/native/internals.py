@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import cached_property
+from types import BuiltinFunctionType
 from typing import Any
 
 
@@ -19,7 +20,7 @@ def symbol(compiled: Any) -> str:
 
 def object_file(compiled: Any) -> bytes:
     """The object file that holds the machine code of a compiled function."""
-    code: bytes = compiled.library._get_compiled_object()
+    code: bytes = compiled.library.emit()
     return code
 
 
@@ -61,6 +62,7 @@ def kernel_dispatcher(rewrite: Callable[[str], str]) -> Callable[..., Any]:
     import llvmlite.binding as llvm
     from numba.core import cgutils
     from numba.core.codegen import JITCodeLibrary, JITCPUCodegen
+    from numba.core.compiler_lock import global_compiler_lock
     from numba.core.cpu import CPUContext
     from numba.core.dispatcher import Dispatcher
     from numba.core.registry import CPUTarget, cpu_target
@@ -79,8 +81,25 @@ def kernel_dispatcher(rewrite: Callable[[str], str]) -> Callable[..., Any]:
             assert isinstance(library, Library), f"{library.name} is not compiled with wrapping arithmetic"
             super().add_linking_library(library)
 
+        # numba would optimise and emit each helper, and again within each of its callers. Only entries are run.
+
+        def _optimize_final_module(self) -> None:
+            pass
+
+        def _finalize_final_module(self) -> None:
+            self._finalized = True
+
+        def emit(self) -> Any:
+            with global_compiler_lock:
+                super()._optimize_final_module()
+                super()._finalize_final_module()
+                return self._get_compiled_object()
+
     class Codegen(JITCPUCodegen):  # type: ignore[misc]
         _library_class = Library
+
+        def set_env(self, env_name: str, env: Any) -> None:
+            """Does nothing: kernels use no Python objects."""
 
     class Context(CPUContext):  # type: ignore[misc]
         def init(self) -> None:
@@ -113,17 +132,25 @@ def kernel_dispatcher(rewrite: Callable[[str], str]) -> Callable[..., Any]:
 
 
 def _typing_context() -> Any:
-    """A typing context that caches the types of calls.
+    """A typing context without numpy, which caches the types of operators and calls.
 
-    For each `a + b` numba tries a dozen templates, most of them numpy's. A kernel of 80 fields has 10,000 calls and
+    For each `a + b` numba tries a dozen templates. A kernel of 80 fields has 10,000 calls and
     operators, and 200 different ones.
     """
     from numba.core import types, typing
 
-    class Typing(typing.Context):  # type: ignore[misc]
+    class Typing(typing.BaseContext):  # type: ignore[misc]
         def __init__(self) -> None:
             super().__init__()
             self._known: dict[tuple[Any, Any], Any] = {}
+            self._operators: dict[BuiltinFunctionType, Any] = {}
+
+        def resolve_value_type(self, val: Any) -> Any:
+            if not isinstance(val, BuiltinFunctionType):
+                return super().resolve_value_type(val)
+            if val not in self._operators:
+                self._operators[val] = super().resolve_value_type(val)
+            return self._operators[val]
 
         def resolve_function_type(self, func: Any, args: Any, kws: Any) -> Any:
             if (
@@ -145,7 +172,8 @@ def _pipeline() -> type[Any]:
 
     These passes find nothing in a kernel, and LLVM prunes branches and makes single assignments itself, which numba
     spends a quarter of its time on. Without them a variable has one type for all its assignments: `_one_type_pass`
-    refuses those that would change a value.
+    refuses those that would change a value. Kernels count no references, so nobody needs the lifetimes of variables,
+    whose analysis takes minutes for a long function.
     """
     from numba.core import typed_passes, untyped_passes
     from numba.core.compiler import CompilerBase
@@ -157,11 +185,10 @@ def _pipeline() -> type[Any]:
             for one in (
                 untyped_passes.TranslateByteCode,
                 untyped_passes.FixupArgs,
-                untyped_passes.IRProcessing,
+                _loops_pass(),
                 typed_passes.NopythonTypeInference,
                 _one_type_pass(),
-                typed_passes.IRLegalization,
-                typed_passes.NativeLowering,
+                _lowering_pass(),
                 typed_passes.NoPythonBackend,
             ):
                 passes.add_pass(one, one.__name__)
@@ -169,6 +196,45 @@ def _pipeline() -> type[Any]:
             return [passes]
 
     return Lean
+
+
+def _loops_pass() -> type[Any]:
+    """A pass that gives each loop one way back to its head, without which LLVM cannot count its rounds."""
+    from numba.core.compiler_machinery import FunctionPass, register_pass
+    from numba.core.transforms import canonicalize_cfg
+
+    @register_pass(mutates_CFG=True, analysis_only=False)
+    class Loops(FunctionPass):  # type: ignore[misc]
+        _name = "kernel_loops"
+
+        def __init__(self) -> None:
+            super().__init__()
+
+        def run_pass(self, state: Any) -> bool:
+            state.func_ir.blocks = canonicalize_cfg(state.func_ir.blocks)
+            return True
+
+    return Loops
+
+
+def _lowering_pass() -> type[Any]:
+    """The lowering of numba, which takes an operator's signature from type inference and does not search it again."""
+    from numba.core.compiler_machinery import register_pass
+    from numba.core.lowering import Lower
+    from numba.core.typed_passes import NativeLowering
+
+    class Operators(Lower):  # type: ignore[misc]
+        def lower_binop(self, resty: Any, expr: Any, op: Any) -> Any:
+            context, signature = self.context, self.fndesc.calltypes[expr]
+            operands = tuple(map(self._cast_var, (expr.lhs, expr.rhs), signature.args))
+            emit = context.get_function(context.typing_context.resolve_value_type(op), signature)
+            return context.cast(self.builder, emit(self.builder, operands), signature.return_type, resty)
+
+    @register_pass(mutates_CFG=True, analysis_only=False)
+    class Lowering(NativeLowering):  # type: ignore[misc]
+        _name, lowering_class = "kernel_lowering", Operators
+
+    return Lowering
 
 
 def _one_type_pass() -> type[Any]:

@@ -179,6 +179,7 @@ class _Made:
         if theirs is None:
             return _MadeSite(None, field.type, field.type, path, default=field.notes.default, shown=shown)
         shown = _all(site.shown, shown, self._unmasked(emitter, site.site, struct, theirs))
+        shown = shown and emitter.temp(shown)  # each part of the value repeats it
         found = self._reader.field(emitter, site.site, theirs)
         made = self._value(emitter, _MadeSite(found, theirs.type, field.type, path, theirs=their_path, shown=shown))
         if isinstance(field.type, Array):
@@ -231,7 +232,7 @@ class _Made:
         if site.site is None:
             return site.shown or ("False" if site.default is None else "True")
         there = site.there or self._reader.present(emitter, site.site)
-        return f"({site.shown} and ({there}))" if site.shown else there
+        return f"({site.shown} and ({there}))" if site.shown and there != "True" else site.shown or there
 
     def number(self, emitter: Emitter, site: _MadeSite, type_: Basic) -> str:
         wanted = plain(type_)

@@ -9,10 +9,12 @@ A package lists each name once, in the form that type checkers take for an expor
 """
 
 import ast
+import gc
 import pkgutil
 import sys
 from collections.abc import Callable
 from importlib import import_module
+from types import ModuleType
 
 
 def lazy_exports(package: str) -> tuple[list[str], Callable[[str], object], Callable[[], list[str]]]:
@@ -30,6 +32,17 @@ def lazy_exports(package: str) -> tuple[list[str], Callable[[str], object], Call
             raise no_attribute(package, name, exported)
         if homes[name] == package:
             return import_module(f"{package}.{name}")
-        return getattr(import_module(homes[name]), name)
+        return getattr(_import_uncollected(homes[name]), name)
 
     return exported, find, lambda: sorted({*vars(sys.modules[package]), *exported})
+
+
+def _import_uncollected(name: str) -> ModuleType:
+    """Importing makes many objects and no garbage."""
+    if name in sys.modules or not gc.isenabled():
+        return import_module(name)
+    gc.disable()
+    try:
+        return import_module(name)
+    finally:
+        gc.enable()

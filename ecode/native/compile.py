@@ -39,7 +39,7 @@ def compile_kernel(source: str, name: str = "kernel") -> Kernel:
     key = _key(source, name)
     kernel = _compiled.get(key) or cache.load(key, name, source)
     if kernel is None:
-        with guarding(COMPILER):
+        with guarding(COMPILER), _uncollected():
             kernel = _compile(source, name, key)
         cache.save(key, kernel)
     _compiled[key] = kernel
@@ -127,7 +127,7 @@ def _compile(source: str, name: str, key: str) -> Kernel:
 
     decorators = {"inline": inline, "early": early, "within": within, "shared": shared}
     namespace = {"__name__": "ecode.native.generated", **decorators, **exports}
-    with warnings.catch_warnings(), _deep_recursion(), _uncollected():
+    with warnings.catch_warnings(), _deep_recursion():
         warnings.simplefilter("ignore", compiler_warning())
         exec(compile(_unfolded(source), filename, "exec"), namespace)  # noqa: S102  (text of our own generators, never a user's)
         function = namespace[name]

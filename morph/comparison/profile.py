@@ -116,7 +116,9 @@ def _tree(field_weights: tuple[tuple[str, float], ...]) -> Weights:
 
 
 def _heights(record: Record) -> dict[str, int]:
-    import networkx as nx
+    if len(record.structs) == 1:
+        return {record.name: 0}
+    import networkx as nx  # which takes a tenth of a small job
 
     graph = nx.DiGraph()
     graph.add_nodes_from(struct.name for struct in record.structs)

@@ -408,5 +408,5 @@ KINDS = {
 
 def run_reads(path, seed, kind):
     """The folder and the reads of one kind. All kinds get the same files, and so share their kernels."""
-    folder = Folder(path / kind / "in", History(seed, is_rich=seed % 3 == 0 and seed >= 12), Random(f"files {seed}"))
+    folder = Folder(path / kind / "in", History(seed, is_rich=seed % 3 == 0), Random(f"files {seed}"))
     return folder, list(KINDS[kind](folder, Random(f"{kind} {seed}")))

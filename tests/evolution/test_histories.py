@@ -11,11 +11,9 @@ QUICK_SEEDS = range(12)
 """These take every kind of read; the others draw a few, since most reads compile a kernel."""
 RARE_SEEDS = (97, 1210, 1223)
 """Two versions with a parent of their own type and another one; two branches with the same division of integers."""
-RICH_SEEDS = (12, 15, 18)
-"""From 12 on, each third history is rich. Its kernels take long to compile."""
 
 
-@pytest.mark.parametrize("seed", range(2000) if LONG else [*QUICK_SEEDS, *RARE_SEEDS, *RICH_SEEDS])
+@pytest.mark.parametrize("seed", range(2000) if LONG else [*QUICK_SEEDS, *RARE_SEEDS])
 def test_reads_agree_with_the_model(tmp_path, caplog, seed):
     caplog.set_level("ERROR", "pbio_spark")  # warnings would bury the report
     report = []

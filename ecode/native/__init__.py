@@ -13,6 +13,7 @@ This package knows nothing about E-code: the decoders, encoders and index walker
     identity.py  which machine code may run here: processor, Python, numba, llvmlite
     kernel.py    `Kernel`: text and machine code as one value; call it, pickle it, print it
     compile.py   text -> `Kernel`, through the cache
+    lazy.py      `LazyKernel`: runs a text as plain Python while it has had little to do
     wrapping.py  numba with arithmetic that wraps, so that no check is dropped: the compiler of all kernels
     internals.py the private names of numba, each in one function
     guard.py     keeps signals and forks out of numba and LLVM

@@ -59,44 +59,14 @@ def kernel_dispatcher(rewrite: Callable[[str], str]) -> Callable[..., Any]:
     Args:
         rewrite: turns the text of each LLVM module into the text that LLVM gets.
     """
-    import llvmlite.binding as llvm
-    from numba.core import cgutils
-    from numba.core.codegen import JITCodeLibrary, JITCPUCodegen
-    from numba.core.compiler_lock import global_compiler_lock
+    from numba.core.codegen import JITCPUCodegen
     from numba.core.cpu import CPUContext
     from numba.core.dispatcher import Dispatcher
     from numba.core.registry import CPUTarget, cpu_target
     from numba.core.runtime import rtsys
 
-    class Library(JITCodeLibrary):  # type: ignore[misc]
-        def add_ir_module(self, ir_module: Any) -> None:
-            """Like numba's own method; every text that LLVM gets for a kernel passes through here."""
-            self._raise_if_finalized()
-            module = llvm.parse_assembly(rewrite(cgutils.normalize_ir_text(str(ir_module))))
-            module.name = ir_module.name
-            module.verify()
-            self.add_llvm_module(module)
-
-        def add_linking_library(self, library: Any) -> None:
-            assert isinstance(library, Library), f"{library.name} is not compiled with wrapping arithmetic"
-            super().add_linking_library(library)
-
-        # numba would optimise and emit each helper, and again within each of its callers. Only entries are run.
-
-        def _optimize_final_module(self) -> None:
-            pass
-
-        def _finalize_final_module(self) -> None:
-            self._finalized = True
-
-        def emit(self) -> Any:
-            with global_compiler_lock:
-                super()._optimize_final_module()
-                super()._finalize_final_module()
-                return self._get_compiled_object()
-
     class Codegen(JITCPUCodegen):  # type: ignore[misc]
-        _library_class = Library
+        _library_class = _define_library(rewrite)
 
         def set_env(self, env_name: str, env: Any) -> None:
             """Does nothing: kernels use no Python objects."""
@@ -129,6 +99,43 @@ def kernel_dispatcher(rewrite: Callable[[str], str]) -> Callable[..., Any]:
     # numba compiles its runtime with the first context that is refreshed, which must not be the one of kernels.
     rtsys.initialize(cpu_target.target_context)
     return Kernels
+
+
+def _define_library(rewrite: Callable[[str], str]) -> type[Any]:
+    """The class of what holds the LLVM module of one function."""
+    import llvmlite.binding as llvm
+    from numba.core import cgutils
+    from numba.core.codegen import JITCodeLibrary
+    from numba.core.compiler_lock import global_compiler_lock
+
+    class Library(JITCodeLibrary):  # type: ignore[misc]
+        def add_ir_module(self, ir_module: Any) -> None:
+            """Like numba's own method; every text that LLVM gets for a kernel passes through here."""
+            self._raise_if_finalized()
+            module = llvm.parse_assembly(rewrite(cgutils.normalize_ir_text(str(ir_module))))
+            module.name = ir_module.name
+            module.verify()
+            self.add_llvm_module(module)
+
+        def add_linking_library(self, library: Any) -> None:
+            assert isinstance(library, Library), f"{library.name} is not compiled with wrapping arithmetic"
+            super().add_linking_library(library)
+
+        # numba would optimise and emit each helper, and again within each of its callers. Only entries are run.
+
+        def _optimize_final_module(self) -> None:
+            pass
+
+        def _finalize_final_module(self) -> None:
+            self._finalized = True
+
+        def emit(self) -> Any:
+            with global_compiler_lock:
+                super()._optimize_final_module()
+                super()._finalize_final_module()
+                return self._get_compiled_object()
+
+    return Library
 
 
 def _typing_context() -> Any:

@@ -15,6 +15,7 @@ import numpy as np
 import numpy.typing as npt
 
 from ecode.native import Kernel, Lines, Table, compile_kernel
+from ecode.native.lazy import LazyKernel, run_kernel
 from ecode.native.table import address_of
 from ecode.types import Basic, Kind, Ref
 from pbio_spark.columns import number_at, slot_at
@@ -119,6 +120,11 @@ def ranges_kernel() -> Kernel:
     return compile_kernel(_source())
 
 
+@cache
+def defer_ranges_kernel() -> LazyKernel:
+    return LazyKernel(_source())
+
+
 @dataclass(frozen=True, slots=True)
 class RangeField:
     """A number or the slot of a string at a fixed place in a record, and what the kernel needs of it.
@@ -172,7 +178,7 @@ def format_to_range_fields(form: Format, *, of_text: bool = False) -> tuple[Rang
 class RangeMaker:
     """Gathers the ranges of the records of one format, block by block."""
 
-    def __init__(self, form: Format, kernel: Kernel | None = None, *, with_texts: bool = False) -> None:
+    def __init__(self, form: Format, kernel: Kernel | LazyKernel | None = None, *, with_texts: bool = False) -> None:
         self._texts = format_to_range_fields(form, of_text=True) if with_texts else ()
         self._text_rows = np.array([(*text.row, *_NO_TEXT) for text in self._texts], np.int64).reshape(-1, _TEXT_ROW)
         self._text_blocks: list[npt.NDArray[np.int64]] = []
@@ -208,7 +214,8 @@ class RangeMaker:
         if self._fields or self._texts:
             starts = np.ascontiguousarray(starts)
             self._table.array[0], self._table.array[3] = address_of(starts), base
-            (self._kernel or ranges_kernel())(len(starts), self._table)
+            values = len(starts) * (len(self._fields) + len(self._texts))
+            run_kernel(self._kernel or ranges_kernel(), len(starts), self._table, values)
 
     def _reach(self, blocks: int) -> None:
         while len(self._counts) < blocks:

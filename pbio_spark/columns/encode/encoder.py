@@ -11,6 +11,7 @@ import numpy.typing as npt
 import pyarrow as pa
 
 from ecode.native import Kernel, Table, compile_kernel
+from ecode.native.lazy import LazyKernel, defer_kernel, run_kernel
 from ecode.native.table import TableEntry
 from ecode.suggest import did_you_mean
 from pbio_spark.columns.encode.generate import encode_plan_to_text
@@ -112,7 +113,7 @@ class Encoder:
 
     plan: EncodePlan
     wrap: bool
-    kernel: Kernel
+    kernel: Kernel | LazyKernel
     constants: bytes
 
     @property
@@ -190,7 +191,8 @@ class Encoder:
         constants = np.frombuffer(self.constants, np.uint8)
         header: list[TableEntry] = [out, out.address + most - 8, offsets[1:], constants, 0, 0, 0]
         table = Table([*header, *(entry for part in parts for entry in part.entries())])
-        row = self.kernel(batch.num_rows, table)
+        values = batch.num_rows + most // 1024 + sum(len(part.array) for part in parts)  # long texts count, too
+        row = run_kernel(self.kernel, batch.num_rows, table, values)
         if row:
             number, index, reason = (table[HEADER.index(n)] for n in ("refused_column", "refused_index", "reason"))
             self._refuse(row - 1, number, index, Reason(reason), parts)
@@ -242,12 +244,14 @@ def format_to_encoder(
     null_value: NullValue | None = None,
     wrap: bool = False,
     is_complete: bool = False,
+    is_lazy: bool = False,
 ) -> Encoder:
     """Compile the encoder of a schema's batches.
 
     Args:
         null_value: the replacement of nulls that the format cannot represent. By default such nulls are refused.
         is_complete: whether every field without a default needs a column.
+        is_lazy: whether compiling waits until the encoder is pickled, or has had many values.
         wrap: whether each record becomes a data item of a file, with the item's head (ffs-wire-format 2.2).
 
     Raises:
@@ -255,7 +259,7 @@ def format_to_encoder(
     """
     plan = format_to_encode_plan(format, schema, null_value, is_complete=is_complete)
     text = encode_plan_to_text(plan, wrap=wrap)
-    return Encoder(plan, wrap, compile_kernel(text.source), text.constants)
+    return Encoder(plan, wrap, (defer_kernel if is_lazy else compile_kernel)(text.source), text.constants)
 
 
 def _short(value: pa.Scalar) -> str:

@@ -17,7 +17,7 @@ from pbio_spark.tables.write.placement import Placement
 
 class PlacedEncoder:
     """Goes on with masks at the first null, and in the columns' own types at the first value that a field cannot hold;
-    unless the options decide that. It compiles its first format at once, and pickles with the machine code.
+    unless the options decide that. It pickles with the machine code of its format.
 
     Attributes:
         format: of the batch that was encoded last.
@@ -32,9 +32,13 @@ class PlacedEncoder:
     def _compile(self, placement: Placement, nulls: Nulls) -> None:
         options, self._placement, self._nulls = self._options, placement, nulls
         self.format = placement.to_format(nulls, machine_of(options))
-        is_complete = options.write_format is not None
         self._encoder = format_to_encoder(
-            self.format, placement.schema, null_value=options.null_value, wrap=self._wrap, is_complete=is_complete
+            self.format,
+            placement.schema,
+            null_value=options.null_value,
+            wrap=self._wrap,
+            is_complete=options.write_format is not None,
+            is_lazy=True,
         ).checked()
 
     def fork(self) -> PlacedEncoder:

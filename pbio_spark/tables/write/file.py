@@ -9,6 +9,7 @@ from zlib import crc32
 import numpy as np
 
 from ecode.native import Kernel
+from ecode.native.lazy import LazyKernel
 from pbio_spark.columns import Encoded
 from pbio_spark.formats import Format
 from pbio_spark.reading.ranges import RangeMaker, limited
@@ -42,7 +43,7 @@ class OutputFile:
         *,
         indexed: bool,
         summed: bool,
-        ranged: Kernel | None = None,
+        ranged: Kernel | LazyKernel | None = None,
     ) -> None:
         full = f"{folder}/{path}"
         with translated(full, fs):

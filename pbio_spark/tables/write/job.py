@@ -27,7 +27,7 @@ from pbio_spark.formats.arrow.mapping import NOTHING
 from pbio_spark.formats.history import are_one_history
 from pbio_spark.options.options import Options
 from pbio_spark.pushdown.predicates import TRUE, Predicate, required
-from pbio_spark.reading.ranges import ranges_kernel
+from pbio_spark.reading.ranges import defer_ranges_kernel
 from pbio_spark.reading.request import BatchLimits
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.errors import into_what_is_there, translated
@@ -173,7 +173,7 @@ class WriteJob:
         self.format = self.encoder.format
         if not overwrite and options.write_format is None:
             refuse_other_types(target, self.format)
-        self.ranges = ranges_kernel() if options.index == "sidecar" else None
+        self.ranges = defer_ranges_kernel() if options.index == "sidecar" else None
         self.id = uuid.uuid4().hex
         self.staging = f"_staging-{self.id}"
         self.prefix = "part"

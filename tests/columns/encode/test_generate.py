@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any, cast
 from unittest.mock import patch
 
@@ -12,6 +13,7 @@ from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
 from ecode.native import Kernel
+from ecode.native.lazy import LazyKernel
 from pbio_spark.columns.encode.encoder import Encoder, format_to_encoder
 from pbio_spark.columns.encode.generate import encode_plan_to_text
 from pbio_spark.columns.encode.null_value import NullValue
@@ -59,7 +61,10 @@ def encode_rows(form: Format, batch: pa.RecordBatch, null_value: float | None = 
     else:
         encoder = format_to_encoder(form, batch.schema, null_value=null)
     with patch.object(pa, "allocate_buffer", dirty_buffer):
-        return cast("list[bytes]", encoder.encode(batch).to_array().to_pylist())
+        records = encoder.encode(batch).to_array()
+        if not checked:
+            assert replace(encoder, kernel=LazyKernel(encoder.source)).encode(batch).to_array() == records
+    return cast("list[bytes]", records.to_pylist())
 
 
 ALLOCATE = pa.allocate_buffer

@@ -285,7 +285,8 @@ integer[x_count]` 1, a bit of `nulls` | smaller and faster; other readers see ze
 | `refuse` | `x: float` 8 | `x: integer[x_count]` 4 | a null is an error with its column and row |
 
 Without `nulls`, `nullValue` and `writeFormat`, a task of `df.write` uses the format without masks until a batch has a
-null. It then continues in new files, in the format with masks, and the write warns once. The folder reads as one table.
+null. It then continues in new files, in the format with masks, where readers in C see zeros.
+The folder reads as one table.
 `to_pbio`, `open_writer` and the commands refuse nulls by default, since their readers expect one format.
 
 A channel that was created from a schema has masks, so a DataFrame with nulls can be published unchanged.

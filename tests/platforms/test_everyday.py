@@ -35,7 +35,7 @@ def test_files_get_masks_from_the_first_null_on(tmp_path, caplog, options):
     write(tmp_path / "refuse", first, nulls="refuse", **options)
     assert (contents(tmp_path / "plain"), caplog.text) == (contents(tmp_path / "refuse"), "")
     write(tmp_path / "mixed", first, *later, **options)
-    assert caplog.text.count("readers in C see zeros") == 1
+    assert caplog.text == ""
     assert set(contents(tmp_path / "plain")) < set(contents(tmp_path / "mixed"))
     assert [row["n"] for row in local.load(tmp_path / "mixed")] == [1, None, 5] * 2 + [2, 4, 6] * 2
     for text, wanted in (("n IS NULL", [None] * 2), ("n = 0", []), ("n > 5", [6] * 2)):

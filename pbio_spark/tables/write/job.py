@@ -19,7 +19,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pyarrow as pa
 
-from morph.twins import count_nullable
 from pbio_spark.columns import Encoded
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -115,14 +114,6 @@ def refuse_spaces(fs: AbstractFileSystem, root: str, files: Iterable[StagedFile]
 
 def _list_folders(outputs: Iterable[TaskOutput]) -> set[str]:
     return {file.path.rpartition("/")[0] for output in outputs for file in output.files}
-
-
-def warn_of_masks(path: str) -> None:
-    log.warning(
-        "%s: some rows have nulls, so their files mark them in hidden fields, and readers in C see zeros; "
-        "choose with the option nulls: mask, pointer (which C sees) or refuse",
-        path,
-    )
 
 
 class WriteJob:
@@ -224,8 +215,6 @@ class WriteJob:
         with translated(root, fs):
             self._commit(fs, root, outputs)
         self.placement.warn(self.path)
-        if any(file.is_masked for output in outputs for file in output.files):
-            warn_of_masks(self.path)
 
     def _commit(self, fs: AbstractFileSystem, root: str, outputs: Sequence[TaskOutput]) -> None:
         written = [file for output in outputs for file in output.files]
@@ -311,8 +300,7 @@ class WriteJob:
 
     def finish(self, output: OutputFile) -> StagedFile:
         """Close a file of this job."""
-        is_masked = count_nullable(output.format.record) > count_nullable(self.format.record)
-        return StagedFile(output.path, output.records, is_masked, output.close(), output.size)
+        return StagedFile(output.path, output.records, output.close(), output.size)
 
     def output(self, fs: AbstractFileSystem, folder: str, path: str, form: Format) -> OutputFile:
         """A new file for records of a format; it also describes the targets of its transforms."""

@@ -31,7 +31,6 @@ from pbio_spark.storage.locations import locate
 from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.query.request import store_of
 from pbio_spark.tables.write.encoder import PlacedEncoder
-from pbio_spark.tables.write.job import warn_of_masks
 from pbio_spark.tables.write.own_reads import OwnReads
 from pbio_spark.tables.write.rules import place_rows
 from pbio_spark.tables.write.target import WriteMode, WriteTarget, files_there, read_target
@@ -139,8 +138,6 @@ def write_file(
         raise
     RecordWriter(path, encoder.format, file, options).close()
     placement.warn(path)
-    if encoder.has_masked:
-        warn_of_masks(path)
     return rows
 
 

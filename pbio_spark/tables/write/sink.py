@@ -18,7 +18,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from copy import copy
 from dataclasses import dataclass, replace
-from functools import lru_cache
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -33,7 +32,7 @@ from pbio_spark.storage.listing import FolderTree, PathEntry, find_file, map_req
 from pbio_spark.storage.locations import full_path, is_local, like, locate
 from pbio_spark.tables.files.unfinished import list_marks, list_stagings
 from pbio_spark.tables.write.commit import end_writes
-from pbio_spark.tables.write.job import RowOrigin, WriteJob, refuse_spaces, warn_of_masks
+from pbio_spark.tables.write.job import RowOrigin, WriteJob, refuse_spaces
 from pbio_spark.tables.write.staging import StagedFile, place_files
 from pbio_spark.tables.write.target import files_there
 from pbio_spark.tables.write.write_format import find_label
@@ -51,7 +50,6 @@ STREAMS = "_streams"
 _NAME = re.compile(r"(?P<query>.+)-(?P<batch>\d+)(?:(?P<receipt>\.json)|-[0-9a-f]{32})")
 
 log = logging.getLogger("pbio_spark.source")
-_warn_once_of_masks = lru_cache(warn_of_masks)
 
 
 @dataclass(frozen=True, slots=True)
@@ -144,8 +142,6 @@ def commit_batch(path: str, staged: Sequence[StagedBatch], *, fail_on_loss: bool
         _tidy(fs, entries, query, number, kept=last)
     if last > number or (last == number and receipt.records != own.records):
         _refuse_other_batch(path, number, own, last, receipt, fail_on_loss=fail_on_loss)
-    if any(file.is_masked for file in own.files):
-        _warn_once_of_masks(path)
 
 
 def discard_batch(path: str, staged: StagedBatch) -> None:

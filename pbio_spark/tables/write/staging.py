@@ -26,14 +26,12 @@ class StagedFile:
 
     Attributes:
         path: below the staging folder, which is also its place in the target.
-        is_masked: whether nulls made the task leave the job's format.
         index: but for the time, which a move may change; None if it gets none.
         size: its stored bytes, for the metrics of its task.
     """
 
     path: str
     records: int
-    is_masked: bool = False
     index: FileIndex | None = None
     size: int = field(default=0, compare=False)
 

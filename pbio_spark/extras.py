@@ -15,7 +15,7 @@ EXTRAS = {
     "azure": ("adlfs>=2026.2",),
     "gcs": ("gcsfs>=2024.12",),
     "viz": ("matplotlib>=3.9", "pandas>=2.2"),
-    "polars": ("polars>=1.32.3",),
+    "polars": ("polars>=1.32.3", "cloudpickle>=3.1.2"),
     "bp5": ("blosc2>=2.5", "zfpy>=1.0.1"),
     "c": ("libclang>=18.1.1",),
     "kafka": ("confluent-kafka>=2.11",),

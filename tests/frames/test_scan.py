@@ -86,6 +86,12 @@ def test_polars_takes_the_first_rows_of_a_sort(days, engine):
         assert ours == theirs != []
 
 
+def test_polars_filters_by_a_python_function(days):
+    pytest.importorskip("cloudpickle")
+    is_chosen = pl.col("n").map_elements(lambda n: n.bit_count() == 4, pl.Boolean)
+    assert pbio.scan(days).to_polars().filter(is_chosen).sort("n").head(2).collect()["n"].to_list() == [15, 23]
+
+
 def test_duckdb_pushes_filters_down_through_polars(days):
     trips = pbio.scan(days, maxPartitionBytes=1).to_polars()  # noqa: F841 - DuckDB finds it by its name
     next(days.glob("day=3/*.ffs")).unlink()

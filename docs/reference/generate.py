@@ -15,6 +15,7 @@ import pyarrow as pa
 
 from docs.reference.generate_api import api
 from docs.reference.generate_cli import cli
+from docs.reference.generate_keywords import KEYWORDS, keywords
 from docs.reference.generate_limits import limits
 from ecode.errors import CODES as ECODE_CODES
 from ecode.types import (
@@ -422,7 +423,8 @@ PAGES: dict[str, Callable[[], str]] = {
 
 
 def main() -> None:
-    """Write all pages."""
+    """Write all pages, and the types of options."""
+    KEYWORDS.write_text(keywords(), encoding="utf-8")
     for name, page in PAGES.items():
         (REFERENCE / name).write_text(page(), encoding="utf-8")
 

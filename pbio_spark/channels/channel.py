@@ -168,7 +168,7 @@ class Channel:
                 return self.space.live.submit(self, events, producer, seconds, format, sequence, event_time)
             self.space.live.catch_up(self._info)
         form = self._to_format(format)
-        rows = as_rows(events, lambda: form or self.format)
+        rows = as_rows(events, lambda: form or self.format, self.name)
         submission = Submission(self, rows, form, producer, sequence, event_time, columns)
         if self.is_live:
             prepared = self.space.preparer.prepare_all([submission], self._find)

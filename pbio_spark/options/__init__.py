@@ -6,5 +6,6 @@ parse        options as Spark passes them -> `Options`
 session      Spark's settings -> defaults
 raw_files    `cHeader` and its options -> which files hold which struct
 raw_layouts  the options of one version -> its structs, file header and frames
+keywords     the table as types for editors; generated
 from_python  options as Python values -> options as Spark passes them
 """

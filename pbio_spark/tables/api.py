@@ -15,7 +15,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias, Unpack, overload
 
 import pyarrow as pa
 
@@ -32,6 +32,9 @@ from pbio_spark.tables.base import IN_THREADS, Scan, Table
 from pbio_spark.tables.files.indexing import paths_to_formats
 from pbio_spark.tables.files.table import FileTable
 from pbio_spark.tables.python_rows import batches_to_rows
+
+if TYPE_CHECKING:
+    from pbio_spark.options.keywords import ReadOptions
 
 Path: TypeAlias = "str | os.PathLike[str]"
 
@@ -57,6 +60,16 @@ def read(paths: Path | Sequence[Path], **options: Any) -> Iterator[dict[str, Any
     yield from batches_to_rows(lambda **more: read_batches(paths, **{**options, **more}), options)
 
 
+@overload
+def read_arrow(
+    paths: Path | Sequence[Path],
+    *,
+    schema: pa.Schema | None = None,
+    columns: Iterable[str] | None = None,
+    **options: Unpack[ReadOptions],
+) -> pa.Table: ...
+@overload
+def read_arrow(paths: Path | Sequence[Path], **options: Any) -> pa.Table: ...
 def read_arrow(paths: Path | Sequence[Path], **options: Any) -> pa.Table:
     """The records of files as one Arrow table. Takes and raises what `read_batches` does."""
     return read_batches(paths, **options).read_all()

@@ -3,6 +3,7 @@
 rules          the table: which values a column takes, and how JSON shows them
 objects        instances of Python types -> dicts
 frames         data frames, structured arrays and streams -> tables
+losses         warnings of the index and the time zones of a frame
 rows           dicts and tables -> a batch
 lists          flat elements -> nested lists
 python_rows    a batch -> dicts

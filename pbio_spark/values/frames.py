@@ -5,6 +5,7 @@ from __future__ import annotations
 import ctypes
 import sys
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -15,6 +16,7 @@ from ecode.types import Field, Pointer
 from pbio_spark.errors import PbioError, step_to_text
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.values.losses import find_zones, warn_of_index, warn_of_zones
 from pbio_spark.values.objects import as_mapping
 from pbio_spark.values.rules import values_to_array
 
@@ -22,15 +24,18 @@ FormatOf = Callable[[], Format | None]
 """The format that rows are for, which may cost something to find."""
 
 
-def as_rows(given: Any, format_of: FormatOf) -> Any:
+def as_rows(given: Any, format_of: FormatOf, target: str) -> Any:
     """One row as a list of it, and any table as Arrow's; anything else itself. Raises what `as_batches` raises."""
-    if type(given) is list or isinstance(given, pa.RecordBatch | pa.Table):
+    if type(given) is list:
+        return given
+    if isinstance(given, pa.RecordBatch | pa.Table):
+        warn_of_zones(given.schema, target)
         return given
     if isinstance(given, ctypes.Array):
         return list(given)
     if isinstance(as_mapping(given), Mapping):
         return [given]
-    batches = as_batches(given, format_of)
+    batches = as_batches(given, format_of, target)
     return given if batches is None else batches.read_all()
 
 
@@ -41,18 +46,24 @@ def count_bytes(rows: pa.RecordBatch | pa.Table) -> int:
         return int(rows.get_total_buffer_size())
 
 
-def as_batches(given: Any, format_of: FormatOf) -> pa.RecordBatchReader | None:
+def as_batches(given: Any, format_of: FormatOf, target: str) -> pa.RecordBatchReader | None:
     """The columns of a pandas frame, a structured array, or anything with `__arrow_c_stream__`; None for others.
 
-    Raises PBIO_BAD_VALUE.
+    It warns of what records do not store, once for each `target`, a path or a channel. Raises PBIO_BAD_VALUE.
     """
+    if (batches := _open_batches(given, format_of, target)) is not None:
+        warn_of_zones(batches.schema, target)
+    return batches
+
+
+def _open_batches(given: Any, format_of: FormatOf, target: str) -> pa.RecordBatchReader | None:
     if isinstance(given, pa.RecordBatchReader):
         return given
     pandas = sys.modules.get("pandas")
     if pandas is not None and isinstance(given, pandas.Series):
         return None
     if pandas is not None and isinstance(given, pandas.DataFrame):
-        return _table(_frame_columns(given, format_of())).to_reader()
+        return _table(_frame_columns(given, format_of(), target)).to_reader()
     if isinstance(given, np.ndarray) and given.dtype.names is not None and given.ndim == 1:
         return _table((name, given[name], _array_to_arrow) for name in given.dtype.names).to_reader()
     if not hasattr(given, "__arrow_c_stream__") or isinstance(given, type):
@@ -91,18 +102,23 @@ def _table(columns: Iterator[_Column]) -> pa.Table:
     return pa.Table.from_arrays(arrays, names)
 
 
-def _frame_columns(frame: Any, form: Format | None) -> Iterator[_Column]:
+def _frame_columns(frame: Any, form: Format | None, target: str) -> Iterator[_Column]:
     """A named index is a column; so is an unnamed one, if the format has the field that Arrow makes of it."""
     wanted = {} if form is None else {field.name: field for field in record_to_arrow(form.record)}
-    for level in range(frame.index.nlevels):
+    for level, label in enumerate(frame.index.names):
         if (name := f"__index_level_{level}__") in wanted and name not in frame.columns:
             frame = frame.assign(**{name: frame.index.get_level_values(level)})
+        elif label is None or label in frame.columns:
+            warn_of_index(frame, level, target)
     named = [name for name in frame.index.names if name is not None and name not in frame.columns]
     for name, column in (frame.reset_index(named) if named else frame).items():
         field = None if form is None else form.record.structs[0].find(str(name))
         if field is None or field.name not in wanted:
             yield str(name), column, pa.array
         else:
+            if any(find_zones(wanted[field.name].type)):  # the conversion leaves only the field's zone
+                with suppress(pa.ArrowException, OverflowError, TypeError, ValueError):
+                    warn_of_zones([pa.field(field.name, pa.array(column).type)], target)
             yield field.name, column, partial(_series_to_arrow, field=field, type_=wanted[field.name].type)
 
 

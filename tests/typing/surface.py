@@ -25,3 +25,7 @@ reveal_type(eager)  # pbio_spark.channels.subscribe.eager.EagerSubscription
 reveal_type(pbio.ChannelSpace.open("space").derivations())  # list[pbio_spark.channels.derive.reports.DerivationReport]
 reveal_type(pbio.PbioError("PBIO_BAD_VALUE", "x").hint)  # str | None
 reveal_type(pbio.FLOAT64)  # ecode.types.Basic
+reveal_type(pbio.scan("loads", readerFormat=form, mode="PERMISSIVE"))  # pbio_spark.tables.frames.lazy.LazyTable
+reveal_type(pbio.scan("loads", readerformat=form, mode="permissive"))  # pbio_spark.tables.frames.lazy.LazyTable
+settings = {"storage.key": "a"}
+pbio.write(pbio.read_arrow("loads", formatName=form, **settings), "copy", mode="Append", nulls="MASK", **settings)

@@ -7,6 +7,8 @@ from pathlib import Path
 
 from mypy import api
 
+from docs.reference.generate_keywords import KEYWORDS, keywords
+
 SURFACE = Path(__file__).parent / "surface.py"
 
 
@@ -23,3 +25,15 @@ def test_types_are_what_the_comments_say() -> None:
     }
     assert revealed == expected, out
     assert "error:" not in out
+
+
+def test_the_types_of_options_follow_their_table() -> None:
+    assert KEYWORDS.read_text(encoding="utf-8") == keywords(), "run `make docs`"
+
+
+def test_editors_see_the_options_of_each_call(tmp_path: Path) -> None:
+    program = "import pbio_spark as p\nreveal_type(p.scan)\nreveal_type(p.read_arrow)\nreveal_type(p.write)"
+    (path := tmp_path / "calls.py").write_text(program)
+    signatures = re.findall("Revealed type is (.*)", api.run(["--strict", str(path)])[0])
+    offered = [set(re.findall("readerFormat|partitionColumns|maxFilesPerTrigger", text)) for text in signatures]
+    assert offered == [{"readerFormat"}, {"readerFormat"}, {"partitionColumns"}]

@@ -83,7 +83,8 @@ class Submission:
         """A stream is read here, since publishing may take several attempts."""
         if self.format is not None and is_event_type(self.format):
             object.__setattr__(self, "format", event_format(self.format))
-        object.__setattr__(self, "events", as_rows(self.events, lambda: self.format))
+        target = str(getattr(self.channel, "name", self.channel or "channels"))
+        object.__setattr__(self, "events", as_rows(self.events, lambda: self.format, target))
 
 
 def in_pieces(

@@ -1,6 +1,7 @@
 """Data frames without Spark.
 
 lazy    `scan`: a table that is read when it is used
+pandas  a table -> a pandas frame with exact integers
 polars  the filters of Polars -> predicates
 write   `write`: a frame -> a folder or a file
 """

@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterable, Iterator, Sequence
 from html import escape
 from threading import Lock
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Unpack, overload
 
 import pyarrow as pa
 
@@ -24,6 +24,8 @@ if TYPE_CHECKING:
     import pandas as pd
     import polars as pl
 
+    from pbio_spark.options.keywords import ReadOptions
+
 _QUIET = 2.0
 """The seconds of a read before it shows its progress."""
 _ROWS, _LETTERS = 5, 40
@@ -32,6 +34,16 @@ _planning = Lock()
 """Polars plans the two sides of a join at once."""
 
 
+@overload
+def scan(
+    paths: Path | Sequence[Path],
+    *,
+    schema: pa.Schema | None = None,
+    columns: Iterable[str] | None = None,
+    **options: Unpack[ReadOptions],
+) -> LazyTable: ...
+@overload
+def scan(paths: Path | Sequence[Path], **options: Any) -> LazyTable: ...
 def scan(
     paths: Path | Sequence[Path],
     *,
@@ -68,9 +80,11 @@ class LazyTable:
         return self._read().read_all()
 
     def to_pandas(self, **options: Any) -> pd.DataFrame:
-        """All rows, as a pandas frame. `options` are those of `pyarrow.Table.to_pandas`."""
+        """All rows, as a pandas frame with exact integers. `options` are those of `pyarrow.Table.to_pandas`."""
         require("pandas", "viz")
-        return self.to_arrow().to_pandas(**options)
+        from pbio_spark.tables.frames.pandas import table_to_pandas
+
+        return table_to_pandas(self.to_arrow(), options)
 
     def to_polars(self) -> pl.LazyFrame:
         """A lazy frame, which pushes columns, simple predicates and limits down. Raises PBIO_MISSING_EXTRA."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from typing import Any
+from typing import TYPE_CHECKING, Any, Unpack, overload
 
 import pyarrow as pa
 
@@ -29,11 +29,18 @@ from pbio_spark.tables.write.record_writer import write_file
 from pbio_spark.values.frames import as_batches, count_bytes, find_gaps
 from pbio_spark.values.rows import rows_to_batch
 
+if TYPE_CHECKING:
+    from pbio_spark.options.keywords import WriteOptions
+
 MODES = ("errorifexists", "error", "append", "overwrite", "ignore")
 _BATCH = 4 << 20
 """The bytes of columns that are encoded at once."""
 
 
+@overload
+def write(frame: Any, path: Path, *, mode: str = "errorifexists", **options: Unpack[WriteOptions]) -> None: ...
+@overload
+def write(frame: Any, path: Path, *, mode: str = "errorifexists", **options: Any) -> None: ...
 def write(frame: Any, path: Path, *, mode: str = "errorifexists", **options: Any) -> None:
     """Write a table to a folder or a file, whole or not at all. Nulls stay nulls.
 
@@ -68,7 +75,7 @@ def write_frame(frame: Any, path: Path, mode: str, given: dict[str, Any]) -> int
     if entry is not None and mode.startswith("error"):
         hint = 'add rows with mode="append", or replace them with mode="overwrite"'
         raise PbioError("PBIO_PATH_EXISTS", "the path already exists", file=path, hint=hint)
-    reader, reads = _frame_to_batches(frame)
+    reader, reads = _frame_to_batches(frame, path)
     schema, batches = plain_schema(reader.schema), _cut(reader)
     if isinstance(frame, LazyTable) and isinstance(source := frame._query.table.snapshot, FileScan):
         is_new = entry is None or mode == "overwrite"
@@ -95,11 +102,11 @@ def names_file(path: str, entry: PathEntry | None) -> bool:
     return without_codec_suffix(path).lower().endswith(SUFFIXES) and (entry is None or entry.kind != "folder")
 
 
-def _frame_to_batches(frame: Any) -> tuple[pa.RecordBatchReader, list[ReadListing]]:
+def _frame_to_batches(frame: Any, path: str) -> tuple[pa.RecordBatchReader, list[ReadListing]]:
     """Errors of a scan keep their class, which Arrow's C interface would drop."""
     if isinstance(frame, LazyTable):
         return frame._read_with_listing()
-    batches = as_batches(frame, lambda: None)
+    batches = as_batches(frame, lambda: None, path)
     if batches is None:
         hint = "give a frame of pandas, Polars or Arrow; collect a lazy frame first, and write rows with open_writer"
         raise PbioError("PBIO_BAD_VALUE", f"a {type(frame).__name__} is not a table", hint=hint)

@@ -35,6 +35,7 @@ from pbio_spark.tables.write.own_reads import OwnReads
 from pbio_spark.tables.write.rules import place_rows
 from pbio_spark.tables.write.target import WriteMode, WriteTarget, files_there, read_target
 from pbio_spark.values.frames import as_batches
+from pbio_spark.values.losses import warn_of_zones
 from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.hints.sidecar import drop_sidecar
@@ -184,6 +185,7 @@ class RecordWriter:
             self._take(rows)
             return
         if isinstance(rows, pa.Table | pa.RecordBatch):
+            warn_of_zones(rows.schema, self._path)
             self._encode_pending()
             try:
                 self._add(self._writer.items(rows))
@@ -193,7 +195,7 @@ class RecordWriter:
             return
         rows = of_ctypes(self._writer.to_mapping(rows))
         if not isinstance(rows, Mapping):
-            if (batches := as_batches(rows, lambda: self.format)) is not None:
+            if (batches := as_batches(rows, lambda: self.format, self._path)) is not None:
                 for batch in batches:
                     self.write(batch)
                 return

@@ -1,6 +1,6 @@
 # `make demo` and `make test` need nothing but Python 3.11 to 3.13 and make; the rest they set up by themselves.
 .DEFAULT_GOAL := help
-.PHONY: help demo check test test-oldest test-sparks lock fixtures kills soak lint bench profile docs notebooks clean
+.PHONY: help demo check test test-more durations test-oldest test-sparks lock fixtures kills soak lint bench profile docs notebooks clean
 MAKEFLAGS += --no-print-directory
 
 VENV := .venv
@@ -22,20 +22,29 @@ PYTEST = $(if $(LONG),PBIO_LONG=1) $(BIN)/python -m pytest -n $(JOBS) --dist loa
 
 help:  ## Show this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
-	@printf '\n  %s\n  %s\n' 'Missing system packages (Python, Java, the tools of `make test`) are named, and then installed.' \
+	@printf '\n  %s\n  %s\n' 'Missing system packages (Python, Java, the tools of tests) are named, and then installed.' \
 		'PBIO_NO_INSTALL=1 installs none, and prints the commands instead.'
 
 demo: $(READY_FOR_DEMO)  ## Sample this machine through three generations of a sender and read it all with Spark
 	@$(SPARK) $(BIN)/python demo/monitor.py
 
-check: $(READY)  ## Before a commit: lint, and the quick tests, without JVM, broker or kills
-	@status=0; $(MAKE) lint || status=1; $(PYTEST) --quick || status=1; exit $$status
+check: $(READY)  ## Before a commit: lint, the fastest tests, and a seed of each model
+	@status=0; $(MAKE) lint || status=1; $(PYTEST) --tier check || status=1; exit $$status
 
 # Tests whose tool is missing are skipped. Without Python or Java, a later step fails.
-test:  ## Lint and run all tests, JOBS=2 files at a time; LONG=1 runs their thorough forms
-	@scripts/install-for-tests.sh $(BIN)/python || true
+test:  ## Lint, and test each feature, in Spark too; JOBS=2 files at a time, LONG=1 for the thorough forms
+	@scripts/install-for-tests.sh $(BIN)/python g++ || true
 	@$(MAKE) --silent $(READY)
-	@status=0; $(MAKE) lint || status=1; $(SPARK) $(PYTEST) || status=1; exit $$status
+	@status=0; $(MAKE) lint || status=1; $(SPARK) $(PYTEST) --tier test || status=1; exit $$status
+
+test-more:  ## Run all other tests: servers, browsers, kills, notebooks, the oldest Spark; installs their tools
+	@scripts/install-for-tests.sh $(BIN)/python mvn npm go g++ clang zstd logrotate chromium gcc-m32 || true
+	@$(MAKE) --silent $(READY)
+	@$(SPARK) $(PYTEST) --tier more
+
+durations: $(READY)  ## Time all tests with an empty kernel cache, which decides their tiers
+	@rm -rf build/kernels
+	@$(SPARK) ECODE_CACHE_DIR="$(CURDIR)/build/kernels" $(PYTEST) --store-durations
 
 ifeq ($(VENV),.venv)
 test-oldest:  ## Run the tests with the oldest dependencies that pyproject.toml allows; ONLY=tests/cli picks some

@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 
 import pytest
+import typer
 
 from pbio_spark import cli
+
+build_command = cache(typer.main.get_command)
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,6 +25,8 @@ class Ran:
 @pytest.fixture
 def pbio(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> Callable[..., Ran]:
     """Runs `pbio` with these arguments."""
+
+    monkeypatch.setattr(typer.main, "get_command", build_command)
 
     def run(*arguments: str | Path) -> Ran:
         monkeypatch.setattr("sys.argv", ["pbio", *map(str, arguments)])

@@ -17,7 +17,14 @@ if TYPE_CHECKING:
 
 ROOT = Path(__file__).parents[1]
 
-pytest_plugins = ["pytester", "tests.selection", "tests.command", "tests.adapter", "tests.kafka.fixtures"]
+pytest_plugins = [
+    "pytester",
+    "tests.selection",
+    "tests.tiers",
+    "tests.command",
+    "tests.adapter",
+    "tests.kafka.fixtures",
+]
 
 # The short form says the same of the same code, so that what passes here passes everywhere; the long one looks further.
 settings.register_profile(

@@ -9,16 +9,10 @@ from tests.corpus import CORPUS
 
 LONG = bool(os.environ.get("PBIO_LONG"))
 
+OTHER_TIERS = {"check": "`make test` and `make test-more`", "test": "`make test-more`", "more": "`make test`"}
+
 LONG_TIMEOUT = 6 * 3600
 """The seconds after which a long form counts as hanging; pyproject.toml has those of other tests."""
-
-NOT_QUICK = {
-    "broker": "need a Kafka broker",
-    "spark": "need Spark's JVM",
-    "kills": "kill processes",
-    "slow": "take seconds each",
-}
-"""The markers of tests that `--quick` leaves out."""
 
 
 def sample(values, every):
@@ -33,12 +27,8 @@ def missing(reason):
     pytest.skip(reason)
 
 
-def pytest_addoption(parser):
-    parser.addoption("--quick", action="store_true", help=f"leave out tests that {', '.join(NOT_QUICK.values())}")
-
-
 @pytest.hookimpl(tryfirst=True)  # so that -m and xdist see the markers
-def pytest_collection_modifyitems(config, items):
+def pytest_collection_modifyitems(items):
     from pbio_spark.spark.compat import VERSION
 
     for item in items:
@@ -51,12 +41,9 @@ def pytest_collection_modifyitems(config, items):
         if LONG or "PBIO_KILLS" in os.environ:
             item.add_marker(pytest.mark.timeout(LONG_TIMEOUT))
         if item.get_closest_marker("long") and not LONG:
-            item.add_marker(pytest.mark.skip("they are long campaigns; `make test LONG=1` runs them"))
+            item.add_marker(pytest.mark.skip("they are long campaigns; `make test-more LONG=1` runs them"))
         if item.get_closest_marker("triggers") and VERSION < (4, 2):
             item.add_marker(pytest.mark.skip("they need the triggers of Spark 4.2"))
-        for marker, why in NOT_QUICK.items() if config.option.quick else ():
-            if item.get_closest_marker(marker):
-                item.add_marker(pytest.mark.skip(f"they {why}; `make test` runs them"))
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
@@ -66,6 +53,8 @@ def pytest_terminal_summary(terminalreporter):
     terminalreporter.section("left out")
     for reason, count in skipped.most_common():
         terminalreporter.line(f"{count:5} tests: {reason}")
+    if others := OTHER_TIERS.get(terminalreporter.config.getoption("tier", None)):
+        terminalreporter.line(f"The other tests are those of {others}.")
     if not CORPUS.is_dir():
         terminalreporter.line("With the corpus, its tests become about 1,000, and mutation tests get more inputs.")
     if not LONG:

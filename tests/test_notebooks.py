@@ -106,6 +106,7 @@ def _shown(output: Any) -> str:
 
 @pytest.mark.spark
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
+@pytest.mark.more
 def test_notebooks_run_and_show_what_they_are_stored_with(path: Path) -> None:
     assert shown(execute(path)) == shown(read(path, as_version=4)), "`make notebooks` stores what they show now"
 

@@ -1,8 +1,12 @@
 """A run says what it left out."""
 
+import json
+import re
+
 import pytest
 
 from tests.conftest import ROOT
+from tests.tiers import BUDGETS, DURATIONS
 
 SUITE = """
 import pytest
@@ -19,14 +23,48 @@ def run(pytester, monkeypatch):
     pytester.makepyfile(SUITE)
     for name, value in {"PYTHONPATH": ROOT, "JAVA_HOME": pytester.path, "PBIO_LONG": "", "CI": ""}.items():
         monkeypatch.setenv(name, str(value))
-    return lambda *flags: pytester.runpytest_subprocess("-ptests.selection", "-ptests.kafka.fixtures", *flags)
+    return lambda *flags: pytester.runpytest_subprocess(
+        "-ptests.selection", "-ptests.tiers", "-ptests.kafka.fixtures", *flags
+    )
 
 
-@pytest.mark.parametrize(("flags", "why"), [((), "Java"), (("--quick",), "broker")])
-def test_the_last_lines_count_what_was_left_out(run, flags, why):
-    run(*flags).stdout.fnmatch_lines(["*left out*", f"*1 tests:*{why}*", "*1 tests:*LONG=1*", "*1 passed, 2 skipped*"])
+def test_the_last_lines_count_what_was_left_out(run):
+    run().stdout.fnmatch_lines(["*left out*", "*1 tests:*Java*", "*1 tests:*LONG=1*", "*1 passed, 2 skipped*"])
 
 
 def test_a_missing_broker_fails_in_ci(run, monkeypatch):
     monkeypatch.setenv("CI", "true")
     run().assert_outcomes(passed=1, skipped=1, errors=1)
+
+
+TIMED = """
+import pytest, time
+from tests.tiers import BUDGETS, need
+def test_new(): time.sleep(BUDGETS["check"])
+@pytest.mark.parametrize("seed", range(3))
+def test_campaign(seed): pass
+@pytest.mark.essential
+@pytest.mark.parametrize("seed", range(2))
+def test_model(seed): pass
+@pytest.mark.spark
+def test_query(): pass
+@pytest.mark.more
+def test_server(): need("a server")
+def test_unmarked(): need("a server")
+"""
+
+
+def test_tiers_follow_durations_and_leave_no_test_out(run, pytester):
+    pytester.makepyfile(test_timed=TIMED)
+    pytester.mkdir("tests")
+    seconds = {"test_campaign": BUDGETS["test"] / 2, "test_model": 99, "test_query": 99}
+    (durations := pytester.path / DURATIONS).write_text(json.dumps({"test_timed.py": seconds}))
+    outputs = [str(run("test_timed.py", "-v", "--tier", tier).stdout) for tier in ("check", "test", "more")]
+    assert [re.findall(r"::test_(\S+) PASSED", output) for output in outputs] == [
+        ["new", "model[0]"],
+        ["new", "campaign[0]", "campaign[1]", "model[0]", "query"],
+        ["campaign[2]", "model[1]", "server"],
+    ]
+    assert "mark this test `more`" in outputs[1]
+    run("test_timed.py", "--store-durations").assert_outcomes(passed=9)
+    assert "test_new" in json.loads(durations.read_text())["test_timed.py"]

@@ -110,7 +110,6 @@ except pbio.PbioError as error:
     assert files_in(shown) == {"program.py"}
 
 
-@pytest.mark.slow
 def test_a_notebook_shows_the_cell_and_the_message(tmp_path: Path) -> None:
     cells = [nbformat.v4.new_code_cell(text) for text in (SET_UP, 'pbio.read_arrow("a.ffs", filter=bad)', DEFECT)]
     notebook = nbformat.v4.new_notebook(cells=cells)

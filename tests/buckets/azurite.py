@@ -14,6 +14,7 @@ from pathlib import Path
 
 from tests.conftest import ROOT
 from tests.selection import missing
+from tests.tiers import need
 
 VERSION = "3.35.0"
 ACCOUNTS = {name: base64.b64encode(f"the dummy key of {name}".encode()).decode() for name in ("ann", "bob")}
@@ -41,6 +42,7 @@ def _install() -> None:
 @contextmanager
 def running(folder: Path) -> Iterator[str]:
     """The address, `host:port`, of a server with the accounts `ACCOUNTS`."""
+    need("Azurite")
     if not _MAIN.exists():
         _install()
     command = ["node", "--import", _WITH_PARENT, str(_MAIN), "--blobHost", "127.0.0.1", "--blobPort", "0"]

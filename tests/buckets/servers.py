@@ -13,6 +13,7 @@ from tests.conftest import ROOT
 from tests.kafka.broker import FEW_THREADS, free_ports
 from tests.kafka.maven import NoMavenError, jars, java
 from tests.selection import missing
+from tests.tiers import need
 
 MINIO, FAKE_GCS, HADOOP = "2025.01.20.14.49.07", "v1.56.1", "3.5.0"
 MINIO_LOGIN = {"key": "dummy", "secret": "the-dummy-secret-of-minio"}
@@ -32,6 +33,7 @@ public class Cluster {
 
 
 def _fetch(program, tool, *arguments, **environment):
+    need(program.name)
     (ROOT / "build").mkdir(exist_ok=True)
     with open(ROOT / "build" / f"{program.name}.lock", "wb") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

@@ -21,7 +21,6 @@ from tests.spark.by_hand import save, stage
 ROW = {"Row": {"n": "int64"}}
 BUCKETS = ["azure", "minio", "gcs"]
 creating = pytest.mark.parametrize("store", ["disk", *BUCKETS], indirect=True)
-pytestmark = pytest.mark.slow
 
 
 def serving(server):

@@ -10,14 +10,17 @@ from functools import cache
 from pathlib import Path
 
 from tests.selection import missing
+from tests.tiers import need
 
 STRICT = ("-Wall", "-Wextra", "-Werror", "-pedantic")
 
 
 def needed(program: str, *flags: str) -> list[str]:
     """The command of a compiler; skips the test if this machine cannot run it with these flags."""
+    if program not in ("cc", "gcc", "g++") or "-m32" in flags:
+        need(" ".join((program, *flags)))
     if shutil.which(program) is None:
-        missing(f"they need {program}, which `make test` could not install")
+        missing(f"they need {program}, which `make test-more` could not install")
     if "-m32" in flags and not _runs_32_bits(program):
         missing(f"they need `{program} -m32` (gcc-multilib), and an x86 that runs its programs")
     return [program, *flags]

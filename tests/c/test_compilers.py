@@ -138,7 +138,9 @@ def check(header: Header, struct: Drawn, path, machine: str) -> None:
     assert rows == struct.rows, struct.name
 
 
-@pytest.mark.parametrize(("flags", "machine"), [((), "native"), (("-m32",), "i386")])
+@pytest.mark.parametrize(
+    ("flags", "machine"), [((), "native"), pytest.param(("-m32",), "i386", marks=pytest.mark.more)]
+)
 def test_what_gcc_writes_is_read(tmp_path, flags, machine) -> None:
     header = Header(len(flags))
     writes = [
@@ -164,6 +166,7 @@ TARGETS = {
 
 
 @pytest.mark.parametrize("machine", TARGETS if LONG else ["sparc", "cortex-m"])
+@pytest.mark.more
 def test_the_data_of_a_cross_compiler_is_read(tmp_path, machine) -> None:
     header, source = Header(list(TARGETS).index(machine) + 2), ""
     for one in header.structs:
@@ -186,6 +189,7 @@ def test_the_data_of_a_cross_compiler_is_read(tmp_path, machine) -> None:
 
 
 @pytest.mark.parametrize("machine", TARGETS)
+@pytest.mark.more
 def test_offsets_are_those_of_a_cross_compiler(tmp_path, machine) -> None:
     header, claims = Header(list(TARGETS).index(machine), has_bits=False), []
     for struct in header.structs:

@@ -71,7 +71,6 @@ DIGITS = b"123456789"
 CRC = {"algorithm": "crc", "order": "big"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("checksum", "data"),
     [

@@ -60,10 +60,10 @@ def generate(pbio, tmp_path):
     ("compiler", "machine"),
     [
         ("gcc -std=c99 -O2 -Wconversion -Wshadow", "native"),
-        ("gcc -std=c99 -m32", "i386"),
+        pytest.param("gcc -std=c99 -m32", "i386", marks=pytest.mark.more),
         ("g++ -std=c++11 -O2", "native"),
-        ("clang -std=c99 -DPBIO_BUFFER=3", "native"),
-        ("clang++ -xc++ -std=c++20", "native"),
+        pytest.param("clang -std=c99 -DPBIO_BUFFER=3", "native", marks=pytest.mark.more),
+        pytest.param("clang++ -xc++ -std=c++20", "native", marks=pytest.mark.more),
     ],
 )
 def test_we_and_the_library_read_what_c_and_cpp_write(generate, tmp_path, compiler, machine) -> None:
@@ -139,7 +139,9 @@ def has_nan(value: Any) -> bool:
     return value != value if parts is None else any(map(has_nan, parts))
 
 
-@pytest.mark.parametrize(("flags", "machine"), [("-fsanitize=undefined", "native"), ("-m32", "i386")])
+@pytest.mark.parametrize(
+    ("flags", "machine"), [("-fsanitize=undefined", "native"), pytest.param("-m32", "i386", marks=pytest.mark.more)]
+)
 def test_records_of_any_type_are_the_bytes_of_our_own_writer(generate, tmp_path, flags, machine) -> None:
     command = needed("gcc", "-std=c99", flags, *STRICT, "-fsanitize-undefined-trap-on-error")
     drawn = []
@@ -249,6 +251,7 @@ def test_a_bad_record_writes_nothing_and_a_failed_sink_ends_the_output(generate,
 
 
 @pytest.mark.parametrize("machine", ["cortex-m", "sparc", "s390x", "win64"])
+@pytest.mark.more
 def test_the_layout_is_asserted_without_any_library(generate, tmp_path, machine) -> None:
     generate(LOAD, "load.h", "--machine", machine)
     for target in (machine, "i386"):

@@ -72,7 +72,6 @@ def test_a_worker_fails_with_its_last_commit(counts):
     assert exit_code(lambda: doomed(counts)) == 120
 
 
-@pytest.mark.slow
 def test_a_program_stores_what_its_exit_handlers_send_and_fails_with_its_last_commit(space, counts):
     program = """
 import atexit, sys

@@ -17,7 +17,6 @@ from pbio_spark.tables.write.record_writer import open_writer
 from tests.channels.spaces import COUNT, READING, again, everything, values
 
 
-@pytest.mark.slow
 def test_all_there_is_works_in_a_bucket(bucket: str) -> None:
     space = ChannelSpace.create(bucket)
     counts = space.create_channel("counts", COUNT)

@@ -91,7 +91,6 @@ def test_standard_input_may_be_a_pipe_or_a_file(readings: Path) -> None:
     assert piped.stdout == redirected.stdout == b"4\n"
 
 
-@pytest.mark.slow
 def test_json_lines_may_come_through_a_pipe(tmp_path: Path) -> None:
     space = tmp_path / "space"
     ChannelSpace.create(str(space)).create_channel("load", record("load", [Field("n", INT32)]))

@@ -155,7 +155,6 @@ def test_every_cell_at_the_ends_of_its_types(type_: Type, logical: str | None) -
                 assert same(found, value), (want, found, value)
 
 
-@pytest.mark.slow
 @given(st.data())
 @settings(max_examples=200, deadline=None, suppress_health_check=list(HealthCheck))
 def test_any_numbers_in_arrays(data: st.DataObject) -> None:

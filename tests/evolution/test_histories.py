@@ -14,6 +14,7 @@ RARE_SEEDS = (97, 1210, 1223)
 
 
 @pytest.mark.parametrize("seed", range(2000) if LONG else [*QUICK_SEEDS, *RARE_SEEDS])
+@pytest.mark.essential
 def test_reads_agree_with_the_model(tmp_path, caplog, seed):
     caplog.set_level("ERROR", "pbio_spark")  # warnings would bury the report
     report = []

@@ -58,6 +58,7 @@ def run(caplog, outcomes):
 
 
 @pytest.mark.parametrize("seed", range(1000) if LONG else [*range(12), 444])
+@pytest.mark.essential
 def test_meaning_survives_any_jobs(tmp_path, run, seed):
     play(Pipeline(tmp_path / "root", seed), run)
 

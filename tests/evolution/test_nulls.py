@@ -186,7 +186,7 @@ def test_a_derived_channel_sees_the_nulls(tmp_path, services):
     assert values(derived) == [{"x": 2}, {"x": -1}]
 
 
-@pytest.mark.parametrize("renames", [False, pytest.param(True, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("renames", [False, True])
 def test_a_computed_field_behind_two_hundred_steps(tmp_path, renames):
     names = [f"b{number * renames}" for number in range(201)]
     steps = [(typed(a="int", b0="int", c0="int"), {"x": "a / b0"})]

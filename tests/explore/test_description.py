@@ -70,7 +70,6 @@ def test_readers_know_what_they_lose_and_why(folder: Path) -> None:
     assert {rows[n, n]["outcome"] for n in "412"} == {"complete"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("sent", "outcome"),
     [

@@ -87,7 +87,6 @@ GIVEN: dict[str, Callable[[], list[Format]]] = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("given", GIVEN)
 def test_pictures_of_formats_have_room(given: str) -> None:
     formats = GIVEN[given]()

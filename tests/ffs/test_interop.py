@@ -113,7 +113,6 @@ READABLE: dict[str, tuple[bool, Nested]] = {
 }
 
 
-@pytest.mark.slow
 @given(st.data(), st.sampled_from(sorted(READABLE)), st.booleans())
 @settings(max_examples=15 * LONG)
 def test_the_library_reads_files_of_every_machine(data: st.DataObject, machine: str, indexed: bool) -> None:

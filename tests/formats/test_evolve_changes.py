@@ -138,7 +138,6 @@ def test_arrays_and_nested_structures(tmp_path) -> None:
     ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old_nulls", "new_nulls", "has_points"),
     [
@@ -173,7 +172,6 @@ def test_nulls_stay_null(tmp_path, old_nulls, new_nulls, has_points) -> None:
     ]
 
 
-@pytest.mark.slow
 def test_pointers_behind_a_pointer(tmp_path) -> None:
     old = typed({"p": {"x": "*int", "y": "*int"}}, a="*p")
     new = typed({"p": {"x": "*int", "y": "int", "z": "int"}}, b="*p")

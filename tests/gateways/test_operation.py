@@ -22,8 +22,6 @@ from tests.gateways.grid.samples import NAME, TYPES
 from tests.gateways.grid.spaces import hand_over, loads_in, new_space
 from tests.gateways.test_server import Half, echo
 
-pytestmark = pytest.mark.slow
-
 
 def serve(*arguments):
     signal.signal(signal.SIGHUP, signal.SIG_DFL)  # the tests may run under nohup

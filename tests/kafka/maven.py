@@ -11,6 +11,7 @@ import pyspark
 
 from pbio_spark.spark.compat import VERSION
 from tests.conftest import ROOT
+from tests.tiers import need
 
 CACHE = ROOT / "build" / "jars"
 
@@ -42,6 +43,7 @@ def java() -> str:
 
 def jars(coordinates: tuple[str, ...], *, transitive: bool) -> list[str]:
     """The paths of jars and, if asked, of all that they need. Raises NoMavenError."""
+    need("Maven")
     said = "\n".join((*coordinates, str(transitive)))
     known = CACHE / f"{hashlib.sha256(said.encode()).hexdigest()[:16]}.txt"
     if known.exists():

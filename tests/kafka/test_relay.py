@@ -394,7 +394,6 @@ def test_where_a_relay_starts_and_how_long_an_archive_waits(
     assert capsys.readouterr().out == "loads: events archived: 1\n"
 
 
-@pytest.mark.slow
 def test_the_command_line_says_what_is_wrong(space: ChannelSpace) -> None:
     def said(verb: str, *arguments: str) -> str:
         ran = subprocess.run(command(verb, space.root, "loads", *arguments), cwd=ROOT, capture_output=True, text=True)

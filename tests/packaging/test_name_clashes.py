@@ -10,8 +10,6 @@ import pytest
 
 from tests.packaging.environment import Environment
 
-pytestmark = pytest.mark.slow
-
 
 def install_other(environment: Environment, package: str) -> None:
     wheel = environment.root.parent / "other-1.0-py3-none-any.whl"

@@ -136,15 +136,20 @@ def make(commands: Path, *arguments: str) -> str:
     return subprocess.run(command, cwd=checkout, env=env, stdout=PIPE, stderr=STDOUT, text=True, check=False).stdout
 
 
-def test_make_test_names_all_packages_before_it_installs_one(debian: Path) -> None:
-    before, _, after = make(debian, "test").partition("RAN install")
+def test_make_test_needs_python_java_and_a_compiler(debian: Path) -> None:
+    output = make(debian, "test", "PBIO_NO_INSTALL=1")
+    assert set(re.findall(r"apt-get install -y (\S+)", output)) == {*PACKAGES[:2], "g++"}
+
+
+def test_make_test_more_names_all_packages_before_it_installs_one(debian: Path) -> None:
+    before, _, after = make(debian, "test-more").partition("RAN install")
     assert re.findall(r"apt-get install -y (\S+)", before) == list(PACKAGES)
     assert "PBIO_NO_INSTALL=1" in before
     assert re.findall(r"^(?:RAN install)? -y (\S+)", after, re.MULTILINE)[: len(PACKAGES)] == list(PACKAGES)
 
 
 def test_a_variable_turns_installing_off(debian: Path) -> None:
-    output = make(debian, "test", "PBIO_NO_INSTALL=1")
+    output = make(debian, "test-more", "PBIO_NO_INSTALL=1")
     assert set(re.findall(r"apt-get install -y (\S+)", output)) == set(PACKAGES)
     java_alone = run(debian, "find-java.sh", PBIO_NO_INSTALL="1")
     assert (java_alone.returncode, "apt-get install -y openjdk" in java_alone.stderr) == (1, True)

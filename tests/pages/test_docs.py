@@ -41,10 +41,16 @@ def test_every_error_code_of_e_code_is_explained() -> None:
     assert made | raised == set(CODES)
 
 
-@pytest.mark.parametrize("module", [*SOURCES, "benchmarks.__main__"])
+@pytest.mark.parametrize(
+    "module", [*(name for name, path in SOURCES.items() if b">>>" in path.read_bytes()), "benchmarks.__main__"]
+)
 def test_examples_in_docstrings_run(module: str) -> None:
     linecache.clearcache()  # else each example checks every file in it
     assert doctest.testmod(importlib.import_module(module)).failed == 0
+
+
+def test_every_module_can_be_imported() -> None:
+    assert [importlib.import_module(name).__name__ for name in SOURCES] == list(SOURCES)
 
 
 @pytest.mark.parametrize("page", PROSE, ids=lambda page: str(page.relative_to(ROOT)))

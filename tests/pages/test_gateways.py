@@ -21,7 +21,6 @@ PAGE = (ROOT / "docs" / "events" / "gateways.md").read_text(encoding="utf-8")
 REFERENCE = (ROOT / "docs" / "reference" / "gateway-rules.md").read_text(encoding="utf-8")
 
 
-@pytest.mark.slow
 def test_every_example_and_every_command_of_the_page_runs(
     pbio: Callable[..., Ran], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -48,7 +48,6 @@ def run(command: list[str], folder: Path, **variables: str) -> str:
     return ran.stdout
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("install", INSTALLS)
 def test_each_way_to_install_works_without_an_index(install: str, tmp_path: Path) -> None:
     # The dependencies are those of the tests. pip takes "0" for "without build isolation".
@@ -86,6 +85,7 @@ def test_the_other_commands_of_the_set_up_run_in_a_fresh_clone(tmp_path: Path) -
 
 
 @pytest.mark.spark
+@pytest.mark.essential
 def test_the_examples_run_in_an_empty_folder_and_print_what_is_shown(tmp_path: Path) -> None:
     compare = "assert sorted(map(tuple, sensors.collect())) == [tuple(row.values()) for row in table.to_pylist()]"
     output = run([sys.executable, "-c", code(README, "python") + compare], tmp_path)

@@ -14,7 +14,7 @@ import pytest
 from tests.explore.browser import open_browser
 from tests.test_layers import ROOT
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.more
 
 
 def build(root: Path, site: Path) -> subprocess.CompletedProcess[str]:

@@ -11,11 +11,13 @@ from typing import Any
 
 import matplotlib.pyplot as plt
 import numpy as np
+import pytest
 
 from tests.c.compilers import needed
 from tests.test_layers import ROOT
 
 
+@pytest.mark.more
 def test_the_tutorial(spark, tmp_path, monkeypatch) -> None:
     needed("cc"), needed("zstd")
     monkeypatch.chdir(tmp_path)

@@ -12,8 +12,8 @@ from tests.platforms.sparks import run_tests
 SAMPLE = ("saveAsTable, overwrite by its first column", "CREATE OR REPLACE with its own rows")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("deployment", ["hive", "extension", "connect"])
+@pytest.mark.more
 def test_a_sample_of_the_statements(deployment):
     tests = [f"tests/parity/test_operations.py::test_with_the_adapter[{name}]" for name in SAMPLE]
     ran = run_tests(pyspark.__version__, *tests, deployment=deployment, capture_output=True, text=True)

@@ -9,6 +9,7 @@ from pathlib import Path
 import pyspark
 
 from tests.conftest import ROOT
+from tests.tiers import need
 
 OLDER = ("4.0.5", "4.1.4", "4.2.1")
 """One release of each minor version before the pinned one. In 4.2.0, an Arrow UDF can hang even on Parquet."""
@@ -33,6 +34,7 @@ DEPLOYMENTS = {"4.0.5": ("delta",), pyspark.__version__: ("hive", "extension", "
 
 def installed(version):
     """The folder with a version of PySpark. It is installed once for all checkouts, and takes 500 MB."""
+    need(f"Spark {version}")
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "pbio-spark-tests"
     folder = cache / f"pyspark-{version}"
     if not folder.is_dir():

@@ -1,4 +1,4 @@
-"""What differs between the versions of Spark, in few queries: `make test` runs this on the oldest too."""
+"""What differs between the versions of Spark, in few queries: `make test-more` runs this on the oldest too."""
 
 import json
 import os

@@ -11,6 +11,7 @@ from tests.platforms.sparks import OLDER, SHORT, run_tests
 
 @pytest.mark.spark
 @pytest.mark.timeout(3600)  # it installs Spark and runs many tests, each with its own limit
+@pytest.mark.more
 def test_the_oldest_spark(tmp_path):
     assert f'"pyspark>={OLDER[0]}"' in (ROOT / "pyproject.toml").read_text()
     ran = run_tests(OLDER[0], *SHORT, f"--basetemp={tmp_path}/t", "--no-showlocals", capture_output=True, text=True)
@@ -29,7 +30,6 @@ for name in ("spark_session", "register", "from_pbio", "to_pbio"):
 """
 
 
-@pytest.mark.slow
 def test_spark_3_is_refused_by_its_version():
     lines = subprocess.check_output([sys.executable, "-c", AS_3_5], cwd=ROOT, text=True).splitlines()
     assert [line.startswith("PBIO_SPARK_VERSION Spark 4.0") and "3.5.10" in line for line in lines] == [True] * 4

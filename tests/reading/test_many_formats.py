@@ -147,7 +147,6 @@ REQUESTS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("program", list(REQUESTS))
 @given(entries(), st.sampled_from([1, 3, 32768]))
 @settings(max_examples=15, deadline=None, suppress_health_check=list(HealthCheck), phases=[Phase.generate])

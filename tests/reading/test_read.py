@@ -186,7 +186,6 @@ def test_damage_between_records_is_one_row_for_the_rest() -> None:
         rows(plan_of(record_to_arrow(UNION)), content)
 
 
-@pytest.mark.slow
 def test_every_cut_is_an_error_or_the_end() -> None:
     content, expected, _ = mixed(4)
     ends = [item.end for item in Scanner(content).items()]

@@ -107,7 +107,6 @@ def drawn(rng, count):
     return ([{name: pair[side] for name, pair in row.items()} for row in rows] for side in (0, 1))
 
 
-@pytest.mark.slow
 def test_every_door_gives_the_same_values(doors, rng):
     given, meant = drawn(rng, 40)
     for way in Doors.WAYS_IN:
@@ -116,7 +115,6 @@ def test_every_door_gives_the_same_values(doors, rng):
         assert plain(way(doors, given)) == plain(meant), way.__name__
 
 
-@pytest.mark.slow
 def test_every_door_refuses_the_same_values(doors, rng):
     wrong = [(name, value, BAD) for name, kind in KINDS.items() for value in kind[2]]
     wrong += [("n", None, NULL), ("v", [None], NULL), ("v", None, NULL), ("other", 1, "PBIO_UNKNOWN_COLUMN")]

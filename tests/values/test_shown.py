@@ -66,7 +66,6 @@ def plain(value: Any) -> Any:
     return repr(value)
 
 
-@pytest.mark.slow
 @relaxed
 @given(st.data())
 def test_records_of_any_format_are_shown_as_in_tables(data: st.DataObject) -> None:
@@ -79,7 +78,6 @@ def test_records_of_any_format_are_shown_as_in_tables(data: st.DataObject) -> No
     assert plain(Shown(form).shown(decode(form, record))) == plain(wanted)
 
 
-@pytest.mark.slow
 @relaxed
 @given(rows(), st.sampled_from(("le64", "be32")), st.sampled_from(("none", "mask")))
 def test_rows_are_stored_as_in_tables(

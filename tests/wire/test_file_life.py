@@ -121,7 +121,6 @@ def test_the_largest_compressed_record_follows_the_memory(tmp_path, monkeypatch)
             action()
 
 
-@pytest.mark.slow
 def test_a_writer_that_is_never_closed_stores_its_records_at_the_exit(tmp_path):
     write(path := tmp_path / "a.ffs", [1])
     program = f"import pbio_spark as p; w = p.FileWriter({str(path)!r}); w.data(p.Format.of({ROW}), dict(n=5))"

@@ -122,7 +122,6 @@ def holds(value: Any) -> Iterator[Any]:
     yield from seen.values()
 
 
-@pytest.mark.slow
 @settings(
     max_examples=5_000 if LONG else 60,
     deadline=None,

@@ -224,7 +224,6 @@ def laughs(levels: int) -> tuple[Format, bytes]:
     return form, form.id + len(data).to_bytes(8, "little") + bytes(4) + data
 
 
-@pytest.mark.slow
 def test_few_bytes_do_not_become_many_values() -> None:
     form, encoded = laughs(4)
     leaf: dict[str, Any] = {"v": 0}
@@ -255,7 +254,6 @@ def test_empty_dimensions_are_bounded() -> None:
     assert refusal(form, change(form, encoded, (5, 1), (8, 0))).code == "PBIO_RECORD_EXPANDS"
 
 
-@pytest.mark.slow
 def test_an_array_that_holds_itself_has_no_json() -> None:
     form = form_of("le64", Struct("t", (Field("n", INT64), Field("kids", Array(Ref("t"), ("n",))))), t=Ref("t"))
     kids: list[Any] = []

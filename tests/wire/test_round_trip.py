@@ -5,7 +5,6 @@ from __future__ import annotations
 import io
 import json
 
-import pytest
 from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
 
@@ -21,7 +20,6 @@ relaxed = settings(
 )
 
 
-@pytest.mark.slow
 @relaxed
 @given(st.data())
 def test_values_survive(data: st.DataObject) -> None:

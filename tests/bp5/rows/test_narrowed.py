@@ -61,7 +61,6 @@ def steps(draw: st.DrawFn) -> tuple[list[dict[str, Any]], dict[str, float]]:
     return made, units
 
 
-@pytest.mark.slow
 @settings(max_examples=2000 if LONG else 15)
 @given(steps(), st.lists(CONDITIONS, min_size=1, max_size=3), st.sampled_from(("16m", "24")), st.booleans())
 def test_the_same_rows_come_with_and_without(

@@ -47,7 +47,6 @@ def counts(space: ChannelSpace) -> Channel:
     return space.channel("counts")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("moment", "store"),
     [("taken", "disk"), ("trying", "disk"), ("committed", "disk"), ("trying", "bucket"), ("committed", "bucket")],
@@ -129,7 +128,6 @@ def test_one_that_is_stopped_neither_holds_writers_up_nor_doubles_events(
     assert [one["n"] for one in values(counts)] == wanted
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("moment", ["linking", "committed"])
 def test_nor_does_one_that_is_stopped_in_a_bucket(bucket: str, tmp_path: Path, moment: str) -> None:
     counts = ChannelSpace.create(bucket).create_channel("counts", COUNT)

@@ -195,7 +195,6 @@ def test_the_ends_of_parameters(space: ChannelSpace) -> None:
     assert [row["x"] for row in values(channel)] == list(ends)
 
 
-@pytest.mark.slow
 def test_a_long_chain_and_many_side_by_side(space: ChannelSpace) -> None:
     points = space.create_channel("points", POINT)
     parent = "points"
@@ -244,6 +243,7 @@ def test_words_that_a_subscription_does_not_know(space: ChannelSpace, options: d
 
 
 @pytest.mark.parametrize("seed", range(30 if LONG else 2))
+@pytest.mark.essential
 def test_random_derivations_against_a_model(space: ChannelSpace, seed: int) -> None:
     """Chains, equal and unequal programs, parameters that change, several submissions a publication."""
     rng = random.Random(seed)

@@ -107,7 +107,6 @@ def use(root: str) -> None:
     attempt(with_space)
 
 
-@pytest.mark.slow
 def test_damage_anywhere_is_survived(sound: Path, tmp_path: Path) -> None:
     for trial in range(TRIALS):
         chance = random.Random(trial)

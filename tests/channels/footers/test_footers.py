@@ -218,7 +218,6 @@ def test_numbers_and_times_of_what_is_left(readings: ChannelSpace) -> None:
     assert (first.sequence, first.position.ordinal) == (5991, 991)
 
 
-@pytest.mark.slow
 def test_a_damaged_footer_loses_nothing(readings: ChannelSpace, caplog: pytest.LogCaptureFixture) -> None:
     """Whatever byte of it is another one: it is not believed, and a check says so."""
     submit(readings)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 import pyarrow as pa
-import pytest
 
 from pbio_spark import Columns, Modulator
 from pbio_spark.channels.live import source
@@ -31,7 +30,6 @@ def test_an_urgent_event_passes_the_backlog(live):
         assert (until(mine, 39), mine.lost) == ([0, -1, 38, 39], 0)
 
 
-@pytest.mark.slow
 def test_another_process_sends_its_backlog_as_bytes_are_granted_and_when_it_ends(live, peer):
     other = peer()
     with live.subscribe(modulator=Modulator(**URGENT), capacity=1, max_wait=60) as mine:

@@ -22,8 +22,6 @@ from pbio_spark.channels.live.sockets import Receiver
 from tests.channels.live.conftest import SAMPLE, numbers, sample
 from tests.channels.spaces import everything
 
-pytestmark = pytest.mark.slow
-
 
 def take(subscription, count):
     return numbers(islice(subscription.events(None), count))
@@ -434,7 +432,6 @@ def test_a_source_sends_only_the_bytes_that_are_granted(live, peer):
     assert (max(sizes) < 2 << 20, mine.lost, source.result()) == (True, 0, 100)
 
 
-@pytest.mark.slow
 def test_a_slow_reader_of_a_large_window_only_slows_its_source(live, peer):
     source = peer()
     source("live.submit(sample(-1))")

@@ -18,7 +18,6 @@ STEPS = 120 if LONG else 40
 ACTIONS = {"source": 4, "subscriber": 2, "pause": 4, "resume": 3, "fork": 2, "end": 3, "kill": 2}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(20 if LONG else 2))
 def test_every_event_arrives_or_is_counted(space, live, tmp_path, seed):
     choose, table = random.Random(seed), tmp_path / "table"

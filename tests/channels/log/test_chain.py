@@ -139,7 +139,6 @@ def test_what_a_listing_passes_over_is_not_lost(space: ChannelSpace, monkeypatch
     assert numbers(again(space)) == list(range(EVENTS))
 
 
-@pytest.mark.slow
 def test_a_commit_in_the_place_of_another_is_noticed_before_its_events_are_read(space: ChannelSpace) -> None:
     filled(space)
     texts = {version: entry(space, version).read_bytes() for version in range(1, EVENTS + 2)}
@@ -206,7 +205,6 @@ def test_a_commit_of_a_newer_form_says_so(space: ChannelSpace) -> None:
         numbers(again(space))
 
 
-@pytest.mark.slow
 def test_whatever_is_lost_or_exchanged_events_are_read_up_to_there_or_not_at_all(tmp_path: Path) -> None:
     for trial in range(40):
         chance = random.Random(trial)

@@ -264,7 +264,6 @@ def test_commits_that_are_too_long_together_stay(full: ChannelSpace, monkeypatch
         assert numbers(again(full)) == list(range(39))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("after", [False, True])
 def test_a_vacuum_that_fails_anywhere_leaves_a_sound_log(tmp_path_factory: pytest.TempPathFactory, after: bool) -> None:
     made = ChannelSpace.create(str(tmp_path_factory.mktemp("root") / "space"))
@@ -288,7 +287,6 @@ def test_a_vacuum_that_fails_anywhere_leaves_a_sound_log(tmp_path_factory: pytes
     pytest.fail("a vacuum takes more than 100 steps")
 
 
-@pytest.mark.slow
 def test_publishers_subscribers_and_vacuums_at_once(space: ChannelSpace) -> None:
     space.create_channel("counts", COUNT)
     is_over, failures = Flag(), list[BaseException]()

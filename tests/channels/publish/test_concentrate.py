@@ -48,7 +48,6 @@ def said(space: ChannelSpace, name: str) -> list[tuple[str | None, int | None, d
     return [(e.producer, e.sequence, e.event_time, e.values["n"]) for e in everything(space.channel(name))]
 
 
-@pytest.mark.slow
 @given(
     st.lists(
         st.tuples(

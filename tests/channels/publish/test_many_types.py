@@ -73,7 +73,6 @@ def said(space: ChannelSpace) -> dict[str, list[Any]]:
     return {name: [(e.values, e.producer, e.sequence, e.event_time) for e in own] for name, own in events.items()}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "columns",
     [Columns("channel"), Columns("channel", "who"), Columns("channel", "who", "number", "at")],

@@ -75,7 +75,6 @@ def one_by_one(space: ChannelSpace, name: str, **more: Any) -> list[Event]:
         return seen(again(space), name, **more)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(10 if LONG else 1))
 def test_events_read_ahead_are_those_read_one_by_one(space: ChannelSpace, seed: int) -> None:
     filled(space, seed)

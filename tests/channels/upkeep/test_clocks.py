@@ -68,7 +68,6 @@ def recipe(title: str) -> dict[str, Any]:
     return given
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 def test_a_clock_that_jumps_loses_nothing_and_stops_nothing(
     ticks: Channel, wrong: Wrong, seed: int, caplog: pytest.LogCaptureFixture

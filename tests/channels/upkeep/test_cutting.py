@@ -103,7 +103,6 @@ def test_only_a_cut_locks_earlier_releases_out(space: ChannelSpace) -> None:
         space.vacuum(cut="no")  # type: ignore[arg-type]
 
 
-@pytest.mark.slow
 def test_a_cut_in_a_bucket(bucket: str) -> None:
     space = with_channels(bucket)
     fill(space, 0, 7)

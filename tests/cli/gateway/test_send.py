@@ -124,7 +124,6 @@ def test_a_filter_that_does_not_compile_is_said_before_a_connection_is_made(
     assert "input.m" in ran.err or "'m'" in ran.err
 
 
-@pytest.mark.slow
 def test_a_signal_ends_a_sender(tmp_path: Path) -> None:
     space = space_at(tmp_path)
     with socket.create_server(("127.0.0.1", 0)) as listener:

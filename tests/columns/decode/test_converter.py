@@ -87,7 +87,6 @@ def mutated(draw: st.DrawFn, record: bytes, start: int) -> bytes:
     return bytes(changed)
 
 
-@pytest.mark.slow
 @given(st.data(), st.booleans())
 @settings(max_examples=20_000 if LONG else 60, suppress_health_check=list(HealthCheck))
 def test_damaged_records_are_refused_by_both_or_read_alike(data: st.DataObject, fused: bool) -> None:

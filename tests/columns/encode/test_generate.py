@@ -8,7 +8,6 @@ from unittest.mock import patch
 
 import numpy as np
 import pyarrow as pa
-import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
@@ -124,7 +123,6 @@ def agree_on_rows(data: st.DataObject, *, checked: bool) -> None:
     assert same(decoded.batch.to_pylist(), batch.to_pylist())
 
 
-@pytest.mark.slow
 @MANY
 @given(st.data())
 def test_rows_come_back(data: st.DataObject) -> None:
@@ -181,7 +179,6 @@ def test_rows_come_back_from_kernels_in_a_loop(data: st.DataObject) -> None:
         agree_on_rows(data, checked=True)
 
 
-@pytest.mark.slow
 def test_a_thousand_fields_are_written_in_a_loop_as_without_it() -> None:
     kinds = [
         (pa.int32(), lambda i: i - 500),

@@ -48,7 +48,6 @@ def come_back(data: st.DataObject, *, checked: bool) -> None:
     assert Format.from_body(form.body, form.id).record == form.record
 
 
-@pytest.mark.slow
 @MANY
 @given(st.data())
 def test_nulls_come_back(data: st.DataObject) -> None:

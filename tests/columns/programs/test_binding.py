@@ -100,7 +100,6 @@ PASS = "{ return 1; }"
 MANY = settings(max_examples=5_000 if LONG else 30, suppress_health_check=list(HealthCheck))
 
 
-@pytest.mark.slow
 @given(st.data())
 @MANY
 def test_programs_see_what_the_codec_sees(data: st.DataObject) -> None:
@@ -121,7 +120,6 @@ def test_programs_see_what_the_codec_sees(data: st.DataObject) -> None:
     assert same(found, wanted), (found, wanted)
 
 
-@pytest.mark.slow
 @given(st.data())
 @MANY
 def test_damaged_records_end_the_event_and_nothing_else(data: st.DataObject) -> None:

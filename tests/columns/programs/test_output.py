@@ -115,7 +115,6 @@ def made_of(
     return batch, result.passed.astype(bool), bad
 
 
-@pytest.mark.slow
 @given(st.data(), st.booleans())
 @MANY
 def test_what_is_passed_on_is_what_the_decoder_gives(data: st.DataObject, noted: bool) -> None:

@@ -112,7 +112,6 @@ def _numbers(
             yield from _numbers(element, path + "[0]" * len(dims), [*needs, *asked], structs, depth + 1)
 
 
-@pytest.mark.slow
 @given(st.data())
 @MANY
 def test_random_filters_are_those_of_plain_python_over_the_rows(data: st.DataObject) -> None:

@@ -109,7 +109,6 @@ def test_engines_agree_on_other_shapes(part: int, seed: int) -> None:
             assert str(caught.value) == str(trap), source
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("gcc") is None, reason="gcc is not installed")
 @settings(PROGRAMS, max_examples=200 if LONG else 5)
 @given(seed=SEEDS)

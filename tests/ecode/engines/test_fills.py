@@ -132,7 +132,6 @@ def test_rows_of_transforms_that_fill_arrays(seed: int) -> None:
     compare(seed, NUMBERS)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("part", range(100 if LONG else 1))
 def test_rows_of_transforms_touch_no_memory_but_theirs(part: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """Kernels as Python, every access checked. Python has no 32-bit floats, and divides none by zero."""

@@ -59,7 +59,6 @@ def test_a_thousand_in_a_row_are_interpreted(name):
     assert not program.analysis.warnings
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["or", "sum", "else if"])
 def test_a_thousand_in_a_row_are_compiled(name):
     program, events, returned = results(PROGRAMS[name](1000), [0, 500, 999, 1000])

@@ -65,7 +65,6 @@ def test_the_parser_refuses_what_is_too_deep_or_too_long(source: str, figure: st
     assert figure in str(caught.value)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "figure"),
     [

@@ -163,7 +163,6 @@ def kernel(count, table):
 """
 
 
-@pytest.mark.slow
 def test_helpers_of_one_name_in_kernels_of_two_processes_stay_apart(tmp_path: Path) -> None:
     sources = [TWO_HELPERS.replace("FACTOR", factor) for factor in ("7", "11")]
     kernels = []

@@ -65,7 +65,6 @@ ROW = {"sum(x)": 1, "sum_x": 2, "Temp (C)": [0.5, None], "(": {"count(1)": 3}}
 ROWS = [ROW, dict.fromkeys(ROW)]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("nulls", ["mask", "pointer"])
 def test_names_with_parentheses_come_back_from_files(tmp_path: Path, nulls: str) -> None:
     save(tmp_path, pa.RecordBatch.from_pylist(ROWS), nulls=nulls)

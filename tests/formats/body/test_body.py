@@ -164,7 +164,6 @@ def test_contradictions_are_refused(structs: tuple[StructLayout, ...], code: str
         Format.from_body(body)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("machine", ["le64", "be32"])
 @pytest.mark.parametrize("version", [0, 1, 2])
 def test_every_byte_of_a_head_is_checked_or_harmless(machine: str, version: int) -> None:

@@ -5,6 +5,7 @@ from random import Random
 from tempfile import TemporaryDirectory
 
 import pyarrow as pa
+import pytest
 from hypothesis import Phase, note, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
@@ -220,7 +221,7 @@ class EvolvingChannels(durable.Channel, Programs):
             super().teardown()
 
 
-TestEvolvingChannels = EvolvingChannels.TestCase
+TestEvolvingChannels = pytest.mark.essential(EvolvingChannels.TestCase)
 TestEvolvingChannels.settings = settings(
     max_examples=40 if LONG else 2, stateful_step_count=120 if LONG else 60, phases=[Phase.generate]
 )
@@ -281,7 +282,7 @@ class StartingPrograms(RuleBasedStateMachine):
                 self.read(name)
 
 
-TestStartingPrograms = StartingPrograms.TestCase
+TestStartingPrograms = pytest.mark.essential(StartingPrograms.TestCase)
 TestStartingPrograms.settings = settings(
     max_examples=100 if LONG else 6, stateful_step_count=20, phases=[Phase.generate]
 )

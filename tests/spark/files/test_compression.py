@@ -107,6 +107,7 @@ def test_archives_are_read_through_every_door(tmp_path, pbio, suffix) -> None:
 
 
 @pytest.mark.parametrize("command", ["zstd -19", "zstd --no-check --no-content-size", "gzip"])
+@pytest.mark.more
 def test_the_tools_of_the_codecs_agree(tmp_path, command) -> None:
     tool = command.split()[0]
     if shutil.which(tool) is None:

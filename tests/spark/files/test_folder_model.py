@@ -269,5 +269,6 @@ def check(found: Rows | str, expected: Expected, options: Mapping[str, Any]) -> 
 
 
 @pytest.mark.parametrize("seed", range(300 if LONG else 6))
+@pytest.mark.essential
 def test_a_read_gives_what_the_model_says(tmp_path: Path, seed: int) -> None:
     World(tmp_path, seed).steps(200 if LONG else 60)

@@ -125,7 +125,7 @@ class Folder(RuleBasedStateMachine):
                 self.patches.undo()
 
 
-TestFolder = Folder.TestCase
+TestFolder = pytest.mark.essential(Folder.TestCase)
 TestFolder.settings = settings(max_examples=300 if LONG else 12, stateful_step_count=80 if LONG else 40)
 
 

@@ -62,12 +62,12 @@ def test_a_clock_ahead_of_the_files_makes_no_archive_a_copy(tmp_path, monkeypatc
     assert drain(query) == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("directive", ["compress", "compress\ndelaycompress"])
+@pytest.mark.more
 def test_logrotate(tmp_path, directive):
     logrotate = shutil.which("logrotate") or shutil.which("logrotate", path="/usr/sbin")
     if logrotate is None:
-        missing("logrotate is not installed; `make test` installs it where it can")
+        missing("logrotate is not installed; `make test-more` installs it where it can")
     (logs := tmp_path / "logs").mkdir(0o700)
     (config := tmp_path / "conf").write_text(f"{logs}/app.log {{\nrotate 9\n{directive}\n}}\n")
     config.chmod(0o600)

@@ -13,6 +13,7 @@ from tests.spark.ingest.job import Job
 
 
 @pytest.mark.parametrize("seed", range(200 if LONG else 6))
+@pytest.mark.essential
 def test_columns_agree_with_the_model(tmp_path, seed):
     folder = Folder(tmp_path / "in", History(seed), Random(f"files {seed}"))
     job, before = Job(folder.path, schemaLocation=tmp_path / "schema"), []

@@ -45,7 +45,6 @@ def numbers(folder: Path | str, **options: Any) -> list[int]:
     return sorted(row["n"] for row in load(folder, **options))
 
 
-@pytest.mark.slow
 def test_what_is_added_has_the_name_that_is_there(tmp_path: Path, bucket: str) -> None:
     for folder in (str(tmp_path / "new"), f"{bucket}/new"):
         save(folder, rows(1), formatName="reading")

@@ -254,7 +254,6 @@ def test_a_task_that_finds_its_file_gone(space: ChannelSpace, caplog: pytest.Log
     assert "are no longer kept" in caplog.text
 
 
-@pytest.mark.slow
 @given(
     commits=st.lists(st.lists(st.tuples(st.integers(0, 2), st.integers(1, 4)), min_size=1, max_size=3), max_size=8),
     most=st.integers(1, 7),
@@ -322,7 +321,6 @@ def test_spaces_elsewhere_are_read_ahead_and_left_alone_when_idle(monkeypatch: p
     assert [row["n"] for row in load(space.root, channel="counts", startingOffsets="40.0.0")] == [38, 39, 40]
 
 
-@pytest.mark.slow
 @pytest.mark.triggers
 def test_a_space_in_a_bucket(bucket: str) -> None:
     space = ChannelSpace.create(bucket)

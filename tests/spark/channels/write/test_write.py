@@ -97,7 +97,6 @@ def test_a_column_is_a_field_as_well_if_the_type_has_it(space: ChannelSpace, sto
     ]
 
 
-@pytest.mark.slow
 def test_rows_for_hundreds_of_channels_are_one_commit(space: ChannelSpace) -> None:
     channels = [space.create_channel(f"c{n}", STOCK if n % 2 else pa.schema([("n", pa.int64())])) for n in range(300)]
     numbers = [[n for n in range(1200) if n % 2] for _ in range(2)]
@@ -174,7 +173,6 @@ def test_nulls_become_what_the_option_says(space: ChannelSpace, stocks: Channel)
     assert prices(stocks) == [-1.0]
 
 
-@pytest.mark.slow
 def test_a_space_may_be_in_a_bucket(bucket: str) -> None:
     space = ChannelSpace.create(bucket)
     stocks = space.create_channel("stocks", STOCK)

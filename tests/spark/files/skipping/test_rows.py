@@ -84,7 +84,6 @@ def outcome(paths: list[str], **options: Any) -> tuple[Any, str]:
         return None, error.code
 
 
-@pytest.mark.slow
 def test_skipped_and_not_skipped_agree(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     chance = random.Random(None if LONG else 7)
     caplog.set_level(logging.INFO, "pbio_spark.source")

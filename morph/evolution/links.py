@@ -249,12 +249,22 @@ class _Linker:
         changes |= {".".join(path): rule.text for path, rule in down.items()}
         upgrade = {".".join(rule.path): rule.text for rule in reversed(move.rules) if rule.is_upgrade}
         upgrade |= {".".join(path): ".".join(path) for path in down if path in new.paths}  # it has both, and keeps each
+        self.warnings += self._warn_of_guesses(move)
         try:
             step = complete_transform(old.record, new.record, changes, None, upgrade or None, self.warnings.append)
         except MorphError as error:
             reason = f"the step for {', '.join(map('.'.join, down)) or self._name} is wrong: {error.reason}"
             raise MorphError("MORPH_BAD_TRANSFORM", reason, self._name, error.hint) from error
         return Transform(new.key, old.key, step.ecode, is_own=True, upgrade=step.upgrade)
+
+    def _warn_of_guesses(self, move: _Move) -> Iterator[str]:
+        fields = {**move.new.fields, **move.old.fields}
+        for rule in (rule for rule in move.rules if not rule.is_rename):
+            units = {path: fields[path].notes.units for path in (rule.path, *rule.reads) if path in fields}
+            for path, unit in units.items() if len(set(units.values()) - {None}) > 1 else ():
+                if unit and not self._counts[path]:
+                    remedy = "if it had another, give the entries `from` and `to`"
+                    yield f"no file has the field {'.'.join(path)!r}, so its unit is taken to be {unit}; {remedy}"
 
 
 def _has_side(rule: EntryRule, fields: Fields) -> bool:

@@ -62,7 +62,8 @@ class Binder:
     def bind(self, wanted: Key | None, relatives: Collection[Version], key: Key) -> BoundColumns:
         """The columns of a wanted type, or with None those of the table, among the relatives of a format."""
         own = self.find_joined(key)
-        case = wanted, frozenset(relatives), own in self._read or own
+        unplanned = None if own in self._read else own  # the versions that planning has seen share one binding
+        case = wanted, frozenset(relatives), unplanned
         if case not in self._bindings:
             read = [version for version in dict.fromkeys((*self._read, own)) if version in relatives]
             others = (version for version in self._oldest_first if version in relatives)
@@ -130,7 +131,8 @@ class Binder:
         columns = record_to_folded(reader.columns)
         has = {version: record_to_folded(self._record_of(version)).keys() for version in versions}
         known = {path for version in versions for path in has[version] if path in columns}
-        if reader.channel is None and {path for version in read for path in has[version]} != known:
+        is_inferred_schema = {path for version in read for path in has[version]} == known
+        if reader.channel is None and not is_inferred_schema:  # a version with just these columns, then one with all
             versions = sorted(versions, key=lambda version: (not known <= has[version], known != has[version]))
         references = self._bind_columns(versions, reader.units, None if reader.channel else reader.columns)
         return BoundColumns(references if reader.sees_all else self._select(references, reader.columns), versions[0])

@@ -1,17 +1,17 @@
-"""Expressions see decimals and times as stored numbers. `correct_scale` finds those that overlook it.
+"""Expressions see decimals and times as stored numbers. `warn_of_scale` finds those that overlook it.
 
 >>> from ecode.types import INT64, record
 >>> price, weight = (Field(name, INT64, Notes("decimal(12,2)")) for name in ("price", "weight"))
 >>> sale = record("sale", [price, weight])
->>> [correct_scale(text, sale, "new", price) for text in ("price * weight", "price * weight / 100")]
-['round(price * weight / 100.0)', '']
+>>> print(*warn_of_scale("price * weight", sale, "new", price))
+the expression sees stored numbers, whose scales do not match; did you mean 'round(price * weight / 100.0)'?
 """
 
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import reduce
@@ -27,6 +27,8 @@ from morph.shortform.terms import RANKS, Term, join
 from morph.units import record_to_fields
 
 _ONE = Fraction(1)
+_NUMBER = re.compile(r"-?\d*\.?\d+")
+_NO_CORRECTION = "timestamps and intervals count microseconds, and dates count days"
 _PER_SECOND = dict.fromkeys(("timestamp", "timestamp_ntz", "interval"), Fraction(10**6)) | {"date": _ONE / 86400}
 _KEEPING = (*ROUNDINGS, "fabs", "hypot", "fmod", "remainder")
 """Functions whose result has the scale of their arguments."""
@@ -51,37 +53,42 @@ class _Amount:
 
 
 def warn_of_scale(text: str, source: Record, prefix: str, target: Field) -> list[str]:
-    """Raises what `correct_scale` raises."""
-    corrected = correct_scale(text, source, prefix, target)
-    warning = f"the expression sees stored numbers, whose scales do not match; did you mean {corrected!r}?"
-    return [warning] * bool(corrected)
-
-
-def correct_scale(text: str, source: Record, prefix: str, target: Field) -> str:
-    """The expression with the factors that it lacks; empty if it lacks none.
+    """A warning with the factors that an expression lacks, if it lacks any.
 
     Raises NotExpressibleError, also for arithmetic on decimals of more than 18 digits.
     """
     if not any(_is_scaled(field.notes) for field in (target, *record_to_fields(source).values())):
-        return ""
+        return []
     reader = TermReader(text, source, prefix, target)
     paths = [mention.path for mention in reader.formula.mentions]
     read = (field for path, field in record_to_fields(source).items() if any(path[: len(p)] == p for p in paths))
     meanings = {field.notes.logical for field in (target, *read) if _is_scaled(field.notes)}
     if reader.formula.copied or not meanings:
-        return ""
+        return []
     follower = _Follower(reader, has_times=not meanings.isdisjoint(_PER_SECOND))
-    result, wanted = follower.follow(reader.tree), follower.measure(Term("", field=target))
-    _check_alike([result, wanted])
-    corrected = follower.align(result, wanted).term.text
-    if shape(target.type).core not in (FLOAT32, FLOAT64) and (" / " in corrected or ".0" in corrected):
-        corrected = f"{'floor' if target.notes.logical == 'date' else 'round'}({corrected})"
-    return corrected * follower.has_corrected
+    follower.correct(target)
+    if not follower.has_corrected:
+        return []
+    corrected = follower.correct(target)  # now that all constants count as what they say
+    remedy = _NO_CORRECTION if follower.has_other_units else f"did you mean {corrected!r}?"
+    return [f"the expression sees stored numbers, whose scales do not match; {remedy}"]
 
 
 class _Follower:
+    """`has_other_units`: whether times meet a unit such as km/h, whose factor is not followed."""
+
     def __init__(self, reader: TermReader, *, has_times: bool) -> None:
-        self._reader, self._has_times, self.has_corrected = reader, has_times, False
+        self._reader, self._has_times = reader, has_times
+        self.has_corrected = self.has_other_units = False
+
+    def correct(self, target: Field) -> str:
+        result, wanted = self.follow(self._reader.tree), self.measure(Term("", field=target))
+        _check_alike([result, wanted])
+        text = self.align(result, wanted).term.text
+        if shape(target.type).core in (FLOAT32, FLOAT64) or not (result.scale and self.has_corrected):
+            return text
+        rounding = "floor" if target.notes.logical == "date" else "round"
+        return f"{rounding}({text})" if " / " in text or self._reader.read(self._reader.tree).has_fraction else text
 
     def follow(self, node: syntax.Expression) -> _Amount:
         match node:
@@ -114,8 +121,10 @@ class _Follower:
         scale = _PER_SECOND.get(notes.logical or "", Fraction(10 ** count_decimals(notes)))
         is_stated = _is_scaled(notes) or (core in (FLOAT32, FLOAT64) and not self._has_times)
         if self._has_times and notes.units and notes.logical not in _PER_SECOND:
-            with suppress(NotExpressibleError):  # it is no time
+            try:
                 scale, is_stated = scale * units_to_scale("s", notes.units).factor, True
+            except NotExpressibleError:
+                self.has_other_units = True
         return _Amount(term, scale, (), is_stated, core == CHAR and _is_scaled(notes))
 
     def align(self, amount: _Amount, wanted: _Amount) -> _Amount:
@@ -123,8 +132,8 @@ class _Follower:
         if amount.scale is None or wanted.scale is None or self._fits(amount, wanted):
             return amount
         self.has_corrected, ratio = True, wanted.scale / amount.scale
-        if self._has_times:  # a wrong prefix, as in `(end - start) / 1000` for seconds
-            ratio /= math.prod(factor for factor in amount.factors if _is_power(factor, 1000))
+        if self._has_times:  # a wrong conversion, as in `(end - start) / 1000` for seconds
+            ratio /= math.prod(factor for factor in amount.factors if _converts_times(factor))
         op, number = ("*", str(ratio)) if ratio.denominator == 1 else ("/", repr(float(1 / ratio)))
         return replace(wanted, term=join(op, amount.term, Term(number), None), factors=())
 
@@ -140,9 +149,22 @@ class _Follower:
         scaled = sorted((a for a in amounts if a.scale), key=lambda a: (not a.is_stated, -(a.scale or 0)))
         fitting = (model for model in scaled if all(self._fits(amount, model) for amount in scaled))
         model = next(fitting, scaled[0] if scaled else _Amount(Term("")))
+        amounts = [self._scale_constant(amount, model) for amount in amounts]
         if len({(amount.scale or _ONE) * math.prod(amount.factors) for amount in scaled}) == 1:
             return [amount.term for amount in amounts], model
         return [self.align(amount, model).term for amount in amounts], model
+
+    def _scale_constant(self, amount: _Amount, model: _Amount) -> _Amount:
+        """Beside a decimal, 99.99 is no stored number; nor is 1, in an expression that overlooks scales elsewhere."""
+        if self._has_times or (model.scale or _ONE) == 1 or not _NUMBER.fullmatch(amount.term.text):
+            return amount
+        value = Fraction(amount.term.text)
+        stored = value * (model.scale or _ONE)
+        is_meant = self.has_corrected or (value.denominator > 1 and not model.factors)
+        if not is_meant or stored.denominator > 1 or any(_is_power(factor, 10) for factor in model.factors):
+            return amount
+        self.has_corrected = True
+        return _Amount(Term(str(stored), RANKS["!"]))
 
     def _apply(self, op: str, left: _Amount, right: _Amount) -> _Amount:
         _check_narrow(left, right)
@@ -179,6 +201,10 @@ class _Follower:
 
 def _is_scaled(notes: Notes) -> bool:
     return notes.logical in _PER_SECOND or (notes.logical or "").startswith(DECIMAL)
+
+
+def _converts_times(factor: Fraction) -> bool:
+    return any(_is_power(max(factor, 1 / factor) / seconds, 1000) for seconds in (1, 60, 3600, 86400))
 
 
 def _is_power(number: Fraction, base: int) -> bool:

@@ -322,7 +322,9 @@ class ProgramDraft:
             if isinstance(spot.core, Array):
                 if stops_at_array:
                     break
-                raise NotExpressibleError(f"{'.'.join(spot.path)} is an array", "choose an element, as in v[0].x")
+                raise NotExpressibleError(
+                    f"{'.'.join(spot.path)} is an array", "choose an element, as in v[0].x, or give `ecode` with a loop"
+                )
             member = spot.struct.find(name)
             assert member is not None
             axes += len(shape(member.type).dims)
@@ -457,7 +459,9 @@ class ProgramDraft:
         if scope.loops:
             self._lacks_room = True
             hint = "give `changes` without `ecode`, declare the elements NOT NULL, or keep their type"
-            raise NotExpressibleError("E-code cannot make what the pointers in an array lead to", hint)
+            raise NotExpressibleError(
+                "a hand-written program cannot fill an array whose elements are pointers or may be null", hint
+            )
         return self._declare_next(type_)
 
     def _declare_next(self, type_: str, extent: str = "") -> str:

@@ -159,3 +159,15 @@ def test_a_count_outlives_its_array(tmp_path):
     old = {"r": {"a": "int", "n": "int", "v": "int[n]"}}, {"a": 1, "n": 1, "v": [5]}
     write_rows(tmp_path, old, ({"r": {"b": "int", "n": "int"}}, {"b": 2, "n": 4}))
     assert read(tmp_path, [{"changes": {"a": "b"}}])["n"] == [1, 4]
+
+
+def test_the_unit_of_a_field_that_no_file_has_is_named_as_a_guess(tmp_path, caplog):
+    entries = [{"changes": {"a": "b / 1000.0"}}, {"changes": {"b": "c"}}]
+    for id_, (name, unit) in enumerate({"a": "km", "b": "m", "c": "cm"}.items()):
+        type_ = {"r": {"id": "int32", name: {"type": "float64", "units": unit}}}
+        with pbio.open_writer(tmp_path / f"{name}.ffs", type_) as writer:
+            writer.write({"id": id_, name: 2.0})
+    assert read(tmp_path, entries, readerFormat="oldest")["a"] == pytest.approx([2, 2e-3, 2e-5])
+    assert not caplog.text
+    read(tmp_path / "[ac].ffs", entries, readerFormat="oldest")
+    assert "'b', so its unit is taken to be cm" in caplog.text

@@ -33,6 +33,10 @@ ROW = {"price": Decimal("2.5"), "weight": Decimal(4), "fee": Decimal("0.25"), "s
         (SECONDS, "end - start", 600),
         (SECONDS, "(end - start) / 1000", 600),
         ("timestamp", "start + n", END),
+        (MONEY, "weight * (1 - fee)", Decimal(3)),
+        (MONEY, "price + 1.5", Decimal(4)),
+        ("int8", "price > 99.99", 0),
+        ({"type": "float64", "units": "min"}, "(end - start) / 60.0", 10),
     ],
 )
 def test_the_corrected_expression_gives_what_was_meant(tmp_path, caplog, type_, text, meant):
@@ -57,6 +61,12 @@ def test_the_corrected_expression_gives_what_was_meant(tmp_path, caplog, type_, 
 def test_matching_scales_give_no_warning(caplog, type_, text):
     pbio.evolve(typed(x=type_), SALE, changes={"x": text})
     assert not caplog.text
+
+
+def test_a_factor_that_depends_on_other_units_is_not_guessed(caplog):
+    pbio.evolve(typed(x={"type": "float64", "units": "km/h"}), SALE, changes={"x": "(double) n / (end - start)"})
+    assert "microseconds" in caplog.text
+    assert "did you mean" not in caplog.text
 
 
 @pytest.mark.parametrize(("type_", "text"), [(WIDE, "big + big"), (WIDE, "-big"), (WIDE, "n * 2"), ("int", "big > 0")])

@@ -75,17 +75,17 @@ class Router:
         reader, route = self.request.reader, RecordRoute()
         planner = self.planner if form in self._known else replace(self, formats=(*self.formats, form)).planner
         if planner is not None:
-            plan, _, problems, answer = planner.plan(form.id.hex(), unusable)
-            if isinstance(answer, Rejection):
-                return answer
+            plan, _, problems, match = planner.plan(form.id.hex(), unusable)
+            if isinstance(match, Rejection):
+                return match
             if reader.pins and (fields := find_new_fields(plan)):  # of a format that only a task has found
                 raise new_columns(fields).at(format=f"{form.name} ({form.id.hex()})")
-            if answer is None:
+            if match is None:
                 warnings = [f"{form.name} {form.id.hex()}: {problem}" for problem in problems]
                 warnings += () if reader.pins else _warn_of_hidden(form, plan)
             else:
-                warnings = [f"{answer.with_versions(answer.incoming)}: {answer.with_versions(p)}" for p in problems]
-            route, target = _plan_to_route(plan, planner.history), None if answer is None else answer.wanted
+                warnings = [f"{match.with_versions(match.incoming)}: {match.with_versions(p)}" for p in problems]
+            route, target = _plan_to_route(plan, planner.history), None if match is None else match.wanted
             route = replace(route, target=target, warnings=(*warnings, *planner.binder.doubts))
         return self._add_reader_programs(form, route)
 

@@ -66,14 +66,17 @@ def close_at_exit(close: Callable[[], object], order: ExitOrder) -> None:
     """Call a function when this process ends, after its other threads. If it raises, the process fails."""
     global _watched
     _open[close] = order
-    # Workers of multiprocessing skip atexit, and finalize before they wait for their threads.
+    # Workers of multiprocessing may skip atexit. Older Pythons finalize them before they wait for their threads, so a
+    # thread must close. Newer ones finalize afterwards, and would not wait for that thread.
     if multiprocessing.parent_process() is not None and _watched != os.getpid():
         _watched = os.getpid()
         watch = threading.Thread(target=_end_worker, name="pbio exit", daemon=False)
         if multiprocessing.util.is_exiting():
             watch.start()
         else:
-            multiprocessing.util.Finalize(None, watch.start, exitpriority=0)
+            multiprocessing.util.Finalize(
+                None, lambda: _end_program() if is_ending() else watch.start(), exitpriority=0
+            )
 
 
 def forget(close: Callable[[], object]) -> None:
@@ -141,10 +144,14 @@ def _end_worker() -> None:
     while others := [one for one in threading.enumerate() if one is not own and not one.daemon and one.is_alive()]:
         others[0].join()
     if not _close_all():
-        for stream in (sys.stdout, sys.stderr):
-            with suppress(Exception):
-                stream.flush()
-        os._exit(FAILED)
+        _fail_worker()
+
+
+def _fail_worker() -> None:
+    for stream in (sys.stdout, sys.stderr):
+        with suppress(Exception):
+            stream.flush()
+    os._exit(FAILED)
 
 
 class _FailingStream:
@@ -165,6 +172,8 @@ class _FailingStream:
 def _end_program() -> None:
     if not _close_all():
         sys.stderr = _FailingStream(sys.stderr)
+        if multiprocessing.parent_process() is not None:  # a forked worker has no last flush
+            multiprocessing.util.Finalize(None, _fail_worker, exitpriority=-sys.maxsize)
 
 
 os.register_at_fork(before=_before_fork, after_in_parent=_in_parent, after_in_child=_in_child)

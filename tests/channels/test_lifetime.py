@@ -72,6 +72,28 @@ def test_a_worker_fails_with_its_last_commit(counts):
     assert exit_code(lambda: doomed(counts)) == 120
 
 
+def send_and_end(root, fails):
+    counts = ChannelSpace.open(root).channel("counts")
+    counts.sender(linger=60).send({"n": 7})
+    if fails:
+        doomed(counts)
+
+
+@pytest.mark.parametrize("method", ["fork", "forkserver", "spawn"])
+@pytest.mark.parametrize(("fails", "code", "stored"), [(False, 0, [7]), (True, 120, [0, 7])])
+def test_a_worker_of_any_start_method_stores_its_last_events(space, counts, method, fails, code, stored):
+    program = f"""
+import multiprocessing, sys
+from tests.channels.test_lifetime import send_and_end
+child = multiprocessing.get_context({method!r}).Process(target=send_and_end, args=(sys.argv[1], {fails}))
+child.start()
+child.join()
+sys.exit(child.exitcode)
+"""
+    assert subprocess.run([sys.executable, "-c", program, space.root], cwd=ROOT).returncode == code
+    assert [event.values["n"] for event in everything(counts)] == stored
+
+
 def test_a_program_stores_what_its_exit_handlers_send_and_fails_with_its_last_commit(space, counts):
     program = """
 import atexit, sys

@@ -1,4 +1,4 @@
-# `make demo` and `make test` need nothing but Python 3.11 to 3.13 and make; the rest they set up by themselves.
+# `make demo` and `make test` need nothing but Python 3.11 to 3.14 and make; the rest they set up by themselves.
 .DEFAULT_GOAL := help
 .PHONY: help demo check test test-more durations test-oldest test-sparks lock fixtures kills soak lint bench profile docs notebooks clean
 MAKEFLAGS += --no-print-directory

@@ -13,9 +13,9 @@ look_up() {
             dnf:java-21-openjdk-headless dnf:java-17-openjdk-headless
             apk:openjdk21-jre-headless apk:openjdk17-jre-headless brew:openjdk@21" ;;
     python)
-        what="Python 3.11, 3.12 or 3.13"
-        choices="apt-get:python3.13-venv apt-get:python3.12-venv apt-get:python3.11-venv
-            dnf:python3.13 dnf:python3.12 dnf:python3.11 apk:python3 brew:python@3.13" ;;
+        what="Python 3.11 to 3.14"
+        choices="apt-get:python3.13-venv apt-get:python3.12-venv apt-get:python3.11-venv apt-get:python3.14-venv
+            dnf:python3.13 dnf:python3.12 dnf:python3.11 dnf:python3.14 apk:python3 brew:python@3.13" ;;
     python*-venv) what="the venv module of ${1%-venv}" choices="apt-get:$1" ;;
     mvn) what="Maven, for the tests' Kafka broker" choices="apt-get:maven dnf:maven apk:maven brew:maven" ;;
     npm) what="npm, for the tests' emulator of Azure" choices="apt-get:npm dnf:npm apk:npm brew:node" ;;

@@ -13,6 +13,8 @@ from tests.tiers import need
 
 OLDER = ("4.0.5", "4.1.4", "4.2.1")
 """One release of each minor version before the pinned one. In 4.2.0, an Arrow UDF can hang even on Parquet."""
+SUPPORTED = OLDER[1:] if sys.version_info >= (3, 14) else OLDER
+"""Those that support this Python."""
 
 SHORT = ("tests/platforms/test_every_spark.py",)
 INGEST = "tests/spark/ingest/test_thirty_days.py"
@@ -60,7 +62,7 @@ def run_tests(version, *arguments, deployment="", **how):
 
 if __name__ == "__main__":
     failed = []
-    for one in sys.argv[1:] or dict.fromkeys((*OLDER, pyspark.__version__)):
+    for one in sys.argv[1:] or dict.fromkeys((*SUPPORTED, pyspark.__version__)):
         print(f"Spark {one}", flush=True)
         failed += [one] if run_tests(one, *MAIN).returncode else []
         for deployment in DEPLOYMENTS.get(one, ()):

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from tests.conftest import ROOT
-from tests.platforms.sparks import OLDER, SHORT, run_tests
+from tests.platforms.sparks import OLDER, SHORT, SUPPORTED, run_tests
 
 
 @pytest.mark.spark
@@ -14,7 +14,7 @@ from tests.platforms.sparks import OLDER, SHORT, run_tests
 @pytest.mark.more
 def test_the_oldest_spark(tmp_path):
     assert f'"pyspark>={OLDER[0]}"' in (ROOT / "pyproject.toml").read_text()
-    ran = run_tests(OLDER[0], *SHORT, f"--basetemp={tmp_path}/t", "--no-showlocals", capture_output=True, text=True)
+    ran = run_tests(SUPPORTED[0], *SHORT, f"--basetemp={tmp_path}/t", "--no-showlocals", capture_output=True, text=True)
     assert ran.returncode == 0, ran.stdout[-20_000:] + ran.stderr[-2000:]
 
 

@@ -73,7 +73,7 @@ class Frame(c.Structure):
 
 
 class Packed(c.BigEndianStructure):
-    _pack_ = 1
+    _pack_, _layout_ = 1, "ms"
     _fields_ = (("a", c.c_uint8), ("b", c.c_double))
 
 

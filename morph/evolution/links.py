@@ -74,8 +74,10 @@ class _Use(NamedTuple):
 
 
 @lru_cache(maxsize=8)
-def link_types(history: History, entries: tuple[Entry, ...], names: frozenset[str]) -> Links:
-    """Among the types of each of some names.
+def link_types(
+    history: History, entries: tuple[Entry, ...], names: frozenset[str], scopes: tuple[str, ...] = ()
+) -> Links:
+    """Among the types of each of some names. An entry with a name in `scopes` is only for that one, and may fit none.
 
     Versions that steps link already keep those, and their history is joined where it is nearest. Of types that no entry
     orders, the one with more fields is the newer.
@@ -86,12 +88,16 @@ def link_types(history: History, entries: tuple[Entry, ...], names: frozenset[st
     keys = [max(version.keys, key=lambda key: count_nullable(graph.known(key))) for version in history.versions]
     rules = list(parse_rules(entries, list(map(graph.known, keys))))
     transforms, fitting, warnings = list[Transform](), set[EntryRule](), list[str]()
+    scopes = scopes or ("",) * len(entries)
     for name in sorted(names):
-        linker = _Linker(name, {key: graph.known(key) for key in keys if graph.known(key).name == name}, rules)
+        own = [rule for rule in rules if scopes[rule.entry] in ("", name)]
+        linker = _Linker(name, {key: graph.known(key) for key in keys if graph.known(key).name == name}, own)
         transforms += linker.link(history, f"// {_digest((entries, keys))}") if linker.fitting else ()
         fitting |= linker.fitting
         warnings += linker.warnings
-    return Links(transforms, [".".join(r.path) for r in rules if not (r.is_upgrade or r in fitting)], warnings)
+    return Links(
+        transforms, [".".join(r.path) for r in rules if not (r.is_upgrade or scopes[r.entry] or r in fitting)], warnings
+    )
 
 
 class _Linker:

@@ -20,7 +20,7 @@ from ecode.types import Field, Record, Struct
 from morph.comparison.convertible import shape
 from morph.effects import Effects, Unwritten, effect_to_assignment
 from morph.errors import MorphError
-from morph.evolution.names import compare_names
+from morph.evolution.names import compare_names, find_prefixes, name_to_letters
 from morph.field_map import can_fill
 from morph.transforms import Key, TransformGraph
 from morph.units import Path
@@ -69,26 +69,22 @@ def renamed_fields(
     names, wanted = {f.name for f in mine.fields}, {f.name for f in theirs.fields}
     free = {number: f for number, f in enumerate(mine.fields) if f.name not in wanted and not f.notes.hidden}
     missing = {number: f for number, f in enumerate(theirs.fields) if f.name not in names and not f.notes.hidden}
-    by_letters = {_letters(have.name): number for number, have in free.items()}
+    by_letters = {name_to_letters(have.name): number for number, have in free.items()}
     pairs: dict[str, str] = {}
     for number, want in list(missing.items()):
-        place = by_letters.get(_letters(want.name))
+        place = by_letters.get(name_to_letters(want.name))
         if place is not None and place in free and fits(free[place], want):
             pairs[missing.pop(number).name] = free.pop(place).name
-    places = list(free)
+    places, candidates = list(free), list[tuple[int, int, int]]()
+    prefixes = find_prefixes(names - wanted, wanted - names) if is_guessed else ()
     for number, want in missing.items() if is_guessed else ():
         first = max(min(bisect(places, number) - NEAREST // 2, len(places) - NEAREST), 0)
-        fitting = {free[place].name: place for place in places[first : first + NEAREST] if fits(free[place], want)}
-        likeness = {name: compare_names(want.name, name) for name in fitting}
-        if any(likeness.values()):
-            likely = pairs[want.name] = max(likeness, key=likeness.__getitem__)
-            places.remove(fitting[likely])
+        fitting = (place for place in places[first : first + NEAREST] if fits(free[place], want))
+        candidates += ((-compare_names(want.name, free[place].name, prefixes), number, place) for place in fitting)
+    for likeness, number, place in sorted(candidates):
+        if likeness and number in missing and place in free:
+            pairs[missing.pop(number).name] = free.pop(place).name
     return pairs
-
-
-def _letters(name: str) -> str:
-    """What `max_load` and `maxLoad` have in common."""
-    return "".join(filter(str.isalnum, name.casefold()))
 
 
 def known_renames(graph: TransformGraph, old: Key, new: Key) -> Renames:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated
 
 import typer
@@ -194,7 +195,12 @@ class _Gate:
             entry = {"changes": suggest_changes(old.record, new.record, renames)}
         else:
             findings = find_undeclared(profiler.profile([old], old), profiler.profile([new], new))
+            # Between bare types, the names are all there is, as in the hints of errors.
+            findings = [f if f.old.count or f.new.count else replace(f, is_doubtful=False) for f in findings]
             entry = findings_to_entry(old.record, new.record, findings)
+            for finding in findings:
+                if finding.is_doubtful and finding.path != finding.new_path:  # neither copied nor dropped
+                    entry["changes"].pop(".".join(finding.path), None)
         for finding in findings:
             yield printable(f"// {'.'.join(finding.path)}, {finding.kind}: {finding.evidence}")
         if findings and not has_loss:

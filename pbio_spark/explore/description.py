@@ -110,7 +110,7 @@ class FormatDescription:
 
     def suggest_transforms(self) -> list[dict[str, Any]]:
         """The suggestions of `findings` as a value for the option `transforms`, to be checked and edited."""
-        return [entry for family in self._survey.undeclared for entry in suggest_entries(family, self._survey.profile)]
+        return [entry for family in self._survey.undeclared for entry in suggest_entries(family, self._survey)]
 
     @cached_property
     def versions(self) -> DescriptionPart:

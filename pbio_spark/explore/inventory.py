@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeAlias
 
@@ -55,6 +56,7 @@ class Inventory:
         origins: the files or channels with records.
         places: how many of each kind were read: `file`, `channel`, `format store`.
         problems: what could not be counted, and why.
+        declared: the formats of ULog files, which declare topics that they do not log.
     """
 
     formats: dict[bytes, Format] = field(default_factory=dict)
@@ -63,6 +65,7 @@ class Inventory:
     origins: dict[bytes, dict[Origin, None]] = field(default_factory=dict)
     places: Counter[str] = field(default_factory=Counter)
     problems: list[tuple[str, PbioError]] = field(default_factory=list)
+    declared: set[bytes] = field(default_factory=set)
 
     def add(self, formats: Iterable[Format]) -> None:
         for form in formats:
@@ -251,6 +254,7 @@ def _count_file(inventory: Inventory, file: ListedFile, origin: Origin, store: F
     import numpy as np
 
     from pbio_spark.reading.walking.chunks import JUNK, OTHER_TAG, UNKNOWN_FORMAT, Chunker
+    from pbio_spark.reading.walking.ulog import EVERY_TOPIC, ULogChunker
     from pbio_spark.tables.files.indexing import chunker_of
 
     name = origin.name
@@ -258,7 +262,7 @@ def _count_file(inventory: Inventory, file: ListedFile, origin: Origin, store: F
     with opened(file.path) as source:
         size = source.seek(0, os.SEEK_END)
         source.seek(0)
-        chunker = chunker_of(source, file, store=store, topics=())
+        chunker = chunker_of(source, file, store=store, topics=origin.options.format_name and EVERY_TOPIC)
         try:
             for chunk in chunker.chunks(0, size, 0) if size else ():
                 if chunk.error is not None:
@@ -272,6 +276,10 @@ def _count_file(inventory: Inventory, file: ListedFile, origin: Origin, store: F
                     inventory.count(form.id, len(lengths), int(lengths.sum()) + len(lengths) * header_size, origin)
                 yield chunk.offset / size
         finally:
+            if isinstance(chunker, ULogChunker):
+                for topic in chunker.declared:
+                    with suppress(PbioError):  # no record has it
+                        inventory.declared.add(chunker.formats[chunker.find_number(topic)].id)
             inventory.add(chunker.formats)
             if other_tags:
                 reason, hint = f"{other_tags:,} of its records have tags without a struct", "add them to cStruct"

@@ -2,20 +2,29 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
-from itertools import accumulate
+from itertools import accumulate, groupby
 
 from ecode.types import Basic, Kind, Ref
-from morph import MorphError, Transform
+from morph import Lineage, MorphError, Transform
 from morph.evolution.changes import field_changes
 from morph.evolution.lineages import Relative, history_to_lineage, labels_of
 from morph.evolution.suggest import changes_to_json
 from morph.history import History
 from morph.twins import count_nullable
 from morph.units import count_paths
-from pbio_spark.explore.evidence.findings import Finding, FindingKind, find_remaining_jumps, find_undeclared
+from pbio_spark.errors import PbioError
+from pbio_spark.explore.evidence.findings import (
+    Finding,
+    FindingKind,
+    doubt_unsteady,
+    find_remaining_jumps,
+    find_undeclared,
+)
 from pbio_spark.explore.evidence.profiles import ENOUGH, Profiles
 from pbio_spark.explore.evidence.samples import Profiler
 from pbio_spark.explore.evidence.suggestions import StepEntries, findings_to_renames, select_entry, steps_to_entries
@@ -26,6 +35,9 @@ from pbio_spark.explore.type_names import TypeNames
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.slots import slot_content, slot_size
 from pbio_spark.formats.formats_to_graph import formats_to_graph
+from pbio_spark.formats.merge import nulls_to_pointers
+from pbio_spark.formats.record_json import record_to_json
+from pbio_spark.reading.catalogue import Catalogue
 
 MOST_COMPARED = 100
 """Of more versions of one record type, only so many of the newest are compared all with all."""
@@ -61,7 +73,10 @@ class FormatSurvey:
         self._profiler = Profiler(inventory)
         self.graph = formats_to_graph(inventory.formats.values())
         self.history = History(self.graph)
-        self.lineage = history_to_lineage(self.history)
+        unlogged = {key.hex() for key in inventory.declared if not inventory.records[key]}
+        versions = history_to_lineage(self.history).types  # these keep their numbers, which are those of readers
+        logged = tuple(version for version in versions if not unlogged >= {version.key, *version.others})
+        self.lineage = Lineage(logged or versions, graph=self.graph)
         self.labels = labels_of(self.lineage.types)
         self.families = [[one for one in family if one.name] for family in families_of(self.lineage)]
 
@@ -74,7 +89,7 @@ class FormatSurvey:
     def steps(self) -> list[VersionStep]:
         order = {one.key: number for number, family in enumerate(self.families) for one in family}
         steps = sorted(steps_of(self.lineage), key=lambda step: order[step.new.key])
-        return [step if self.transform_of(step) else self._with_evidence(step) for step in steps]
+        return [step for _, own in groupby(steps, lambda step: order[step.new.key]) for step in self._weigh(list(own))]
 
     @cached_property
     def undeclared(self) -> list[StepEntries]:
@@ -92,10 +107,27 @@ class FormatSurvey:
     def _count(self, version: Relative) -> int:
         return sum(self.inventory.records[form.id] for form in self._formats_of(version))
 
-    def _with_evidence(self, step: VersionStep) -> VersionStep:
-        findings = tuple(find_undeclared(self.profile(step.old), self.profile(step.new)))
-        changes = field_changes(*step.records, findings_to_renames(step.records[0], findings))
-        return replace(step, findings=findings, changes=changes)
+    def _weigh(self, family: list[VersionStep]) -> Iterator[VersionStep]:
+        """The steps of a family, of which those without a transform get their findings."""
+        pairs = [(self.profile(step.old), self.profile(step.new)) for step in family if not self.transform_of(step)]
+        weighed = doubt_unsteady([(old, new, find_undeclared(old, new)) for old, new in pairs])
+        for step in family:
+            if self.transform_of(step):
+                yield step
+            else:
+                renames = findings_to_renames(step.records[0], findings := next(weighed))
+                yield replace(step, findings=findings, changes=field_changes(*step.records, renames))
+
+    def spell(self, version: Relative) -> object:
+        """For `from` or `to`: its type, which also serves files without the version; its ID if that is ambiguous."""
+        formats = self._formats_of(version)
+        namesakes = Catalogue(form for form in self.inventory.formats.values() if form.name == version.name)
+        with suppress(PbioError):
+            if {
+                *namesakes.find_alike(text := record_to_json(nulls_to_pointers(self.graph.known(version.key))), ())
+            } <= {*formats}:
+                return json.loads(text)
+        return version.key
 
     @cached_property
     def findings(self) -> list[tuple[VersionStep, Finding, str | None]]:
@@ -116,7 +148,9 @@ class FormatSurvey:
                     if finding.new.marker is not None and (step.new.key, finding.new_path) in markers and not own:
                         continue  # the next step reports it
                 findings.append((step, finding, changes_to_json(own) if own else None))
-        return sorted(findings, key=lambda row: (row[1].scale is None, row[1].kind is FindingKind.RENAMED))
+        return sorted(
+            findings, key=lambda row: (row[1].is_doubtful, row[1].scale is None, row[1].kind is FindingKind.RENAMED)
+        )
 
     def transform_of(self, step: VersionStep) -> Transform | None:
         """The transform from the new version of a step to the old one."""

@@ -56,7 +56,7 @@ def merge(records: Iterable[Record]) -> Record:
     first, *others = records
     if not others:
         return first
-    return reduce(lambda old, new: _Merger(old, new).merged(), map(_by_pointers, others), _by_pointers(first))
+    return reduce(lambda old, new: _Merger(old, new).merged(), map(nulls_to_pointers, others), nulls_to_pointers(first))
 
 
 def join_spellings(union: Record, versions: Iterable[Record], apart: Iterable[str]) -> Record:
@@ -115,10 +115,10 @@ def marks_to_pointers(record: Record) -> Record:
         Struct(struct.name, tuple(replace(field, notes=replace(field.notes, null_bit=None)) for field in struct.fields))
         for struct in record.structs
     )
-    return _by_pointers(Record(tuple(structs)))
+    return nulls_to_pointers(Record(tuple(structs)))
 
 
-def _by_pointers(record: Record) -> Record:
+def nulls_to_pointers(record: Record) -> Record:
     """The type with pointers in place of bits and marks for nulls, which belong to one format only."""
     return Record(
         tuple(

@@ -14,7 +14,7 @@ from typing import Any
 from ecode.suggest import did_you_mean
 from pbio_spark.formats.record_json import json_to_record
 
-_KEYS = ("from", "to", "changes", "upgrade", "ecode")
+_KEYS = ("from", "to", "changes", "upgrade", "ecode", "formatName")
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,6 +23,7 @@ class TransformText:
 
     Attributes:
         source, target: an ID, a name or JSON; an empty source is the format that is written. Readers may omit both.
+        format_name: a reader applies it only to records of this name, and need not use it.
     """
 
     source: str = ""
@@ -30,6 +31,7 @@ class TransformText:
     ecode: str | None = None
     changes: Mapping[str, str | None] | None = field(default=None, hash=False)
     upgrade: Mapping[str, str | None] | None = field(default=None, hash=False)
+    format_name: str = ""
 
     @property
     def is_spelled_out(self) -> bool:
@@ -50,14 +52,21 @@ def json_to_transform(value: Any) -> TransformText:
         raise ValueError(did_you_mean(key, _KEYS) or f"unknown key {key!r} of a transform")
     if "changes" not in value and "ecode" not in value:
         raise ValueError("'changes' or 'ecode' is missing")
-    if not isinstance(value.get("ecode", ""), str):
-        raise ValueError("'ecode' must be a string")
+    for key in (key for key in ("ecode", "formatName") if not isinstance(value.get(key, ""), str)):
+        raise ValueError(f"{key!r} must be a string")
     for key in ("changes", "upgrade"):
         fields = value.get(key, {})
         if not isinstance(fields, dict) or not all(isinstance(text, str | None) for text in fields.values()):
             raise ValueError(f"{key!r} must be a JSON object of strings and nulls")
     ends = (_type_to_text(value.get(key, "")) for key in ("from", "to"))
-    return TransformText(next(ends), next(ends), value.get("ecode"), value.get("changes"), value.get("upgrade"))
+    return TransformText(
+        next(ends),
+        next(ends),
+        value.get("ecode"),
+        value.get("changes"),
+        value.get("upgrade"),
+        value.get("formatName", ""),
+    )
 
 
 def _type_to_text(type_: object) -> str:

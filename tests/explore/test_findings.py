@@ -30,17 +30,22 @@ def list_findings(description):
     return [(row["field"], row["finding"]) for row in description.findings]
 
 
-def test_nine_of_ten_planted_changes_are_found_and_at_most_one_of_ten_findings_is_false(tmp_path):
-    planted, reported = set(), set()
+def test_nine_of_ten_planted_changes_are_found_and_no_suggestion_is_false(tmp_path):
+    planted, reported, suggested = set(), set(), set()
     for seed in range(100 if LONG else 12):
         planted |= {(seed, *change) for change in write_history(tmp_path / str(seed), seed)}
         for row in pb.describe(tmp_path / str(seed)).findings:
-            ((name, text),) = json.loads(row["suggestion"] or "{}").get("changes", {row["field"]: "marker"}).items()
-            scaled = text.rpartition(" == -9999.0 ? -9999.0 : ")[2]  # a planted marker rightly stays as it is
-            reported.add((seed, row["new"], name, scaled))
-    print(len(planted), "planted,", len(planted & reported), "found,", len(reported - planted), "false")
-    assert len(planted & reported) >= 0.9 * len(planted), str(sorted(planted - reported))
-    assert len(reported - planted) <= 0.1 * len(reported), sorted(reported - planted)
+            reported.add((seed, row["new"], row["field"]))
+            for name, text in json.loads(row["suggestion"] or "{}").get("changes", {}).items():
+                scaled = text.rpartition(" == -9999.0 ? -9999.0 : ")[2]  # a planted marker rightly stays as it is
+                suggested.add((seed, row["new"], name, scaled))
+    findable = {
+        change[:3] for change in planted if not change[3].endswith(("0.3048", "3600.0"))
+    }  # no name states these
+    print(len(findable), "planted,", len(findable & reported), "found,", len(suggested), "suggested")
+    assert len(findable & reported) >= 0.9 * len(findable), str(sorted(findable - reported))
+    assert len(reported - {change[:3] for change in planted}) <= 0.1 * len(reported)
+    assert suggested - planted == set()
 
 
 @pytest.mark.parametrize(
@@ -197,3 +202,69 @@ def test_saved_suggestions_warn_of_a_version_that_they_do_not_name(tmp_path, cap
     pb.write(pa.table({"p": PRICES * 100, "b": NOISE}), tmp_path / "2.ffs", formatName="r")
     pb.read_arrow(tmp_path, transforms=transforms)
     assert f"no entry for the format {pb.read_formats(tmp_path / '2.ffs')[0].id.hex()}" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ({"level": PRICES}, {"level": PRICES * 1.609344}),
+        ({"level_m": PRICES}, {"level_m": PRICES * 10}),
+        ({"shake": NOISE}, {"shake": NOISE * 10}),
+        ({"time": PRICES, "way": PRICES}, {"time": PRICES * 10, "way": PRICES * 17}),
+        ({"uptime": np.arange(1000, 1300)}, {"uptime": np.arange(1000, 1300) * 1000}),
+        ({"stick": NOISE.clip(-1, 9)}, {"stick": np.where(NOISE > 1, np.nan, NOISE)}),
+    ],
+)
+def test_other_circumstances_are_no_other_unit(tmp_path, old, new):
+    assert write(tmp_path, old, new | {"more": NOISE > 0}).suggest_transforms() == []
+
+
+def test_a_scale_is_doubtful_if_the_field_jumps_elsewhere_too(tmp_path):
+    description = write(tmp_path, {"p": PRICES}, {"p": PRICES * 100, "a": NOISE}, {"p": PRICES * 3, "b": NOISE > 0})
+    assert (list_findings(description), description.suggest_transforms()) == ([("p", "other scale")], [])
+
+
+def test_a_rename_of_unknown_scale_is_shown_and_neither_copied_nor_dropped(tmp_path, pbio):
+    description = write(
+        tmp_path, {"n": [1] * 300, "alt": (PRICES * 400).astype(int)}, {"n": [1.0] * 300, "altitude_msl_m": PRICES}
+    )
+    assert (list_findings(description), description.suggest_transforms()) == ([("alt", "renamed")], [])
+    assert '"alt":' not in pbio("check", tmp_path / "0.ffs", tmp_path / "1.ffs", "--suggest").out
+
+
+@pytest.mark.parametrize(("old", "new"), [("rh", "humidity"), ("alt", "altitude_msl_m"), ("rate_rx", "rx_rate_avg")])
+@pytest.mark.parametrize("value", [1, 1.0])
+def test_a_hint_does_not_drop_a_renamed_field(tmp_path, old, new, value):
+    write(tmp_path, {old: [value]}, {new: [1.0]})
+    with pytest.raises(pb.PbioError, match=f'"{old}": "{new}"'):
+        pb.read_arrow(tmp_path, readerFormat="r@1")
+
+
+def test_the_report_does_not_fold_a_removal_away(tmp_path):
+    added = {f"x{number}": [1] for number in range(30)}
+    page = write(tmp_path, {"n": [1], "gone": ["a"]}, {"n": [1.0], **added}).changes._repr_html_()
+    assert page.index(">removed<") < page.index(">retyped<") < page.index("<details")
+
+
+def test_flags_lose_a_prefix(tmp_path):
+    write(tmp_path, {"state_is_armed": [True], "state_is_home": [False]}, {"armed": [False], "home": [True]})
+    assert read(tmp_path)["armed"] == [True, False]
+
+
+def test_suggestions_serve_each_name_and_any_files(tmp_path):
+    cents, flags = PRICES * 100, NOISE > 0
+    versions = {
+        "r": ({"p": PRICES}, {"p": cents, "a": flags}, {"p": cents, "b": flags}),
+        "s": ({"fare": PRICES}, {"fare_cents": cents}, {"other": flags}),
+        "t": ({"fare": cents}, {"fare_cents": cents}),
+    }
+    for name, tables in versions.items():
+        for number, columns in enumerate(tables):
+            pb.write(pa.table(columns), tmp_path / f"{name}{number}.ffs", formatName=name)
+    options = {"transforms": json.dumps(pb.describe(tmp_path).suggest_transforms())}
+    for path in tmp_path.glob("*.ffs"):
+        assert list(pb.read(path, **options)) == list(pb.read(path))
+    for glob, column, values in (("r[02]*", "p", PRICES), ("s[01]*", "fare", PRICES), ("t*", "fare", cents)):
+        streamed = Query(tmp_path / glob, schemaLocation=str(tmp_path / f"_{glob[0]}"), **options).batch()
+        for rows in (pb.read(tmp_path / glob, **options), streamed):
+            assert [row[column] for row in rows] == pytest.approx(np.tile(values, 2))

@@ -2,21 +2,35 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from itertools import product
 from statistics import median_low
 
 from morph.evolution.changes import is_alike
-from morph.evolution.names import ABBREVIATED, compare_names
+from morph.evolution.names import ABBREVIATED, Words, compare_names, find_prefixes, split_name
 from morph.units import Path
-from pbio_spark.explore.evidence.profiles import VARIED, Profile, Profiles, compare_quantiles
-from pbio_spark.explore.evidence.scales import Rescaling, compose_scales, find_scales, measure_shift, units_to_rescaling
+from pbio_spark.explore.evidence.profiles import VARIED, Profile, Profiles
+from pbio_spark.explore.evidence.scales import (
+    UNMISTAKABLE,
+    Rescaling,
+    compose_scales,
+    find_scale,
+    is_retyped,
+    is_unmistakable,
+    measure_misfit,
+    measure_shift,
+    states_one_unit,
+    units_to_rescaling,
+)
 
 CLOSE, APART = 0.25, 1.0
 """The distances of values that agree, and of those that disagree."""
+FAR = math.log(5)
+"""The shift from which values are of another magnitude."""
 MOST_PAIRS = 40_000
 """Of removed and added fields; beyond that, no rename is sought."""
 
@@ -30,7 +44,7 @@ class FindingKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """About the field at `path` in the old version."""
+    """About the field at `path` in the old version. A doubtful one is shown without a suggestion."""
 
     kind: FindingKind
     path: Path
@@ -38,6 +52,7 @@ class Finding:
     new: Profile
     evidence: str
     scale: Rescaling | None = None
+    is_doubtful: bool = False
 
     @property
     def new_path(self) -> Path:
@@ -47,16 +62,37 @@ class Finding:
 def find_undeclared(old: Profiles, new: Profiles) -> list[Finding]:
     """Between two versions that no transform links."""
     pairs = {path: (old[path], new[path]) for path in old if path in new}
-    drift = _measure_drift(old, new)
-    renames = list(_find_renames(old, new, drift))
-    pairs |= {rename.path: (rename.old, rename.new) for rename in renames}
+    renames = list(_find_renames(old, new))
+    pairs |= {rename.path: (rename.old, rename.new) for rename in renames if not rename.is_doubtful}
     markers = (marker for path, pair in pairs.items() for marker in _find_marker(path, *pair))
-    return [*renames, *_find_jumps(old, new, FindingKind.SCALED, drift), *markers]
+    return [*renames, *_find_jumps(old, new, FindingKind.SCALED), *markers]
 
 
 def _find_marker(path: Path, old: Profile, new: Profile) -> Iterator[Finding]:
     if old.marker is not None or new.marker is not None:
-        yield Finding(FindingKind.MARKER, path, old, new, _describe_markers(old, new))
+        is_alone = any(side.marker is None and not side.nulls for side in (old, new))  # it may be a value, or a bound
+        are_bounds = old.field == new.field and (old.marker or 0) * (new.marker or 0) < 0
+        yield Finding(FindingKind.MARKER, path, old, new, _describe_markers(old, new), None, is_alone or are_bounds)
+
+
+def doubt_unsteady(steps: Sequence[tuple[Profiles, Profiles, Sequence[Finding]]]) -> Iterator[tuple[Finding, ...]]:
+    """The findings of each step of a family. A scale is doubtful if its field also jumps where none explains that."""
+    shifts = defaultdict[Path, float](float)
+    for old, new, findings in steps:
+        explained = {finding.path for finding in findings if finding.scale and not finding.is_doubtful}
+        for path in (old.keys() & new.keys()) - explained:
+            shifts[path] = max(shifts[path], measure_shift(old[path], new[path]))
+    unsteady = {
+        jump.path
+        for _, _, findings in steps
+        for jump in findings
+        if jump.kind is FindingKind.SCALED and jump.scale and not _declares_units(jump.old, jump.new)
+        if UNMISTAKABLE * shifts[jump.path] > math.log(jump.scale.factor)
+    }
+    for _, _, findings in steps:
+        yield tuple(
+            replace(f, is_doubtful=True) if f.kind is FindingKind.SCALED and f.path in unsteady else f for f in findings
+        )
 
 
 def compose_findings(old: Profiles, new: Profiles, between: Sequence[Finding]) -> Iterator[Finding]:
@@ -64,7 +100,7 @@ def compose_findings(old: Profiles, new: Profiles, between: Sequence[Finding]) -
     for path, before in old.items():
         last, scales = path, []
         for finding in between:
-            if finding.path == last:
+            if finding.path == last and not finding.is_doubtful:
                 last = finding.new_path
                 scales += [finding.scale] if finding.scale else []
         if last in new:
@@ -77,24 +113,29 @@ def compose_findings(old: Profiles, new: Profiles, between: Sequence[Finding]) -
 
 def find_remaining_jumps(old: Profiles, transformed: Profiles) -> Iterator[Finding]:
     """Between a version and what its readers get of a later one."""
-    return _find_jumps(old, transformed, FindingKind.JUMP, _measure_drift(old, transformed))
+    return _find_jumps(old, transformed, FindingKind.JUMP)
 
 
-def _find_jumps(old: Profiles, new: Profiles, kind: FindingKind, drift: float) -> Iterator[Finding]:
-    """Of fields that keep their name."""
+def _find_jumps(old: Profiles, new: Profiles, kind: FindingKind) -> Iterator[Finding]:
+    """Of fields that keep their name. If others shift too, the circumstances have changed and not the unit."""
+    drifts = _measure_drifts(old, new)
+    usual, most = median_low(drifts[len(drifts) // 2 :] or [math.inf]), max(drifts, default=0)
     for path, before, after in ((path, old[path], new[path]) for path in old if path in new):
         if scale := find_declared_scale(before, after):
             yield Finding(kind, path, before, after, _describe_units(before, after), scale)
-        elif not _declares_units(before, after) and (scales := find_scales(before, after, drift)):
-            yield Finding(kind, path, before, after, _describe_jump(before, after, scales), scales[0])
+        elif not _declares_units(before, after):
+            scale, shift = find_scale(before, after), measure_shift(before, after)
+            is_changed = is_retyped(before, after) or before.field.notes.units != after.field.notes.units
+            is_sure = scale and (is_changed or (shift > 2 * most and is_unmistakable(scale, before, after)))
+            if is_sure or (is_changed and shift > 2 * FAR) or (scale and len(drifts) > 2 and shift > 16 * usual):
+                yield Finding(kind, path, before, after, _describe_jump(before, after, scale), scale, not is_sure)
 
 
-def _measure_drift(old: Profiles, new: Profiles) -> float:
-    """The usual shift of the fields whose shift is no jump."""
+def _measure_drifts(old: Profiles, new: Profiles) -> list[float]:
+    """The shifts that no scale or type explains, ascending."""
     pairs = ((old[path], new[path]) for path in old if path in new)
     measured = [pair for pair in pairs if all(side.is_measurement and not side.is_counter for side in pair)]
-    shifts = sorted(measure_shift(*pair) for pair in measured if not find_scales(*pair, 0))
-    return median_low(shifts[len(shifts) // 2 :] or [0.0])
+    return sorted(measure_shift(*pair) for pair in measured if not (is_retyped(*pair) or find_scale(*pair)))
 
 
 def find_declared_scale(old: Profile, new: Profile) -> Rescaling | None:
@@ -106,57 +147,76 @@ def _declares_units(old: Profile, new: Profile) -> bool:
     return all(units) and units[0] != units[1]
 
 
-def _find_renames(old: Profiles, new: Profiles, drift: float) -> Iterator[Finding]:
-    """Each of the two fields must have better evidence for the other than for any third."""
+def _find_renames(old: Profiles, new: Profiles) -> Iterator[Finding]:
+    """Each of the two fields must have better evidence for the other than for any third, or the rename is doubtful."""
     removed, added = [path for path in old if path not in new], [path for path in new if path not in old]
     candidates, taken = defaultdict[int, list[Finding]](list), set[Path]()
+    prefixes = find_prefixes([path[-1] for path in removed], [path[-1] for path in added])
     for before, after in product(removed, added) if len(removed) * len(added) <= MOST_PAIRS else ():
         is_possible = before[:-1] == after[:-1] and is_alike(old[before].field, new[after].field)
-        if is_possible and (candidate := _weigh_rename(before, after, old, new, drift)):
+        if is_possible and (candidate := _weigh_rename(before, after, old, new, prefixes)):
             candidates[candidate[0]].append(candidate[1])
     for weight in sorted(candidates, reverse=True):
         free = [rename for rename in candidates[weight] if taken.isdisjoint((rename.path, rename.new_path))]
         claims = Counter(path for rename in free for path in (rename.path, rename.new_path))
+        for rename in (rename for rename in free if taken.isdisjoint((rename.path, rename.new_path))):
+            if claims[rename.path] == claims[rename.new_path] == 1:
+                yield rename
+            elif compare_names(rename.path[-1], rename.new_path[-1], prefixes):
+                yield replace(rename, evidence=f"{rename.evidence}; another field fits as well", is_doubtful=True)
+            taken |= {rename.path, rename.new_path}
         taken |= claims.keys()
-        yield from (rename for rename in free if claims[rename.path] == claims[rename.new_path] == 1)
 
 
-def _weigh_rename(path: Path, new_path: Path, old: Profiles, new: Profiles, drift: float) -> tuple[int, Finding] | None:
+def _weigh_rename(
+    path: Path, new_path: Path, old: Profiles, new: Profiles, prefixes: set[Words]
+) -> tuple[int, Finding] | None:
     before, after = old[path], new[new_path]
-    likeness, unit = compare_names(path[-1], new_path[-1]), before.field.notes.units
+    likeness, unit = compare_names(path[-1], new_path[-1], prefixes), before.field.notes.units
     if scale := find_declared_scale(before, after):
-        return _weigh_conversion(path, before, after, scale)
-    shares_unit = bool(unit) and unit == after.field.notes.units
+        return _weigh_conversion(path, before, after, scale, likeness)
+    shares_unit, is_comparable = bool(unit) and unit == after.field.notes.units, not _declares_units(before, after)
     reasons = ["similar names"] * bool(likeness) + [f"both in {unit}"] * shares_unit
-    has_values = before.is_evidence and after.is_evidence and not _declares_units(before, after)
+    has_values = before.is_evidence and after.is_evidence and is_comparable
     distance = before.measure_distance(after) if has_values else APART
-    is_varied = min(len(before.frequencies), len(after.frequencies)) >= VARIED
-    scales = find_scales(before, after, drift / 4) if likeness and not _declares_units(before, after) else []
-    if scales:
-        reasons.append(_describe_jump(before, after, scales))
+    is_varied, is_sure = min(len(before.frequencies), len(after.frequencies)) >= VARIED, True
+    if scale := find_scale(before, after) if likeness and is_comparable else None:
+        reasons.append(_describe_jump(before, after, scale))
+        is_sure = not shares_unit and (not _keeps_unit(before, after) or is_unmistakable(scale, before, after))
     elif reasons and distance < APART and is_varied:
         reasons.append("similar values")
+        is_sure = shares_unit or distance < CLOSE or (likeness >= ABBREVIATED and _keeps_unit(before, after))
     elif distance < CLOSE and is_varied and _is_unique(before, after, old, new):
         reasons.append("similar values, which no other field has")
-    elif likeness < ABBREVIATED and (has_values or not shares_unit):
+        is_sure = distance < CLOSE / 2
+    elif not likeness and (has_values or not shares_unit):
         return None
-    elif distance >= APART and not (shares_unit or _declares_units(before, after)):
-        reasons.append(f"but {'other' if has_values else 'too few'} values, so check the unit")
-    finding = Finding(FindingKind.RENAMED, path, before, after, "; ".join(reasons), next(iter(scales), None))
-    return 2 * likeness + shares_unit + (bool(scales) or distance < CLOSE), finding
+    elif likeness < ABBREVIATED and (has_values or not shares_unit):
+        reasons, is_sure = [*reasons, "but the values do not confirm it"], False
+    elif not (shares_unit or states_one_unit(before, after)):
+        is_sure = _keeps_unit(before, after) and not (has_values and is_varied) and measure_shift(before, after) < FAR
+        reasons += [f"but {'other' if has_values else 'too few'} values, so check the unit"] * (not is_sure)
+    if path[-1].lower() == new_path[-1].lower() and not is_sure:  # readers take them for one name anyway
+        scale, is_sure = None, True
+    finding = Finding(FindingKind.RENAMED, path, before, after, "; ".join(reasons), scale, not is_sure)
+    return 2 * likeness + shares_unit + 3 * (bool(scale) or (is_varied and distance < CLOSE)), finding
 
 
-def _weigh_conversion(path: Path, old: Profile, new: Profile, scale: Rescaling) -> tuple[int, Finding] | None:
+def _keeps_unit(old: Profile, new: Profile) -> bool:
+    """Whether neither names, types nor notes hint at another unit."""
+    has_other_suffix = split_name(old.field.name)[1] != split_name(new.field.name)[1]
+    return not (has_other_suffix or is_retyped(old, new) or _declares_units(old, new))
+
+
+def _weigh_conversion(
+    path: Path, old: Profile, new: Profile, scale: Rescaling, likeness: int
+) -> tuple[int, Finding] | None:
     """A rename of a field whose declared unit changes too."""
-    likeness, (first, second) = (
-        compare_names(old.field.name, new.field.name),
-        (new, old) if scale.is_reversed else (old, new),
-    )
-    is_close = old.is_measurement and new.is_measurement
-    is_close = is_close and compare_quantiles(first.quantiles * scale.factor + scale.offset, second.quantiles) < CLOSE
+    is_close = old.is_measurement and new.is_measurement and measure_misfit(scale, old, new) < CLOSE
     reasons = ["similar names"] * bool(likeness) + ["similar values"] * is_close + [_describe_units(old, new)]
-    finding = Finding(FindingKind.RENAMED, path, old, new, "; ".join(reasons), scale)
-    return (2 * likeness + 1 + is_close, finding) if is_close or likeness >= ABBREVIATED else None
+    is_sure = is_close or likeness >= ABBREVIATED
+    finding = Finding(FindingKind.RENAMED, path, old, new, "; ".join(reasons), scale, not is_sure)
+    return (2 * likeness + 1 + 3 * is_close, finding) if is_close or likeness else None
 
 
 def _describe_units(old: Profile, new: Profile) -> str:
@@ -174,9 +234,9 @@ def _is_unique(before: Profile, after: Profile, old: Profiles, new: Profiles) ->
     )
 
 
-def _describe_jump(old: Profile, new: Profile, scales: Sequence[Rescaling]) -> str:
+def _describe_jump(old: Profile, new: Profile, scale: Rescaling | None) -> str:
     before, after = (f"{side.quantiles[0]:.4g} to {side.quantiles[-1]:.4g}" for side in (old, new))
-    return f"most values were {before}, and are {after}: {', or '.join(map(str, scales[:2]))}"
+    return f"most values were {before}, and are {after}: {scale or 'by no known factor'}"
 
 
 def _describe_markers(old: Profile, new: Profile) -> str:

@@ -29,8 +29,9 @@ _LIMITS = {float(limit) for bits in (8, 16, 32, 64) for limit in (2**bits - 1, 2
 class Profile:
     """The sampled values of a field, or the items of its arrays, in their order. NaN counts as null."""
 
-    def __init__(self, field: Field, values: Sequence[Any]) -> None:
-        self.field, self.count = field, len(values)
+    def __init__(self, field: Field, by_origin: Sequence[Sequence[Any]]) -> None:
+        values = [value for own in by_origin for value in own]
+        self.field, self.count, self._by_origin = field, len(values), by_origin
         self._values = [value for value in values if value is not None and value == value]
         self.nulls = self.count - len(self._values)
         self.frequencies = Counter(self._values)
@@ -48,7 +49,8 @@ class Profile:
         distinct, counts = np.unique(self.numbers, return_counts=True)
         for place in np.argsort(-counts)[:VARIED].tolist() if self.is_evidence and len(distinct) > VARIED else ():
             value, others = float(distinct[place]), np.delete(distinct, place)
-            if counts[place] > 2 and (value in _LIMITS or _MARKER.fullmatch(f"{value:.7g}")):
+            is_bound = value == -1 and others[0] < 0  # as of a control from -1 to 1
+            if counts[place] > 2 and not is_bound and (value in _LIMITS or _MARKER.fullmatch(f"{value:.7g}")):
                 is_apart = np.abs(others - value).min() > np.ptp(others) / 2
                 is_spike = counts[place] > 5 * np.delete(counts, place)[max(place - 3, 0) : place + 3].max()
                 if is_apart or (is_spike and (abs(value) >= 999 or value < 0 <= others[0])):  # else it may be a bound
@@ -78,6 +80,17 @@ class Profile:
         """The quantiles of the logarithms, without signs and zeros."""
         return np.quantile(np.log(np.abs(self.measured[self.measured != 0])), SHARES)
 
+    @cached_property
+    def medians(self) -> list[float]:
+        """Of the `magnitudes` in each file."""
+        files = (Profile(self.field, [values]) for values in self._by_origin)
+        return [file.magnitudes[2] for file in files if file.measured.any()] or [self.magnitudes[2]]
+
+    @cached_property
+    def spread(self) -> float:
+        """Of the `magnitudes` between files. With few of them, the spread within them counts too."""
+        return float(max(np.ptp(self.medians), np.ptp(self.magnitudes) / len(self.medians)))
+
     def measure_distance(self, other: Profile) -> float:
         """0 for equal distributions, and about 1 for those that barely overlap."""
         if self.is_measurement and other.is_measurement:
@@ -98,10 +111,7 @@ def compare_quantiles(first: Numbers, second: Numbers) -> float:
 def profile_fields(record: Record, sample: Sequence[pa.Table]) -> Profiles:
     """A structure has a profile without values."""
     fields = ((path, field) for path, field in record_to_fields(record).items() if not field.notes.hidden)
-    return {
-        path: Profile(field, [value for table in sample for value in _list_values(table, path)])
-        for path, field in fields
-    }
+    return {path: Profile(field, [_list_values(table, path) for table in sample]) for path, field in fields}
 
 
 def _list_values(table: pa.Table, path: Path) -> list[Any]:

@@ -1,4 +1,4 @@
-"""`find_scales`: the power of ten or the conversion of units that lies between the values of two fields."""
+"""`find_scale`: the power of ten or the conversion of units that lies between the values of two fields."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 from fractions import Fraction
 from functools import lru_cache
+from itertools import product
 from typing import NamedTuple
 
-import numpy as np
-
 from morph.evolution.names import split_name
+from morph.planning.binding import field_to_kind
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import SAME, units_to_scale
 from pbio_spark.explore.evidence.profiles import Profile, compare_quantiles
@@ -51,19 +51,19 @@ class Rescaling(NamedTuple):
 
 
 _UNITS = (
-    Rescaling(60, "minutes hours", "seconds s sec"),
-    Rescaling(3600, "hours", "seconds s sec"),
     Rescaling(180 / math.pi, "radians rad", "degrees deg"),
     Rescaling(0.3048, "feet ft", "meters m"),
-    Rescaling(1.609344, "miles mi mph", "km kmh kph"),
+    Rescaling(1.609344, "miles mi", "km"),
+    Rescaling(1.609344, "mph", "km/h kmh kph"),
     Rescaling(3.6, "m/s ms mps", "km/h kmh kph"),
     Rescaling(0.45359237, "pounds lb lbs", "kg"),
-    Rescaling(1024, "KiB kb mb", "bytes kb"),
+    Rescaling(1024, "KiB kb", "bytes"),
+    Rescaling(1024, "MiB mb", "KiB kb"),
     Rescaling(1, "°C c celsius", "K k kelvin", 273.15),
     Rescaling(1.8, "°C c celsius", "°F f fahrenheit", 32),
 )
-_POWERS = [Rescaling(10**power) for power in range(1, 10)]
-_SCALES = [scale._replace(is_reversed=way) for scale in (*_POWERS, *_UNITS) for way in (False, True)]
+UNMISTAKABLE = 2.5
+"""By how many times a jump must exceed the spread of a field's values, in logarithms."""
 
 
 def compose_scales(scales: Sequence[Rescaling]) -> Rescaling | None:
@@ -91,52 +91,81 @@ def units_to_rescaling(old: str | None, new: str | None) -> Rescaling | None:
 
 
 def measure_shift(old: Profile, new: Profile) -> float:
-    """The logarithm of the factor between two measurements, without its sign."""
+    """The logarithm of the factor between two measurements, without its sign; 0 if one has only zeros."""
+    if not (old.measured.any() and new.measured.any()):
+        return 0
     return abs(float((new.magnitudes - old.magnitudes)[1:].mean()))
 
 
-def find_scales(old: Profile, new: Profile, drift: float) -> list[Rescaling]:
-    """Those that explain a jump, the likeliest first: by the units in the names, else a power of ten, else by fit.
-
-    Args:
-        drift: the shift of other fields, far beyond which a jump must lie unless names give its units.
-    """
-    is_measured = old.is_measurement and new.is_measurement
-    if not (is_measured or (old.field.name != new.field.name and old.measured.any() and new.measured.any())):
-        return []
-    shift, ranked = measure_shift(old, new), []
-    if not is_measured or old.is_counter or new.is_counter:  # which is evidence only of a large and exact factor
-        powers = (3, 6, 9) if old.field.name == new.field.name else range(3, 10)
-        large = (scale for scale in _SCALES if scale.factor in (10**power for power in powers))
-        is_smaller = new.magnitudes[2] < old.magnitudes[2]
-        return [s for s in large if s.is_reversed == is_smaller and abs(shift - math.log(s.factor)) < 0.1]
-    for scale in _list_candidates(old, new) if shift > 0.3 else ():
-        first, second = (new, old) if scale.is_reversed else (old, new)
-        sides = (first, scale.first), (second, scale.second)
-        is_named = any(split_name(side.field.name)[1] in unit.split() for side, unit in sides)
-        is_named &= split_name(old.field.name)[1] != split_name(new.field.name)[1]
-        if (misfit := _measure_misfit(scale, first, second)) < 1 + is_named and (is_named or shift > 4 * drift):
-            ranked.append((not is_named, bool(scale.first), misfit, scale))
-    return [scale for is_unnamed, _, _, scale in sorted(ranked) if is_unnamed == min(ranked)[0]]
+def find_scale(old: Profile, new: Profile) -> Rescaling | None:
+    """The conversion between the units in both names, or else the power of ten, after which the values agree."""
+    if not (old.measured.any() and new.measured.any()):
+        return None
+    if (named := _names_to_rescaling(old.field.name, new.field.name)) is not None:
+        return named if _explains(named, old, new) else None
+    power = round(measure_shift(old, new) / math.log(10))
+    has_other_signs = abs((old.measured < 0).mean() - (new.measured < 0).mean()) > 0.3
+    if has_other_signs or not 0 < power < 10:
+        return None
+    scale = Rescaling(10**power, is_reversed=bool(new.magnitudes[1:].mean() < old.magnitudes[1:].mean()))
+    return scale if _fits_power(scale, power, old, new) else None
 
 
-def _list_candidates(old: Profile, new: Profile) -> list[Rescaling]:
-    """The common scales, and that of the units in the names."""
-    named = units_to_rescaling(split_name(old.field.name)[1], split_name(new.field.name)[1])
-    if named is None or any(math.isclose(abs(math.log(s.factor)), math.log(named.factor)) for s in _SCALES):
-        return _SCALES
-    return [*_SCALES, named]
+def _fits_power(scale: Rescaling, power: int, old: Profile, new: Profile) -> bool:
+    is_renamed, step = old.field.name != new.field.name, math.log(scale.factor)
+    gap = abs(measure_shift(old, new) - step)
+    if is_retyped(old, new) and power >= 3:
+        has_twin_files = any(abs(abs(a - b) - step) < 0.002 for a, b in product(old.medians, new.medians))
+        if has_twin_files or (not is_renamed and power % 3 == 0 and gap < 0.25):  # as between the prefixes of a unit
+            return True
+    if old.is_counter or new.is_counter or not (old.is_measurement and new.is_measurement):
+        is_date = old.is_counter and new.is_counter and max(old.spread, new.spread) < 0.05  # and no time since a start
+        return gap < 0.05 and (power >= 3 if is_renamed else power % 3 == 0 and is_date)
+    return _measure_residue(scale, old, new) < 0.3 and measure_misfit(scale, old, new) < 0.5
 
 
-def _measure_misfit(scale: Rescaling, first: Profile, second: Profile) -> float:
-    """Below 1 if the scale explains the values. A small factor must fit closely, since drift can mimic it."""
-    if scale.offset:
-        is_temperature = first.quantiles[0] > -60 and first.quantiles[-1] < 120
-        distance = compare_quantiles(first.quantiles * scale.factor + scale.offset, second.quantiles)
-        return distance / min(0.4, first.measure_distance(second) / 8 + 1e-9) if is_temperature else math.inf
-    if abs((first.measured < 0).mean() - (second.measured < 0).mean()) > 0.3:
-        return math.inf
-    step = math.log(scale.factor)
-    residue = float(np.abs(second.magnitudes - first.magnitudes - step)[1:].mean())
-    most = 0.15 if scale.first else 0.4 if first.field.name == second.field.name else 0.7
-    return residue / min(0.12 * abs(step), most)
+def _measure_residue(scale: Rescaling, old: Profile, new: Profile) -> float:
+    """What a factor leaves of the shifts of the quantiles."""
+    return float(abs(abs(new.magnitudes - old.magnitudes) - math.log(scale.factor))[1:].mean())
+
+
+def is_unmistakable(scale: Rescaling, old: Profile, new: Profile) -> bool:
+    """Whether values alone prove a factor. One file says little about the next, so it must then fit closely."""
+    step, has_files = math.log(scale.factor), min(len(old.medians), len(new.medians)) > 1
+    is_close = has_files or _measure_residue(scale, old, new) < step / 50
+    return is_close and step > UNMISTAKABLE * max(old.spread, new.spread) and not states_one_unit(old, new)
+
+
+def is_retyped(old: Profile, new: Profile) -> bool:
+    """Another width says nothing about a unit."""
+    return len({(field_to_kind(side.field), side.field.notes.logical) for side in (old, new)}) > 1
+
+
+def states_one_unit(old: Profile, new: Profile) -> bool:
+    """Whether both names end in the same unit."""
+    return split_name(old.field.name)[1] == split_name(new.field.name)[1] != ""
+
+
+def measure_misfit(scale: Rescaling, old: Profile, new: Profile) -> float:
+    """The distance of the values after a conversion."""
+    first, second = (new, old) if scale.is_reversed else (old, new)
+    return compare_quantiles(first.quantiles * scale.factor + scale.offset, second.quantiles)
+
+
+def _explains(scale: Rescaling, old: Profile, new: Profile) -> bool:
+    """Whether a conversion brings the values much closer: the end of a name may only look like a unit."""
+    first, second = (side.quantiles for side in ((new, old) if scale.is_reversed else (old, new)))
+    before, after = (
+        abs(own - second).sum() / (abs(own) + abs(second) + 1e-100).sum()
+        for own in (first, first * scale.factor + scale.offset)
+    )
+    return bool(after < 0.6 * before)
+
+
+def _names_to_rescaling(old: str, new: str) -> Rescaling | None:
+    before, after = split_name(old)[1], split_name(new)[1]
+    for scale in _UNITS:
+        for first, second in ((before, after), (after, before)):
+            if first in scale.first.split() and second in scale.second.split():
+                return scale._replace(is_reversed=first == after)
+    return units_to_rescaling(before, after)

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from graphlib import CycleError, TopologicalSorter
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ecode.types import Kind, Record
 from morph import MorphError
 from morph.comparison.convertible import shape
 from morph.evolution.changes import ChangeKind
 from morph.evolution.complete import complete_transform
-from morph.evolution.lineages import Relative
 from morph.evolution.renames import Renames
 from morph.evolution.suggest import suggest_changes
 from morph.shortform.expressions import path_to_text
@@ -21,6 +20,9 @@ from pbio_spark.explore.evidence.findings import APART, Finding, FindingKind, co
 from pbio_spark.explore.evidence.profiles import Profile, Profiles
 from pbio_spark.explore.evidence.scales import Rescaling, compose_scales
 from pbio_spark.explore.steps import VersionStep
+
+if TYPE_CHECKING:
+    from pbio_spark.explore.survey import FormatSurvey
 
 StepEntries = list[tuple[VersionStep, dict[str, Any]]]
 """The steps without a transform of one family, each with the entry for its findings."""
@@ -36,6 +38,7 @@ def findings_to_entry(
     old: Record, new: Record, findings: Sequence[Finding], marked: Profiles | None = None
 ) -> dict[str, Any]:
     """`changes` and `upgrade`. What they cannot say is left out, and a field whose scale they cannot say is None."""
+    findings = [finding for finding in findings if not finding.is_doubtful]
     changes, upgrade = suggest_changes(old, new, findings_to_renames(old, findings)), dict[str, str | None]()
 
     def compiles(more_changes: dict[str, str | None], more_upgrade: dict[str, str]) -> bool:
@@ -127,14 +130,14 @@ def steps_to_entries(family: Sequence[VersionStep]) -> StepEntries:
     return [(step, findings_to_entry(*step.records, step.findings, marked) if step.findings else {}) for step in family]
 
 
-def suggest_entries(family: StepEntries, profile: Callable[[Relative], Profiles]) -> Iterator[dict[str, Any]]:
+def suggest_entries(family: StepEntries, survey: FormatSurvey) -> Iterator[dict[str, Any]]:
     """The entries that a reader of the family needs.
 
     Renames need no types, and so also serve later versions. If a name changes its meaning, every step names its types,
-    so that each version is on one side of that change.
+    so that each version is on one side of that change. An entry that some records do not need has `formatName`.
     """
     loose, order = dict[frozenset[Path], tuple[Finding, dict[str, Any]]](), TopologicalSorter[Path]()
-    findings = [(finding, entry) for step, entry in family for finding in step.findings]
+    findings = [(finding, entry) for step, entry in family for finding in step.findings if not finding.is_doubtful]
     for finding, entry in sorted(findings, key=lambda pair: pair[0].scale is None):
         if (own := select_entry(entry, finding)) or finding.scale:
             first, _ = loose.setdefault(frozenset((finding.path, finding.new_path)), (finding, own))
@@ -144,8 +147,16 @@ def suggest_entries(family: StepEntries, profile: Callable[[Relative], Profiles]
     try:
         order.prepare()
     except CycleError:  # a name stays, or comes back
-        return _name_types([step for step, _ in family], profile)
-    return (entry for _, entry in loose.values())
+        return _name_types([step for step, _ in family], survey)
+    known = (
+        [set(record_to_paths(form.record)) for _, form in survey.formats()] if len(survey.families) == 1 else [set()]
+    )
+    names = {frozenset((f.path, f.new_path)): step.new.name for step, _ in family for f in step.findings}
+    return (
+        entry if all(paths & own for own in known) else {"formatName": names[paths], **entry}
+        for paths, (_, entry) in loose.items()
+        if entry
+    )
 
 
 def _contradicts(finding: Finding, first: Finding) -> bool:
@@ -158,9 +169,9 @@ def _contradicts(finding: Finding, first: Finding) -> bool:
     return compose_scales([first.scale, back]) is not None
 
 
-def _name_types(steps: Sequence[VersionStep], profile: Callable[[Relative], Profiles]) -> Iterator[dict[str, Any]]:
+def _name_types(steps: Sequence[VersionStep], survey: FormatSurvey) -> Iterator[dict[str, Any]]:
     """Each step; and a direct one around the versions that lack a field, which would be lost in them."""
-    marked = _find_marked(steps)
+    marked, profile = _find_marked(steps), survey.profile
     for place, first in enumerate(steps):
         reached, between, lost = first.old, list[Finding](), set[Path]()
         for step in steps[place:]:
@@ -171,11 +182,19 @@ def _name_types(steps: Sequence[VersionStep], profile: Callable[[Relative], Prof
             if step is first or not lost.isdisjoint(profile(reached)):
                 findings = list(compose_findings(profile(first.old), profile(reached), between))
                 entry = findings_to_entry(first.records[0], step.records[1], findings, marked)
-                yield {"from": reached.key, "to": first.old.key, **entry}
+                yield {
+                    "formatName": reached.name,
+                    **entry,
+                    "from": survey.spell(reached),
+                    "to": survey.spell(first.old),
+                }
             lost |= {change.path for change in step.changes if change.kind is ChangeKind.REMOVED}
+            lost |= {f.path for f in step.findings if f.is_doubtful and f.kind is FindingKind.RENAMED}
 
 
 def select_entry(entry: dict[str, Any], finding: Finding) -> dict[str, Any]:
     """The part of an entry that is about one field."""
+    if finding.is_doubtful:
+        return {}
     names = {"changes": ".".join(finding.path), "upgrade": ".".join(finding.new_path)}
     return {key: {name: entry[key][name]} for key, name in names.items() if name in entry.get(key, ())}

@@ -28,7 +28,8 @@ def _row(step: VersionStep, finding: Finding, suggestion: str | None) -> Markup:
     chip = tag("span.chip.lossy" if finding.kind is FindingKind.RENAMED else "span.chip.rejected", str(finding.kind))
     versions = tag("span.soft", f"{step.old.label} to {step.new.label}")
     title = tag("div.what", chip, tag("b", tag("code", name)), versions)
-    text = tag("div", title, tag("div", finding.evidence), suggestion and tag("code.soft", suggestion))
+    advice = tag("div.soft", "Doubtful, so nothing is suggested") if finding.is_doubtful else None
+    text = tag("div", title, tag("div", finding.evidence), tag("code.soft", suggestion) if suggestion else advice)
     return tag("div.finding", text, _picture(finding))
 
 

@@ -50,9 +50,11 @@ def counted(number: int, noun: str) -> str:
     return f"{number:,} {noun}{'s' * (number != 1)}"
 
 
-def folded(items: list[Markup], shown: int, noun: str, box: str) -> Markup:
-    """The last items, after a fold with the others if these are more than a few."""
+def folded(items: list[Markup], shown: int, noun: str, box: str, *, shows_first: bool = False) -> Markup:
+    """The last items or the first, beside a fold with the others if these are more than a few."""
     if len(items) <= shown + 2:
         return tag(box, items)
-    fold = tag("details.fold", tag("summary", counted(len(items) - shown, f"more {noun}")), tag(box, items[:-shown]))
-    return tag("div", fold, tag(box, items[-shown:]))
+    summary = tag("summary", counted(len(items) - shown, f"more {noun}"))
+    if shows_first:
+        return tag("div", tag(box, items[:shown]), tag("details.fold", summary, tag(box, items[shown:])))
+    return tag("div", tag("details.fold", summary, tag(box, items[:-shown])), tag(box, items[-shown:]))

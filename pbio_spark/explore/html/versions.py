@@ -13,6 +13,7 @@ from pbio_spark.text import size_text
 
 _ROWS, _STEPS = 8, 6
 """How many are not folded."""
+_BREAKING = (ChangeKind.REMOVED, ChangeKind.RENAMED)
 
 
 def machine_text(form: Format) -> str:
@@ -68,8 +69,13 @@ def changes(survey: FormatSurvey) -> Markup:
 def _step(survey: FormatSurvey, step: VersionStep) -> Markup:
     old = f"@{step.old.version}" if step.old.name == step.new.name else step.old.label
     name = tag("div.name", tag("b", step.new.label), " ", tag("div.soft", f"since {old}"))
-    listed = [joined(_change(step, change)) for change in step.changes]
-    said = folded(listed, _ROWS, "change", "div.changes") if listed else tag("div.soft", "The same fields")
+    ordered = sorted(step.changes, key=lambda change: (change.kind not in _BREAKING, change.kind is ChangeKind.ADDED))
+    listed = [joined(_change(step, change)) for change in ordered]
+    said = (
+        folded(listed, _ROWS, "change", "div.changes", shows_first=True)
+        if listed
+        else tag("div.soft", "The same fields")
+    )
     transform = survey.transform_of(step)
     if transform is None:
         return tag("div.step", name, said, tag("div.soft", "No transform"))

@@ -45,14 +45,15 @@ def bind_transforms(
     Raises PBIO_UNKNOWN_FORMAT, PBIO_BAD_TYPE; PBIO_BAD_PROGRAM for a transform that does not compile, keeps state, or
     leads from a version to itself; PBIO_BAD_OPTION for two between the same types, or one without a source.
     """
-    if not request.transforms:
+    names = {"", *(form.name for form in formats), *(record.name for record in targets)}
+    if not (texts := [text for text in request.transforms if text.format_name in names]):
         return OwnTransforms()
     known = catalogue.with_stored()
     wanted = [record_to_known(record, known) for record in targets]
     transforms: dict[object, Transform] = {}
     named: dict[Format, None] = {}
     redefined: dict[Path, Format] = {}
-    for text in (text for text in request.transforms if text.target):
+    for text in (text for text in texts if text.target):
         for new, old in _find_ends(text, catalogue, formats, wanted, is_stream=request.is_stream):
             ends = _identify(new, known), _identify(old, known)
             if ends[0] == ends[1]:
@@ -66,7 +67,7 @@ def bind_transforms(
             computed = (name for name, change in (text.changes or {}).items() if change not in (None, name))
             redefined |= {path: new for name in computed if (path := text_to_path(name, new.record))}
     own = OwnTransforms(tuple(transforms.values()), tuple(named))
-    if entries := [text for text in request.transforms if not text.target]:
+    if entries := [text for text in texts if not text.target]:
         own = _link(entries, own, catalogue, [*formats, *wanted])
     if redefined:
         _warn_of_unlinked(redefined, own, catalogue, formats)
@@ -112,6 +113,7 @@ def _find_ends(
             catalogue.check_lasting(source)
             catalogue.check_lasting(to, [form.name for form in wanted])
             is_wanted = source.lstrip().startswith("{") and catalogue.find(source, formats) in wanted
+            is_wanted |= bool(text.format_name) and source.lstrip().startswith("{")  # a chain may lead through it
             if not is_wanted and not catalogue.has(source, formats):  # old records may need its inverse
                 log.info("the transform from %r to %r waits for records of its type", source, to)
                 return
@@ -150,7 +152,9 @@ def _link(
     history, by_key = catalogue.find_history((*formats, *own.formats), own.transforms)
     items = tuple((tuple((text.changes or {}).items()), tuple((text.upgrade or {}).items())) for text in entries)
     try:
-        links = link_types(history, items, frozenset(form.name for form in formats))
+        links = link_types(
+            history, items, frozenset(form.name for form in formats), tuple(text.format_name for text in entries)
+        )
     except MorphError as error:
         code = "PBIO_BAD_PROGRAM" if error.code == "MORPH_BAD_TRANSFORM" else "PBIO_BAD_OPTION"
         raise PbioError(code, f"option 'transforms': {error.reason}", hint=error.hint) from None

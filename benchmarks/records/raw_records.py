@@ -9,18 +9,22 @@ from __future__ import annotations
 import struct
 import tempfile
 from binascii import crc_hqx
+from collections import defaultdict
 from collections.abc import Callable, Iterator
+from contextlib import redirect_stdout
 from functools import partial
 from itertools import islice
 from pathlib import Path
 
 import numpy as np
 import pyarrow as pa
+import pyarrow.parquet as pq
 from pyubx2 import calc_checksum
 from pyulog import ULog
 
 import pbio_spark
 from benchmarks import Row, side_by_side
+from pbio_spark.cli import app
 
 SIZE = 128 << 20
 
@@ -73,7 +77,7 @@ def rows() -> Iterator[Row]:
             yield Row(f"{dtype.itemsize} B, {what}", "numpy", *side_by_side(ours, theirs), len(records), goal=0.8)
         yield from framed(path)
         yield from checked(path)
-        yield flights(Path(folder, "flights"))
+        yield from flights(Path(folder, "flights"))
 
 
 UBX = """#pragma pack(1)
@@ -96,8 +100,8 @@ def checked(path: Path) -> Iterator[Row]:
         yield Row(f"cChecksum={name}", "no checksum", *side_by_side(ours, plain), 1000 * repeats, goal=0.5)
 
 
-def flights(folder: Path) -> Row:
-    """Logs of 2 MB with 60 topics, in five layouts. Each side is told the topic."""
+def flights(folder: Path) -> Iterator[Row]:
+    """Logs of 2 MB with 60 topics, in five layouts."""
 
     def message(letter: bytes, body: bytes) -> bytes:
         return struct.pack("<Hc", len(body), letter) + body
@@ -112,7 +116,26 @@ def flights(folder: Path) -> Row:
             (folder / f"{firmware}-{flight}.ulg").write_bytes(b"ULog\x01\x12\x35\x01" + bytes(8) + head + data)
     ours = partial(pbio_spark.read_arrow, folder, formatName="topic7", onUnfilled="ignore")
     seconds = side_by_side(ours, lambda: [ULog(str(path), ["topic7"]) for path in folder.iterdir()], 3)
-    return Row("one topic of 200 ULog files", "pyulog", *seconds, goal=10)
+    yield Row("one topic of 200 ULog files", "pyulog", *seconds, goal=10)
+    seconds = side_by_side(partial(convert_all, folder), partial(convert_with_pyulog, folder), 1)
+    yield Row("all topics of them to Parquet", "pyulog and pyarrow", *seconds, goal=1)
+
+
+def convert_all(folder: Path) -> None:
+    with tempfile.TemporaryDirectory() as output, redirect_stdout(None):
+        app(["convert", str(folder), "--all", "-o", output], standalone_mode=False)
+
+
+def convert_with_pyulog(folder: Path) -> None:
+    topics = defaultdict(list)
+    for path in sorted(folder.iterdir()):
+        for topic in ULog(str(path)).data_list:
+            count = len(topic.data["timestamp"])
+            origin = {"multi_id": pa.repeat(topic.multi_id, count), "file_path": pa.repeat(str(path), count)}
+            topics[topic.name].append(pa.table(topic.data | origin))
+    with tempfile.TemporaryDirectory() as output:
+        for name, tables in topics.items():
+            pq.write_table(pa.concat_tables(tables, promote_options="permissive"), f"{output}/{name}.parquet")
 
 
 def framed(path: Path) -> Iterator[Row]:

@@ -6,6 +6,7 @@ import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from enum import StrEnum
+from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
@@ -13,9 +14,18 @@ import typer
 from pbio_spark.cli.console import Files, TypeText, expand, printable, progress_bar, said_type
 from pbio_spark.cli.formats import Depth, Name
 from pbio_spark.cli.matching import formats_beside, one_format
-from pbio_spark.cli.query import SkipBad, TableFlags, flags_of, query_files, scan_files, with_query
+from pbio_spark.cli.query import (
+    SkipBad,
+    TableFlags,
+    flags_of,
+    open_input,
+    query_files,
+    scan_files,
+    with_name,
+    with_query,
+)
 from pbio_spark.cli.tables import FileKind, table_writer, target_of
-from pbio_spark.cli.to_records import parquet_to_records, rewrite_records
+from pbio_spark.cli.to_records import expand_glob, parquet_to_records, rewrite_records
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.locations import is_local, locate
@@ -66,6 +76,10 @@ OutputPath = Annotated[
 GuardFormulas = Annotated[
     bool, typer.Option("--guard-formulas", help="In CSV, put ' before text that a spreadsheet would take as a formula.")
 ]
+AllNames = Annotated[
+    bool,
+    typer.Option("--all", help="Write a Parquet table for each record name as PATH/NAME, with a column file_path."),
+]
 
 
 @with_query()
@@ -81,6 +95,7 @@ def convert(
     null_value: NullValueText = None,
     guard_formulas: GuardFormulas = False,
     skip_bad: SkipBad = False,
+    all_names: AllNames = False,
     *,
     query: TableFlags,
 ) -> None:
@@ -101,25 +116,25 @@ def convert(
       pbio convert readings.ffs -o readings.parquet
       pbio convert readings.ffs -o readings.jsonl
       pbio convert readings.ffs --reader-format latest --to pbio -o latest/
+      pbio convert readings.ffs --all -o tables/
       pbio convert readings.jsonl -o again.ffs
       pbio convert small.jsonl -o small.ffs --type '{"small": {"n": "int", "at": "timestamp"}}'
     """
-    kind = target_of(output, to)
+    kind = target_of(output, to or (FileKind.PARQUET if all_names else None))
     if guard_formulas and kind is not FileKind.CSV:
         raise typer.BadParameter("--guard-formulas is for CSV")
-    paths = files if query else list(expand(files))
-    source = _find_source(paths, kind, output)
-    if source is not FileKind.PBIO and query:
-        raise typer.BadParameter(f"{flags_of(query)}: only for reading records")
-    if source is not FileKind.JSONL and any(said is not None for said in (type_, like, nulls, null_value)):
-        raise typer.BadParameter("--type, --like, --nulls and --null-value need JSON lines")
+    matches = [match for path in files for match in expand_glob(path)]
+    source = _find_source(paths := matches if query else list(expand(matches)), kind, output)
+    _check_flags(source, query, type_, like, nulls, null_value)
     options = {"formatName": name and [name], "recursiveFieldMaxDepth": depth, "maxBatchBytes": 2 << 20}
-    if source is FileKind.JSONL:
+    if all_names:
+        rows, what = _convert_all(files, output, kind, with_name(query, name), skip_bad, depth)
+    elif source is FileKind.JSONL:
         form = _record_type(paths, target := _local_file(output), type_, like, nulls)
         rows = _to_records(paths, target, form, null_value, is_inferred=type_ is None and like is None)
         what = form.name
     elif source is FileKind.PARQUET:
-        rows, what = parquet_to_records(files, output, name), name or "record"
+        rows, what = parquet_to_records(matches, output, name), name or "record"
     elif kind is FileKind.PBIO:
         with query_files(files, query, skip_bad, **options) as table:
             rows, what = rewrite_records(table, output), "the query" if query else table.scan().name
@@ -128,6 +143,26 @@ def convert(
             rows = _write(scan, partial, kind, guard_formulas)
         what = "the query" if query else scan.name
     print(f"{printable(output)}: {rows} rows of {printable(what)}")
+
+
+def _check_flags(source: FileKind, query: TableFlags, *of_json: object) -> None:
+    if source is not FileKind.PBIO and query:
+        raise typer.BadParameter(f"{flags_of(query)}: only for reading records")
+    if source is not FileKind.JSONL and any(said is not None for said in of_json):
+        raise typer.BadParameter("--type, --like, --nulls and --null-value need JSON lines")
+
+
+def _convert_all(
+    files: list[str], output: str, kind: FileKind, query: TableFlags, skip_bad: bool, depth: int
+) -> tuple[int, str]:
+    """Returns the number of rows, and that of tables in words."""
+    from pbio_spark.cli.to_tables import write_tables
+
+    if kind is not FileKind.PARQUET or query.keys() & {"format_name", "columns", "predicate", "reader_format"}:
+        raise typer.BadParameter("--all writes Parquet, without --name, --columns, --predicate and --reader-format")
+    with open_input(files, query, skip_bad, {"recursiveFieldMaxDepth": depth}, reads_all=True) as given:
+        tables = write_tables(*given, Path(_local_path(output)))
+    return tables.total(), f"{len(tables)} table{'s' * (len(tables) != 1)}"
 
 
 @contextmanager
@@ -144,6 +179,14 @@ def _whole(target: str) -> Iterator[str]:
 
 def _local_file(output: str) -> str:
     """The path of a file on the local disk. Raises PBIO_BAD_PATH for a folder and for other file systems."""
+    if os.path.isdir(target := _local_path(output)) or output.endswith("/"):
+        hint = "name a file in it, such as " + os.path.join(output, "records.parquet")
+        raise PbioError("PBIO_BAD_PATH", "the output is a folder, but must be a file", file=output, hint=hint)
+    return target
+
+
+def _local_path(output: str) -> str:
+    """Raises PBIO_BAD_PATH for other file systems, and PBIO_PATH_NOT_FOUND without the folder above."""
     fs, target = locate(output)
     if not is_local(fs):
         raise PbioError(
@@ -152,9 +195,6 @@ def _local_file(output: str) -> str:
             file=output,
             hint="convert to a local file and copy it, or write with Spark",
         )
-    if output.endswith("/") or os.path.isdir(target):
-        hint = "name a file in it, such as " + os.path.join(output, "records.parquet")
-        raise PbioError("PBIO_BAD_PATH", "the output is a folder, but must be a file", file=output, hint=hint)
     folder = os.path.dirname(target)
     if folder and not os.path.isdir(folder):
         raise PbioError("PBIO_PATH_NOT_FOUND", "the output's folder does not exist", file=folder, hint="make it first")

@@ -118,24 +118,33 @@ def scan_files(files: list[str], query: TableFlags, skip_bad: bool = False, **op
 def query_files(files: list[str], query: TableFlags, skip_bad: bool = False, **options: Any) -> Iterator[TableQuery]:
     """Files as one table, with the columns of `k=v` folders. Raises what `query_table` raises.
 
-    Without flags, a command reads all that it is given: standard input, and every file below a folder to its end.
+    Without flags, a command reads all that it is given.
     """
     from pbio_spark.options.values import names
     from pbio_spark.tables.api import python_to_table, query_table
 
+    with open_input(files, query, skip_bad, options, reads_all=not query) as (paths, given):
+        try:
+            chosen = names(given.pop("columns")) if "columns" in given else None
+        except ValueError:
+            raise typer.BadParameter(f"--columns is {names.__doc__}") from None
+        yield query_table(python_to_table(paths, given), columns=chosen)
+
+
+@contextmanager
+def open_input(
+    files: list[str], query: TableFlags, skip_bad: bool, options: dict[str, Any], *, reads_all: bool
+) -> Iterator[tuple[list[str], dict[str, Any]]]:
+    """The paths and the options of a read; with `reads_all`, of every file below a folder to its end."""
     if query and "-" in files:
         raise typer.BadParameter(f"with {flags_of(query)}, name files, not standard input")
-    options |= flags_to_options(query) | ({"mode": "DROPMALFORMED"} if skip_bad else {})
-    try:
-        chosen = names(options.pop("columns")) if "columns" in options else None
-    except ValueError:
-        raise typer.BadParameter(f"--columns is {names.__doc__}") from None
+    options = options | flags_to_options(query) | ({"mode": "DROPMALFORMED"} if skip_bad else {})
     with TemporaryDirectory() if "-" in files else nullcontext("") as folder:
         paths = [_save_input(folder) if path == "-" else path for path in files]
-        if not query:
+        if reads_all:
             options |= {"scanLimit": 1 << 60, "recursiveFileLookup": not _lists_every_file(paths)}
         try:
-            yield query_table(python_to_table(paths, options), columns=chosen)
+            yield paths, options
         except PbioError as error:
             if error.code == "PBIO_SEVERAL_FORMATS" and not options.get("formatName") and "format_name" not in query:
                 error.hint = "choose one with --name"

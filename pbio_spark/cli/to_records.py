@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 from pbio_spark.cli.console import progress_bar
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.errors import translated
+from pbio_spark.storage.globs import is_glob
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import for_reading, is_local, locate
 
@@ -20,6 +21,16 @@ def rewrite_records(query: TableQuery, output: str) -> int:
     from pbio_spark.tables.frames.lazy import LazyTable
 
     return _write(LazyTable(query), output)
+
+
+def expand_glob(path: str) -> list[str]:
+    """The files that a glob matches, as for records; any other path as it is. Raises PBIO_PATH_NOT_FOUND."""
+    if not is_glob(path) or find_entry(*locate(for_reading(path))) is not None:
+        return [path]
+    from pbio_spark.options.options import Options
+    from pbio_spark.tables.files.listing import list_files
+
+    return [file.path for file in list_files([path], Options(recursive_file_lookup=True))]
 
 
 def parquet_to_records(paths: Sequence[str], output: str, name: str | None) -> int:

@@ -144,7 +144,7 @@ class BatchMaker:
         """Each decoder with its sound entries. Clears `wanted` for formats that are not selected; fills `rejected`."""
         by_decoder: dict[object, tuple[AnyDecoder, list[npt.NDArray[np.int64]]]] = {}
         are_right = chunk.is_valid.all()
-        for number, having in _by_format(chunk.formats[first:stop], first):
+        for number, having in group_entries(chunk.formats[first:stop], first):
             if number >= 0 and not self._is_selected(self.formats[number]):
                 wanted[having] = False
                 self._unselected.add(number)
@@ -411,7 +411,7 @@ class BatchMaker:
         }
 
 
-def _by_format(numbers: npt.NDArray[np.int32], first: int) -> Iterator[tuple[int, npt.NDArray[np.int64]]]:
+def group_entries(numbers: npt.NDArray[np.int32], first: int) -> Iterator[tuple[int, npt.NDArray[np.int64]]]:
     """Format numbers in ascending order, each with its entries; `numbers[0]` is of the entry `first`."""
     if (numbers == numbers[0]).all():
         yield int(numbers[0]), first + np.arange(len(numbers))

@@ -169,3 +169,9 @@ def test_check_sees_a_unit_in_any_comment(tmp_path, pbio, text):
     for scale in "12":
         (tmp_path / f"{scale}.h").write_text(text.replace("@", scale), encoding="utf-8")
     assert "LOSS" in pbio("check", tmp_path / "1.h", tmp_path / "2.h").out
+
+
+def test_single_records_between_lines_of_text(tmp_path):
+    (tmp_path / "a").write_bytes(b"".join(b"ready\r\n" * 3 + bytes([0xAB, 0xCD, 6, 0, n, 0]) for n in range(9)))
+    options = {"cHeader": "struct s { unsigned short sync, size, n; };", "cSync": "sync == 0xCDAB", "cLength": "size"}
+    assert pb.read_arrow(tmp_path, mode="DROPMALFORMED", **options)["n"].to_pylist() == list(range(9))

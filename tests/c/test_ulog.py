@@ -93,13 +93,21 @@ def test_each_topic_equals_pyulog(tmp_path, options):
         assert table["timestamp"].type == "int64"
 
 
-def test_the_examples_of_the_page(flights, spark):
-    page = (ROOT / "docs" / "ulog.md").read_text(encoding="utf-8").replace("flights/", str(flights))
-    (first, second), known = re.findall(r"```python\n(.*?)```", page, re.DOTALL), {"spark": spark, "pbio": pb}
-    exec(first, known)
+def test_the_examples_of_the_page(flights, spark, pbio, monkeypatch):
+    for name, latitude in (("a.ulg", OLD), ("c", NEW)):
+        (flights / name).write_bytes(make_log(latitude, more="uint8_t satellites_used;"))
+    monkeypatch.chdir(folder := flights.parent)
+    page = (ROOT / "docs" / "ulog.md").read_text(encoding="utf-8")
+    page, known = re.sub(r'"(?=(flights|tables|state)/)', f'"{folder}/', page), {"spark": spark}
+    for language, code in re.findall(r"```(\w+)\n(.*?)```", page, re.DOTALL):
+        if language == "bash":
+            assert pbio(*code.split()[1:]).code == 0
+        else:
+            exec(code, known)
     assert tuple(known["positions"].selectExpr("count(*)", "count(lat)", "sum(multi_id)").first()) == (150, 100, 30)
-    exec(second, known)
-    assert known["positions"]["latitude_deg"].to_pylist() == [47.5] * 150
+    assert known["gps"]["latitude_deg"].tolist() == [47.5] * 150
+    assert known["satellites"].to_dict() == {(1, 13): 0, (1, 15): 0}
+    assert spark.read.parquet(f"{folder}/tables/arriving").count() == 150
 
 
 def test_a_torn_end_and_appended_data(tmp_path):
@@ -215,3 +223,16 @@ def test_a_stored_schema_grows_with_a_firmware(flights, tmp_path):
         query.batches()
     rows = [row for batch in Query(flights, query.offset, **options).batches() for row in batch]
     assert [(row["timestamp"], row["jamming"]) for row in rows] == [(n, 0) for n in range(50)]
+
+
+def test_a_layout_that_is_only_declared_has_a_number(flights):
+    (flights / "a2").write_bytes(
+        make_log(more="uint8_t idle;", count=0).replace(subscribe(0, GPS), b"") + make_log()[-42:]
+    )
+    versions = [row for row in pb.describe(flights).versions if row["version"].startswith(GPS)]
+    assert [row["version"][-1] for row in versions] == ["1", "3", "4"]
+    for row in versions:
+        by_label, by_id = (
+            pb.read_arrow(flights, formatName=GPS, readerFormat=row[key]) for key in ("version", "format_id")
+        )
+        assert by_label.equals(by_id)

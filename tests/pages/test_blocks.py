@@ -42,7 +42,7 @@ RUN_BY = {
     "docs/spark/troubleshooting.md": {"python sql": HERE},
     "docs/spec/log.md": {"pycon": HERE},
     "docs/tutorial.md": {"c console python": "tests/pages/test_tutorial.py"},
-    "docs/ulog.md": {"python": "tests/c/test_ulog.py"},
+    "docs/ulog.md": {"python": "tests/c/test_ulog.py", "bash": "tests/c/test_ulog.py"},
 }
 """By page, the languages of its blocks and the test that runs them."""
 

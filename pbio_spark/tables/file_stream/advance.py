@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import BinaryIO
 
 import numpy as np
 
 from ecode.native.table import address_of
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.reading.walking.chunks import JUNK, UNKNOWN_FORMAT
+from pbio_spark.reading.walking.chunkers import StructChunker
+from pbio_spark.reading.walking.chunks import JUNK, UNKNOWN_FORMAT, Chunker
 from pbio_spark.reading.walking.raw_frames import FrameChunker
 from pbio_spark.tables.file_stream.digest import Digest, Mark
-from pbio_spark.tables.files.indexing import chunker_of
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.wire import TruncatedError
+
+ChunkerMaker = Callable[[Iterable[Format]], Chunker | StructChunker]
+"""Gives a new chunker of an open file, which knows some formats."""
 
 ABANDONED = 600.0
 """How long, in seconds, a file may end inside a record before a warning."""
@@ -54,14 +56,13 @@ class Advance:
 
 
 def advance(
-    source: BinaryIO,
+    open_chunker: ChunkerMaker,
     file: ListedFile,
     end: int,
     start: Mark,
     digest: Digest,
     known: Mapping[bytes, Format],
     room: int | None,
-    topics: Collection[str],
 ) -> Advance:
     """The next part of a file.
 
@@ -70,12 +71,11 @@ def advance(
         digest: the digest up to `start`, which is extended.
         known: the known formats of records before `start`.
         room: about how many bytes to read, but at least one record; None for all.
-        topics: those whose formats are wanted of a ULog file; empty for all.
 
     Raises PBIO_NOT_FFS, or what is wrong with a format body.
     """
     before = digest.copy()
-    chunker = chunker_of(source, file, known.values(), topics=topics)
+    chunker = open_chunker(known.values())
     if isinstance(chunker, FrameChunker):
         chunker.is_growing = time.time() - file.modified < ABANDONED
     used, to = set[int](), start
@@ -109,17 +109,17 @@ def advance(
         digest.add(chunk, count, len(ends))
         junk = int(ends[-1]) - to.offset
     if UNKNOWN_FORMAT in used and start.offset:
-        earlier = formats_before(source, file, start.offset, topics)
+        earlier = formats_before(open_chunker, start.offset)
         if not earlier.keys() <= known.keys():
-            return advance(source, file, end, start, before, {**known, **earlier}, room, topics)
+            return advance(open_chunker, file, end, start, before, {**known, **earlier}, room)
     formats = {form.id: form for form in chunker.formats}
     forms = tuple(form for number, form in enumerate(chunker.formats) if number in used)
     return Advance(start, to, digest.head, formats, forms, is_all, damage, cut, junk if is_all else 0)
 
 
-def formats_before(source: BinaryIO, file: ListedFile, end: int, topics: Collection[str]) -> dict[bytes, Format]:
+def formats_before(open_chunker: ChunkerMaker, end: int) -> dict[bytes, Format]:
     """The formats that a file describes before an offset."""
-    chunker = chunker_of(source, file, topics=topics)
+    chunker = open_chunker(())
     for _ in chunker.chunks(0, end, 0):
         pass
     return {form.id: form for form in chunker.formats}

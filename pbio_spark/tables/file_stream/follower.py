@@ -11,6 +11,7 @@ import math
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -27,7 +28,7 @@ from pbio_spark.tables.file_stream.matching import SAME_TIME, Comparer, Matched,
 from pbio_spark.tables.file_stream.progress import NOWHERE, SHOWN, FileProgress, Progress, read_to
 from pbio_spark.tables.file_stream.queue import FileQueue
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged, stat_files
-from pbio_spark.tables.files.indexing import HEAD
+from pbio_spark.tables.files.indexing import HEAD, chunker_of
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.raw import check_finished
 from pbio_spark.tables.files.splits import FILE_ERRORS, is_corrupt_file
@@ -180,7 +181,8 @@ class FileFollower:
         """The known formats of a file before a mark."""
         if mark.digest not in self._formats:
             with open_unchanged(stat) as source:
-                self._formats[mark.digest] = formats_before(source, stat.file, mark.offset, self._options.format_name)
+                open_chunker = partial(chunker_of, source, stat.file, topics=self._options.format_name)
+                self._formats[mark.digest] = formats_before(open_chunker, mark.offset)
         return self._formats[mark.digest]
 
     def refuse_new_formats(self) -> None:
@@ -305,20 +307,20 @@ class FileFollower:
         return None if step is None or step.is_empty else step
 
     def _read_on(self, stat: FileStat, origin: FileProgress | None, end: int, room: int | None) -> Advance | None:
-        topics = self._options.format_name
         with open_unchanged(stat) as source:
+            open_chunker = partial(chunker_of, source, stat.file, topics=self._options.format_name)
             if origin is None:
-                return advance(source, stat.file, end, NOWHERE, Digest(), {}, room, topics)
+                return advance(open_chunker, stat.file, end, NOWHERE, Digest(), {}, room)
             mark, formats = origin.to, self._formats.get(origin.to.digest, {})
             if not mark.digest:
-                return advance(source, stat.file, end, mark, Digest(), {}, room, topics)
+                return advance(open_chunker, stat.file, end, mark, Digest(), {}, room)
             if mark.base.offset and not formats:
-                formats = formats_before(source, stat.file, min(mark.base.offset, HEAD), topics)
+                formats = formats_before(open_chunker, min(mark.base.offset, HEAD))
             read = read_marks(source, stat.file, [mark.offset], mark.base, formats.values(), origin.head)
             reread = read.by_offset.get(mark.offset)
             if reread is None or reread.digest != mark.digest:
                 return None  # overwritten since the check: the next check finds out
-            return advance(source, stat.file, end, mark, read.digest, {**formats, **read.formats}, room, topics)
+            return advance(open_chunker, stat.file, end, mark, read.digest, {**formats, **read.formats}, room)
 
     def _next(
         self, start: Progress, stats: Sequence[FileStat], matched: Matched, taken: Mapping[str, Advance]

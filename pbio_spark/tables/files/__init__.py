@@ -1,6 +1,7 @@
 """Files of records as a table: files -> splits -> batches.
 
 table          `FileTable`
+by_name        a table for each record name
 listing        paths -> files
 unfinished     files that unfinished writes hide
 partitions     `k=v` folders -> columns

@@ -7,11 +7,12 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing
 from dataclasses import replace
-from typing import BinaryIO
+from typing import BinaryIO, TypeVar
 
 import pyarrow as pa
 
 from pbio_spark.errors import LimitError, PbioError
+from pbio_spark.formats.store import FormatFinder
 from pbio_spark.options.options import Options
 from pbio_spark.reading.counters import COUNTERS
 from pbio_spark.reading.parts import read_batches
@@ -27,6 +28,8 @@ from pbio_spark.tables.files.prefetch import Prefetcher, check_counts
 from pbio_spark.tables.files.skipping import is_as_planned, kept_parts
 
 log = logging.getLogger("pbio_spark.source")
+
+T = TypeVar("T")
 
 HASHED = 12
 """The length of an ID that is a hash of its body."""
@@ -68,7 +71,9 @@ def read_splits(
         for split, is_counted in zip(splits, are_counted, strict=True):
             if not is_counted:
                 COUNTERS["bytesRead"] += split.bytes
-                yield from _read_split(plan, split, options, opener or prefetcher.open, is_stream)
+                yield from read_split(
+                    plan, split, options, opener or prefetcher.open, read_batches, is_stream=is_stream
+                )
             elif split.counted:
                 yield from plan.counted(split.counted, _partition_of(split, plan))
 
@@ -89,13 +94,16 @@ def _partition_of(split: Split, plan: ReadPlan) -> tuple[pa.Scalar, ...]:
     return partition_values(split.file, plan.selection.partition_columns, plan.selection.schema)
 
 
-def _read_split(
+def read_split(
     plan: ReadPlan,
     split: Split,
     options: Options,
     opener: Callable[[Split], AbstractContextManager[BinaryIO]],
-    is_stream: bool,
-) -> Iterator[pa.RecordBatch]:
+    read: Callable[[ReadPlan, FilePart, BinaryIO, FormatFinder | None], Iterator[T]],
+    *,
+    is_stream: bool = False,
+) -> Iterator[T]:
+    """What `read` makes of the parts of a split, if its file is the planned one. Raises as `read_splits` does."""
     path, partition = split.file.path, _partition_of(split, plan)
     # A split that ends inside its file must end at an item boundary, or records would be lost or repeated.
     within = replace(plan.errors, tail="planned")
@@ -121,7 +129,7 @@ def _read_split(
                 part = FilePart(path, start, end, ordinal, partition, split.records, anchors, split.file.raw)
                 errors = plan.errors if end == split.file.size else within
                 finder = None if earlier is None else earlier.before(start)
-                yield from read_batches(replace(plan, formats=formats, errors=errors), part, source, finder)
+                yield from read(replace(plan, formats=formats, errors=errors), part, source, finder)
             after = FileVersion.of_open(source)
             check_size(split, source, after)
             if not is_stream:

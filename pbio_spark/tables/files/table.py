@@ -74,7 +74,7 @@ class FileTable:
             now = time.time()
             files, listed_at = snapshot or (files_to_read(self._paths, options), now)
             indexed = scan_files(files, options, schema, pushdown)
-        plan = _plan_read(indexed, schema, is_projection=is_projection, pushdown=pushdown)
+        plan = plan_read(indexed, schema, is_projection=is_projection, pushdown=pushdown)
         partitions = plan_partitions(indexed.files, indexed.file_indexes, options, plan, parallelism)
         tasks = [(splits, [split.file.path for split in splits]) for splits in partitions]
         opened = {path for _, paths in tasks for path in paths}
@@ -107,7 +107,7 @@ class FileTable:
         return FileStream(self._paths, options, schema, types, is_inferred=not is_projection)
 
 
-def _plan_read(scan: FileScan, schema: pa.Schema, *, is_projection: bool, pushdown: Pushdown) -> ReadPlan:
+def plan_read(scan: FileScan, schema: pa.Schema, *, is_projection: bool, pushdown: Pushdown) -> ReadPlan:
     """The plan of reading the files of a scan, compiled and checked.
 
     Args:
@@ -126,7 +126,7 @@ def _plan_read(scan: FileScan, schema: pa.Schema, *, is_projection: bool, pushdo
         needed = schema if request.pushdown is None else request.pushdown.needed(schema)
         if error.code in ("PBIO_INCOMPATIBLE_TYPE", "PBIO_REJECTED") and not is_projection and needed != schema:
             # The whole table has no answer, for example because of the units of a column that the query leaves out.
-            return _plan_read(scan, needed, is_projection=False, pushdown=pushdown)
+            return plan_read(scan, needed, is_projection=False, pushdown=pushdown)
         if error.code != "PBIO_UNFILLED" or scan.is_whole:
             raise
         scan = scan.walked()  # expensive, but it may find a format that fills the column

@@ -1,0 +1,83 @@
+"""Files -> a table for each record name. One pass finds the formats, as for any read, and one decodes all tables."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import closing
+from dataclasses import replace
+from itertools import chain
+from typing import Any
+
+import pyarrow as pa
+
+from pbio_spark.errors import PbioError
+from pbio_spark.options.options import Options, declared_formats
+from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.reading.pooled import decode_tables, walk_part
+from pbio_spark.reading.walking.ulog import EVERY_TOPIC
+from pbio_spark.tables.files.indexing import index_files
+from pbio_spark.tables.files.planning import FileScan, files_to_read, plan_partitions, scan_to_schema
+from pbio_spark.tables.files.prefetch import Prefetcher
+from pbio_spark.tables.files.splits import read_split
+from pbio_spark.tables.files.table import plan_read
+from pbio_spark.tables.query.schema import formats_with_records
+from pbio_spark.wire.hints.sidecar import FileIndex
+
+FILE_COLUMN = "file_path"
+"""It gets underscores before it until no field has its name."""
+
+
+def read_by_name(
+    paths: Sequence[str], options: Options, track: Callable[[Sequence[Any], str], Iterable[Any]]
+) -> Iterator[tuple[str, pa.RecordBatch]]:
+    """Batches with the names of their records, and with each row's file; `track` passes on work, for a progress bar.
+
+    Raises what `FileTable` and `read_split` raise.
+    """
+    files = tuple(files_to_read(paths, options))
+    indexes = index_files(files, replace(options, format_name=EVERY_TOPIC), all_formats=True)
+    formats = dict.fromkeys((*declared_formats(options), *formats_with_records(indexes)))
+    if not formats:
+        raise PbioError("PBIO_NO_SCHEMA", "no file has a format", file=", ".join(paths), hint="check the path")
+    plans = _plan_tables(FileScan(options, files, tuple(indexes), tuple(formats)), track)
+    first = next(iter(plans.values()))
+    of_all = replace(first, selection=replace(first.selection, names=EVERY_TOPIC))
+    splits = [split for partition in plan_partitions(files, indexes, options) for split in partition]
+    columns = {name: _name_file_column(plan.schema) for name, plan in plans.items()}
+    with closing(Prefetcher(splits)) as prefetcher:
+        walks = (read_split(of_all, split, options, prefetcher.open, walk_part) for split in track(splits, "reading"))
+        for name, batch, origins in decode_tables(plans, chain.from_iterable(walks)):
+            yield name, batch.append_column(columns[name], origins)
+
+
+def _plan_tables(scan: FileScan, track: Callable[[Sequence[Any], str], Iterable[Any]]) -> dict[str, ReadPlan]:
+    """An entry of `transforms` is a mistake only if it fits none of the tables."""
+    options, described = scan.options, scan.described
+    may_cross = any(form.transforms for form in described) or any(not text.format_name for text in options.transforms)
+
+    def plan(name: str) -> ReadPlan:
+        known = tuple(form for form in described if may_cross or form.name == name)  # the others would only cost time
+        index = FileIndex(0, 0, known, (0,) * len(known), (), True)
+        formats = tuple(form for form in scan.formats if form.name == name)
+        own = FileScan(replace(options, format_name=(name,), on_unfilled="ignore"), scan.files[:1], (index,), formats)
+        try:  # with one file, the plan compiles no kernels that only a large table repays
+            schema = scan_to_schema(replace(own, files=scan.files))
+            return plan_read(own, schema, is_projection=False, pushdown=Pushdown(schema))
+        except PbioError as error:
+            raise error.at(format=name) from None
+
+    names = sorted({form.name for form in scan.formats})
+    plans = {name: plan(name) for name in track(names, "planning")}
+    requests = (own.selection.request for own in plans.values())
+    if unused := set.intersection(*(set(request.unused_changes if request else ()) for request in requests)):
+        reason = f"the change of {min(unused)!r} in the option transforms fits no record type"
+        raise PbioError("PBIO_UNFILLED", reason, hint="check the names of its fields")
+    return plans
+
+
+def _name_file_column(schema: pa.Schema) -> str:
+    name = FILE_COLUMN
+    while name in map(str.lower, schema.names):
+        name = f"_{name}"
+    return name

@@ -225,7 +225,7 @@ def _loops_pass() -> type[Any]:
 
 
 def _lowering_pass() -> type[Any]:
-    """The lowering of numba, which takes an operator's signature from type inference and does not search it again."""
+    """The lowering of numba, which finds an operator's signature in the cache of the typing context."""
     from numba.core.compiler_machinery import register_pass
     from numba.core.lowering import Lower
     from numba.core.typed_passes import NativeLowering
@@ -234,7 +234,9 @@ def _lowering_pass() -> type[Any]:
         def lower_binop(self, resty: Any, expr: Any, op: Any) -> Any:
             context, signature = self.context, self.fndesc.calltypes[expr]
             operands = tuple(map(self._cast_var, (expr.lhs, expr.rhs), signature.args))
-            emit = context.get_function(context.typing_context.resolve_value_type(op), signature)
+            typing = context.typing_context
+            operator = typing.resolve_value_type(op)  # for `+=` it is `+`, which inference may not have met
+            emit = context.get_function(operator, typing.resolve_function_type(operator, signature.args, {}))
             return context.cast(self.builder, emit(self.builder, operands), signature.return_type, resty)
 
     @register_pass(mutates_CFG=True, analysis_only=False)

@@ -1,6 +1,9 @@
 """The internals of numba that kernels need, in the installed version; `pyproject.toml` allows only tested ones."""
 
+import os
 import re
+import subprocess
+import sys
 import tomllib
 from importlib.metadata import version
 from pathlib import Path
@@ -88,6 +91,12 @@ def test_a_kernel_in_which_a_variable_would_change_a_value_is_refused(first: str
 def test_a_variable_of_a_kernel_may_be_wider_than_what_it_gets() -> None:
     text = "def kernel(count, table):\n    a = load_int8(table)\n    if count:\n        a = count\n    return a\n"
     assert compile_kernel(text)(0, Table([-1])) == -1
+
+
+def test_the_first_kernel_of_a_process_may_have_only_operators_in_place() -> None:
+    text = "def kernel(count, table):\n" + "".join(f"    count {op}= count\n" for op in "+*|&") + "    return count\n"
+    job = f"from ecode.native import *; print(compile_kernel({text!r})(3, Table([0])))"
+    assert subprocess.check_output([sys.executable, "-c", job], env=os.environ | {"ECODE_CACHE_DIR": ""}) == b"36\n"
 
 
 def test_a_kernel_cannot_call_what_numba_compiles_for_others() -> None:

@@ -7,7 +7,7 @@ with, and `tests/ecode/native/test_internals.py` shows that each function does w
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import cached_property
+from functools import cache, cached_property
 from types import BuiltinFunctionType
 from typing import Any
 
@@ -205,6 +205,7 @@ def _pipeline() -> type[Any]:
     return Lean
 
 
+@cache
 def _loops_pass() -> type[Any]:
     """A pass that gives each loop one way back to its head, without which LLVM cannot count its rounds."""
     from numba.core.compiler_machinery import FunctionPass, register_pass
@@ -224,6 +225,7 @@ def _loops_pass() -> type[Any]:
     return Loops
 
 
+@cache
 def _lowering_pass() -> type[Any]:
     """The lowering of numba, which finds an operator's signature in the cache of the typing context."""
     from numba.core.compiler_machinery import register_pass
@@ -246,6 +248,7 @@ def _lowering_pass() -> type[Any]:
     return Lowering
 
 
+@cache
 def _one_type_pass() -> type[Any]:
     """A pass that refuses a kernel in which an assignment changes a value: numba's one type for int64 and uint64 is
     float64."""

@@ -54,6 +54,7 @@ class _Place:
         rows: see `Rows`.
         path: the names of the fields that lead here.
         top: the column of the whole output.
+        bad: collects the rows whose values do not fit. Threads share a `ProgramOutput`, so it keeps nothing of a batch.
     """
 
     made: Column
@@ -62,6 +63,7 @@ class _Place:
     rows: Rows
     path: Path
     top: Column
+    bad: list[npt.NDArray[np.int64]]
 
 
 class ProgramOutput:
@@ -96,23 +98,21 @@ class ProgramOutput:
             raise error.at(format=record.name) from None
         self.structs = {struct.name: struct for struct in flattened.structs}
         self._null_bits = {struct.name: struct.null_bits for struct in flattened.structs}
-        self._bad: list[npt.NDArray[np.int64]] = []
 
     def to_batch(self, column: Column) -> tuple[pa.RecordBatch, npt.NDArray[np.int64]]:
         """The batch of an output, and the rows whose values do not fit their columns.
 
         Raises OverflowError if it is more than one batch should hold.
         """
-        self._bad = []
         rows = column.length
         place = _Place(
-            column, self.structs[self.record.name], None, lambda: np.arange(rows, dtype=np.int64), (), column
+            column, self.structs[self.record.name], None, lambda: np.arange(rows, dtype=np.int64), (), column, []
         )
         try:
             arrays = [self._column(one, place) for one in self.mapped]
         except PbioError as error:
             raise error.at(format=self.record.name) from None
-        bad = np.unique(np.concatenate(self._bad)) if self._bad else _NO_ROWS
+        bad = np.unique(np.concatenate(place.bad)) if place.bad else _NO_ROWS
         return columns_to_batch(arrays, self.schema, rows), bad
 
     def _column(self, mapped: Mapped, place: _Place) -> pa.Array:
@@ -158,7 +158,7 @@ class ProgramOutput:
             case FieldRule.STRING, _:
                 there = intersect(place.present, None if made.present is None else made.present.view(np.bool_))
                 buffers = [bitmap(there), pa.py_buffer(made.offsets), pa.py_buffer(made.data)]
-                return self._as_text(pa.Array.from_buffers(pa.binary(), made.length, buffers), mapped.arrow, place.rows)
+                return self._as_text(pa.Array.from_buffers(pa.binary(), made.length, buffers), mapped.arrow, place)
             case ((FieldRule.NUMBER | FieldRule.SYMBOL), _):
                 return self._number(mapped, made.data, place)
             case ((FieldRule.ITEM | FieldRule.STRUCT), Ref(name)):
@@ -174,12 +174,12 @@ class ProgramOutput:
                 return self._array(mapped, array, made, place)
         raise AssertionError(mapped.rule)
 
-    def _as_text(self, array: pa.Array, want: pa.DataType, rows: Rows) -> pa.Array:
+    def _as_text(self, array: pa.Array, want: pa.DataType, place: _Place) -> pa.Array:
         """Binary values as the wanted type; those that are not in the encoding make bad rows."""
         array, bad = build_text(array.buffers(), len(array), want, is_latin=self.choice.encoding == "ISO-8859-1")
         if not bad:
             return array
-        self._bad.append(rows()[bad])
+        place.bad.append(place.rows()[bad])
         return array.take(pa.array(places := np.arange(len(array)), mask=np.isin(places, bad)))
 
     def _number(self, mapped: Mapped, data: Any, place: _Place) -> pa.Array:
@@ -193,7 +193,7 @@ class ProgramOutput:
             return pa.Array.from_buffers(want, count, [validity, pa.py_buffer(np.ascontiguousarray(data, stored))])
         if conversion.store == "symbol":
             array, unknown = build_symbols(data, mapped.notes.symbols, want, place.present)
-            self._bad += [place.rows()[unknown]] if len(unknown) else []
+            place.bad.extend([place.rows()[unknown]] if len(unknown) else [])
             return array
         if pa.types.is_boolean(want):
             packed = np.packbits(data != 0, bitorder="little")
@@ -215,7 +215,7 @@ class ProgramOutput:
     def _converted(self, conversion: Conversion, numbers: Any, place: _Place) -> pa.Array:
         array, bad = conversion.to_array(numbers, bitmap(place.present))
         if bad is not None:
-            self._bad.append(place.rows()[bad if place.present is None else bad & place.present])
+            place.bad.append(place.rows()[bad if place.present is None else bad & place.present])
         return array
 
     def _array(self, mapped: Mapped, array: Array, made: Column, place: _Place) -> pa.Array:
@@ -282,7 +282,7 @@ class ProgramOutput:
         whole = pa.Array.from_buffers(pa.binary(), len(lengths), buffers)
         if mapped.notes.logical != BINARY and pa.types.is_string(want):
             whole = pa.array([v if v is None else v.partition(b"\0")[0] for v in whole.to_pylist()], pa.binary())
-        return self._as_text(whole, want, place.rows)
+        return self._as_text(whole, want, place)
 
 
 def _constant(value: Default | Decimal, type_: pa.DataType, count: int) -> pa.Array:

@@ -28,61 +28,55 @@ from pbio_spark.wire.header import length_word
 _BIG = "_swapped" if sys.byteorder == "little" else ""
 
 
-_HEADERS = """
-@inline
-def has_id(form, first, rest):
-    # An ID is kept as its first 8 bytes and a number that its other bytes make, 0 to 4 of them.
-    return load_int64(form) == first and load_int64(form + 8) == rest
-
-
-@inline
-def is_right(form, record, size):
-    length = size - load_int64(form + 24)
-    if length < load_int64(form + 32) or length > load_int64(form + 40):
-        return False
-    word_size = load_int64(form + 56)
-    at = record + load_int64(form + 48)
-    is_swapped = load_int64(form + 64) != 0
-    if word_size == 4:
-        return length == as_int64(load_uint32_swapped(at) if is_swapped else load_uint32(at))
-    return word_size == 0 or length == (load_int64_swapped(at) if is_swapped else load_int64(at))
-"""
+_BEFORE = """\
+    which = -1
+    first = last_word = header = least = longest = word_at = word_size = is_swapped = 0"""
 
 _NOTE = """\
-first = 0
-rest = 0
-more = -1
-if extent >= 8:
-    first = load_int64(record)
-    if load_uint32(record + 4) == 0:
-        more = 0
-    elif load_uint8(record) == 1 or load_uint8(record) == 2:
-        more = 2 * as_int64(load_uint8(record))
-if more > extent - 8:
-    more = -1
-if more == 4:
-    rest = as_int64(load_uint32(record + 8))
-elif more == 2:
-    rest = as_int64(load_uint16(record + 8))
-rest |= more << 32
-if which < 0 or not has_id(formats + {form} * which, first, rest):
-    place = first * factor_of_first + rest * factor_of_rest >> 32 & mask
-    which = as_int64(load_int32(places + 4 * place))
-    while which >= 0 and not has_id(formats + {form} * which, first, rest):
-        place = place + 1 & mask
-        which = as_int64(load_int32(places + 4 * place))
+if (which < 0) | (extent < 12) or (load_int64(record) != first) | (load_uint32(record + 8) != last_word):
+    # An ID is kept as its first 8 bytes and a number that its other bytes make, 0 to 4 of them.
+    first = rest = 0
+    more = last_word = -1
+    if extent >= 8:
+        first = load_int64(record)
+        if load_uint32(record + 4) == 0:
+            more = 0
+        elif (load_uint8(record) == 1) | (load_uint8(record) == 2):
+            more = 2 * load_uint8(record)
+    if more > extent - 8:
+        more = -1
+    if more == 4:
+        rest = last_word = load_uint32(record + 8)
+    elif more == 2:
+        rest = load_uint16(record + 8)
+    rest |= more << 32
+    place = first * factor_of_first + rest * factor_of_rest >> 32
+    while True:
+        which = as_int64(load_int32(places + 4 * (place & mask)))
+        form = formats + {form} * max(which, 0)
+        if (which < 0) | (load_int64(form) == first) & (load_int64(form + 8) == rest):
+            break
+        place += 1
+    header = load_int64(form + 24) * as_int64(which >= 0)
+    least = load_int64(form + 32)
+    longest = load_int64(form + 40) | which >> 63
+    word_at = load_int64(form + 48)
+    word_size = load_int64(form + 56)
+    is_swapped = load_int64(form + 64)
+stated = body = extent - header
+if (body < least) | (body > longest):
+    stated = body + 1
+elif word_size == 8:
+    stated = load_int64_swapped(record + word_at) if is_swapped != 0 else load_int64(record + word_at)
+elif word_size == 4:
+    stated = load_uint32_swapped(record + word_at) if is_swapped != 0 else load_uint32(record + word_at)
+store_int64(starts + 8 * count, record + header)
 store_int64(ends + 8 * count, record + extent)
 store_int32(of_format + 4 * count, which)
-if which < 0:
-    store_int64(starts + 8 * count, record)
-    store_uint8(rights + count, 0)
-else:
-    form = formats + {form} * which
-    store_int64(starts + 8 * count, record + load_int64(form + 24))
-    store_uint8(rights + count, 1 if is_right(form, record, extent) else 0)
+store_uint8(rights + count, as_int64(stated == body))
 count += 1
 """
-"""Notes what the record of `extent` bytes at `record` is."""
+"""Notes what the record of `extent` bytes at `record` is. It keeps the format of the last one at hand."""
 
 _LOOKUP = ("formats", "places", "mask", "factor_of_first", "factor_of_rest")
 _FOUND = ("starts", "ends", "of_format", "rights")
@@ -90,52 +84,49 @@ OF_WALK = ("data", "length", "position", "count", *_LOOKUP, "positions", *_FOUND
 _OF_VALUES = ("data", "offsets", "width", *_LOOKUP, *_FOUND)
 """The tables of the two kernels, in this order."""
 
-SOURCE = f"""{_HEADERS}
-
+SOURCE = f"""
 def kernel(most, table):
 {loads(OF_WALK)}
-    which = -1
-    why = 0
-    while why == 0:
+{_BEFORE}
+    why = {{end}}
+    while length - position >= 8:
         item = data + position
-        if length - position < 8:
-            why = {{end}}
-            break
-        word = as_int64(load_uint32{_BIG}(item))
-        kind = word >> 24
-        size = word & 0xFFFFFF
-        if kind == 1 and size >= 1:
-            size += 4
-        elif kind == 3 and size <= 0xFFFF:
-            size = 8 + (size << 32 | as_int64(load_uint32{_BIG}(item + 4)))
-        elif kind != 4 or size < 20:
-            why = {{other}}
-            break
-        if size > length - position:
-            why = {{end}}
-            break
-        if kind == 3:
+        head = load_int64{_BIG}(item)
+        extent = head - {3 << 56}
+        if extent >> 48 == 0:
+            if extent > length - position - 8:
+                break
             if count == most:
                 why = {{full}}
                 break
             # Where the next item begins is known only once this one is loaded, so each would wait for memory.
-            for line in range(0, 256, 64):
-                prefetch(item + 4096 + line)
+            prefetch(item + 4096)
+            prefetch(item + 4160)
+            prefetch(item + 4224)
+            prefetch(item + 4288)
             record = item + 8
-            extent = size - 8
             store_int64(positions + 8 * count, position)
-{indent(_NOTE, " " * 12)}        position += size
+{indent(_NOTE, " " * 12)}            position += 8 + extent
+        else:
+            size = head >> 32 & 0xFFFFFF
+            if (head >> 56 == 1) & (size >= 1):
+                size += 4
+            elif (head >> 56 != 4) | (size < 20):
+                why = {{other}}
+                break
+            if size > length - position:
+                break
+            position += size
     store_int64(table + 16, position)
     store_int64(table + 24, count)
     return why
 """
 
-OF_VALUES = f"""{_HEADERS}
-
+OF_VALUES = f"""
 def kernel(most, table):
 {loads(_OF_VALUES)}
     count = 0
-    which = -1
+{_BEFORE}
     while count < most:
         if width == 4:
             begin = as_int64(load_int32(offsets + 4 * count))
@@ -215,9 +206,9 @@ class Walker:
         self.kernel = kernel or walk_kernel()
         self.formats: list[Format] = []
         self._packed = np.zeros((8, _FORM // 8), np.int64)
-        # Where each format is, by a hash of its ID: open addressing, at most half full. Each walker draws new factors,
+        # Where each format is, by a hash of its ID: open addressing, mostly empty. Each walker draws new factors,
         # so that no file can have IDs that collide on purpose.
-        self._places = np.full(16, -1, np.int32)
+        self._places = np.full(128, -1, np.int32)
         self._factors = [int.from_bytes(os.urandom(8), signed=True) | 1 for _ in range(2)]
 
     def learn(self, formats: Iterable[Format]) -> None:

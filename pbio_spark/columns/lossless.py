@@ -95,10 +95,12 @@ def text_to_number(text: str) -> tuple[int, int]:
     return (number * 10**-scale, 0) if scale < 0 else (number, scale)
 
 
-def beyond_precision(array: pa.Array) -> Mask | None:
-    """Which decimals of 16 bytes have more digits than their type; None if none do."""
+def beyond_precision(array: pa.Array, *, is_widened: bool = False) -> Mask | None:
+    """Which decimals of 16 bytes have more digits than their type; None if none do. `is_widened`: from 8 bytes."""
     halves = np.frombuffer(array.buffers()[1], np.int64)[2 * array.offset : 2 * (array.offset + len(array))]
     bound = min(10**array.type.precision, 2**63)
+    if is_widened and halves.view(np.uint64).max(initial=0) < bound:
+        return None
     if len(array) and -bound < halves.min() and halves.max() < bound and (halves[1::2] == halves[::2] >> 63).all():
         return None  # the usual case, in a fifth of the time: all fit 64 bits, and the bound
     bad = _beyond(halves.reshape(-1, 2), array.type.precision)

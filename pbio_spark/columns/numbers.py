@@ -51,7 +51,7 @@ class Conversion:
         if (self.is_checked or self.store == "bool") and not is_same:
             return self.to_array(_stored_to_numbers(data, self.store, count), validity)
         array = pa.Array.from_buffers(self.want, count, [validity, data])
-        return array, beyond_precision(array) if self.is_checked else None
+        return array, beyond_precision(array, is_widened=self.store == "decimal") if self.is_checked else None
 
 
 @lru_cache(maxsize=1024)

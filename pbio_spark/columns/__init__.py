@@ -35,7 +35,6 @@ if TYPE_CHECKING:
     from pbio_spark.columns.decode.converter import SharedPlans as SharedPlans
     from pbio_spark.columns.decode.explain import beyond_to_text as beyond_to_text
     from pbio_spark.columns.decode.explain import explain as explain
-    from pbio_spark.columns.decode.generate import FIRST_PLACE as FIRST_PLACE
     from pbio_spark.columns.decode.plan import Absent as Absent
     from pbio_spark.columns.decode.plan import Deref as Deref
     from pbio_spark.columns.decode.plan import Items as Items
@@ -47,6 +46,10 @@ if TYPE_CHECKING:
     from pbio_spark.columns.decode.plan import number_at as number_at
     from pbio_spark.columns.decode.plan import slot_at as slot_at
     from pbio_spark.columns.decode.planner import format_to_plan as format_to_plan
+    from pbio_spark.columns.decode.runner import RoomError as RoomError
+    from pbio_spark.columns.decode.steps import Call as Call
+    from pbio_spark.columns.decode.steps import Stepper as Stepper
+    from pbio_spark.columns.decode.steps import Steps as Steps
     from pbio_spark.columns.decode.symbols import schema_to_symbols as schema_to_symbols
     from pbio_spark.columns.encode.encoder import Encoded as Encoded
     from pbio_spark.columns.encode.encoder import Encoder as Encoder
@@ -77,6 +80,7 @@ if TYPE_CHECKING:
     from pbio_spark.columns.programs.excluded import stored_predicate as stored_predicate
     from pbio_spark.columns.programs.inputs import hops_before as hops_before
     from pbio_spark.columns.programs.multi_filter import decode_apart as decode_apart
+    from pbio_spark.columns.programs.multi_filter import find_selector as find_selector
     from pbio_spark.columns.programs.multi_filter import runs_apart as runs_apart
     from pbio_spark.columns.programs.multi_filter import select_apart as select_apart
     from pbio_spark.columns.programs.multi_filter import select_together as select_together

@@ -24,7 +24,7 @@ from pbio_spark.reading.null_check import forbids_nulls, unexpected_nulls
 from pbio_spark.reading.plan import FilePart, Misfit, ReadPlan, rejection_to_error
 from pbio_spark.reading.walking.chunks import DAMAGE, JUNK, OTHER_TAG, Chunk
 from pbio_spark.reading.walking.raw_unpacking import unpack_structs
-from pbio_spark.reading.walking.sweep import Sweeper
+from pbio_spark.reading.walking.sweep import MOST_LANES, Lane, Sweeper, Swept
 from pbio_spark.wire import TruncatedError
 from pbio_spark.wire.foreign import unknown_format
 from pbio_spark.wire.resync import damage_to_text, numbered
@@ -54,12 +54,13 @@ class BatchMaker:
         self._is_framed = part.raw is not None and part.raw.framing is not None
         self._drops_junk = plan.errors.ignore_corrupt_files or plan.errors.mode == "DROPMALFORMED"
         self._forbids_nulls = forbids_nulls(self._data_schema)
+        self._needs_places = plan.selection.metadata_column is not None
+        self._lanes: dict[int, Lane] = {}
 
     def chunk_to_batches(self, chunk: Chunk) -> Iterator[pa.RecordBatch]:
         """The rows of a chunk: one batch, or several if the records exceed the size of one."""
-        if chunk.decoded is not None:
-            batch, kept = chunk.decoded
-            yield self.plan.result(self._finish(batch, chunk, kept, None))
+        if chunk.swept is not None:
+            yield from self._swept_to_batches(chunk, chunk.swept)
             return
         first, step = 0, len(chunk.positions)
         while first < len(chunk.positions):
@@ -73,9 +74,34 @@ class BatchMaker:
             # Records are repeated only a few times when others of the chunk were too much.
             first, step = done, max(2 * (done - first), 1)
 
-    def find_sweeper(self, number: int) -> Sweeper | None:
-        """For `Chunker.find_sweeper`."""
-        return self._decoders.find_sweeper(number)
+    def find_sweeper(self, numbers: npt.NDArray[np.int32]) -> Sweeper | None:
+        """For `Chunker.find_sweeper`. It also serves the formats of earlier sweeps, unless they are too many."""
+        plan = self.plan
+        if plan.sweep is None:
+            return None
+        recent: dict[int, Lane] = {}
+        for number in set(np.flatnonzero(np.bincount(numbers)).tolist()) - self._unselected:
+            if (lane := self._lanes.get(number) or self._decoders.find_lane(number)) is None:
+                return None
+            recent[number] = lane
+        for served in (self._lanes | recent, recent):
+            lanes: dict[Lane, list[int]] = {}
+            for number, lane in served.items():
+                lanes.setdefault(lane, []).append(number)
+            if len(lanes) <= MOST_LANES:
+                self._lanes, schema = served, plan.selection.schema
+                return Sweeper(plan.sweep, schema, plan.limits, lanes, self._unselected, self._needs_places)
+        return None
+
+    def _swept_to_batches(self, chunk: Chunk, swept: Swept) -> Iterator[pa.RecordBatch]:
+        if self._needs_places:  # the chunk may be only a part of what was swept
+            self._count_unwanted(chunk, 0, len(chunk.formats))
+        else:
+            self._left_out.other_names += swept.skipped
+        if len(swept.kept):
+            batch = self.plan.result(self._finish(swept.batch, chunk, swept.kept, None))
+            for first in range(0, batch.num_rows, most := self.plan.limits.most_records):
+                yield batch.slice(first, min(most, batch.num_rows - first))
 
     def _some_to_batch(self, chunk: Chunk, first: int, stop: int) -> tuple[pa.RecordBatch, int]:
         """The rows of some entries of a chunk, and the first entry left for another batch."""

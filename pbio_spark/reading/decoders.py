@@ -6,13 +6,13 @@ from typing import TYPE_CHECKING
 
 from ecode.outcome import Statics
 from morph import Rejection
-from pbio_spark.columns import AnyDecoder, Decoder, Plan, SharedPlans, with_state
+from pbio_spark.columns import AnyDecoder, Plan, SharedPlans, with_state
 from pbio_spark.formats import Format
 from pbio_spark.pushdown.predicates import TRUE
 from pbio_spark.reading.plan import ReadPlan
 from pbio_spark.reading.prefilter import PrefilterDecoder
 from pbio_spark.reading.walking.bounds import predicate_to_bounds
-from pbio_spark.reading.walking.sweep import Sweeper
+from pbio_spark.reading.walking.sweep import Lane
 
 if TYPE_CHECKING:
     from pbio_spark.columns import AnyConverter
@@ -50,19 +50,17 @@ class Decoders:
             decoder = self._decoders[key] = PrefilterDecoder(stages, decoder) if stages else decoder
         return decoder
 
-    def find_sweeper(self, number: int) -> Sweeper | None:
-        """For a format that has been decoded without programs, unless prefilters would spare more."""
+    def find_lane(self, number: int) -> Lane | None:
+        """For a format that has been decoded and can be swept, unless prefilters would spare more."""
         plan, converter = self._plan, self._converters.get(number)
-        if plan.sweep is None or converter is None or isinstance(converter, Rejection) or converter.plan is None:
+        if converter is None or isinstance(converter, Rejection):
             return None
         key, decoder = converter.format.id, self.find(number, converter.format)
-        decoder = decoder.inner if isinstance(decoder, PrefilterDecoder) else decoder
+        assert not isinstance(decoder, Rejection)
         predicate = plan.pushdown.predicate if plan.pushdown is not None and key in plan.stored else TRUE
-        bounds = list(predicate_to_bounds(predicate, converter.plan))
+        bounds = () if converter.plan is None else tuple(predicate_to_bounds(predicate, converter.plan))
         is_prefiltered = not bounds and any(stage.is_ahead for stage in plan.prefilters.get(key, ()))
-        if is_prefiltered or not (isinstance(decoder, Decoder) and decoder.takes_steps):
-            return None
-        return Sweeper(plan.sweep, number, decoder, bounds)
+        return None if is_prefiltered or decoder.find_stepper() is None else Lane(decoder, bounds)
 
     def rejection(self, number: int) -> Rejection | None:
         """Why records of a format reach no wanted type; None if they do, or none has been met."""

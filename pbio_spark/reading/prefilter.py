@@ -10,7 +10,7 @@ import numpy.typing as npt
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from pbio_spark.columns import AnyDecoder, CompiledPlan, Decoded, Decoder, Int64s
+from pbio_spark.columns import AnyDecoder, CompiledPlan, Decoded, Decoder, Int64s, Stepper
 from pbio_spark.pushdown.binding import find_column
 from pbio_spark.pushdown.predicates import AllOf, Path, Predicate, all_of, conditions
 from pbio_spark.pushdown.pruning import leaves, predicate_to_mask
@@ -57,19 +57,22 @@ class PrefilterDecoder:
     the predicate excludes is never a bad one for what its other fields hold."""
 
     def __init__(self, stages: Sequence[Prefilter], inner: AnyDecoder) -> None:
-        self._stages, self.inner = [_Stage(stage) for stage in stages], inner
+        self._stages, self._inner = [_Stage(stage) for stage in stages], inner
+
+    def find_stepper(self) -> Stepper | None:
+        return self._inner.find_stepper()
 
     def decode(self, starts: Int64s, ends: Int64s) -> Decoded:
         count, kept = len(starts), None
         for stage in self._stages:
             if len(starts) and (passing := stage.find_passing(starts, ends)) is not None:
                 starts, ends, kept = starts[passing], ends[passing], passing if kept is None else kept[passing]
-        decoded = self.inner.decode(starts, ends)
+        decoded = self._inner.decode(starts, ends)
         if decoded.status.any():
             are_excluded = np.logical_or.reduce([stage.find_excluded(starts, ends) for stage in self._stages])
             if are_excluded.any():
                 passing = np.flatnonzero(~are_excluded)
-                decoded = self.inner.decode(starts[passing], ends[passing])
+                decoded = self._inner.decode(starts[passing], ends[passing])
                 kept = passing if kept is None else kept[passing]
         if kept is None:
             return decoded

@@ -102,14 +102,18 @@ def _inflated(stored: BinaryIO, decompressor: Any) -> Iterator[bytes]:
 def _zstd_blocks(take: Callable[[int], bytes]) -> Iterator[bytes]:
     """The bytes of a frame of zstd (RFC 8878, 3.1.1); `take` returns the next bytes, fewer at the end of the file."""
     yield (head := take(5))
-    is_single = head[4] >> 5 & 1
-    yield take((not is_single) + (0, 1, 2, 4)[head[4] & 3] + (is_single, 2, 4, 8)[head[4] >> 6])
+    yield take((not head[4] & 32) + (0, 1, 2, 4)[head[4] & 3] + _zstd_size_width(head))
     word = 0
     while not word & 1:
         yield (block := take(3))
         word = int.from_bytes(block, "little")
         yield take(1 if word >> 1 & 3 == 1 else word >> 3)
     yield take(head[4] & 4)
+
+
+def _zstd_size_width(head: bytes) -> int:
+    """The number of bytes, the last of a frame's header, that state the size of its data."""
+    return (head[4] >> 5 & 1, 2, 4, 8)[head[4] >> 6]
 
 
 def _lz4_blocks(take: Callable[[int], bytes]) -> Iterator[bytes]:
@@ -205,6 +209,24 @@ def zstd_at_once(stored: bytes, size: int) -> memoryview | None:
         return memoryview(pa.Codec("zstd").decompress(stored, size)).cast("B")
     except OSError:
         return None
+
+
+def zstd_by_head(stored: BinaryIO, most: int) -> memoryview | None:
+    """The same for the frame at the position of a file, if its head states a size of up to so many bytes."""
+    blocks = _zstd_blocks(stored.read)
+    if len(head := next(blocks)) < 5 or not head.startswith(CODECS["zstd"].magic):
+        return None
+    header, width = head + next(blocks), _zstd_size_width(head)
+    size = int.from_bytes(header[len(header) - width :], "little") + 256 * (width == 2)
+    if not 0 < size <= most:
+        return None
+    frame, length = [header], 0
+    for block in blocks:
+        length += len(block)
+        if length > 2 * size + PIECE or not (block or frame[-1]):  # or the file has ended
+            return None
+        frame.append(block)
+    return zstd_at_once(b"".join(frame), size)
 
 
 def codec_of_name(path: str) -> Codec | None:

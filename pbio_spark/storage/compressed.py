@@ -27,6 +27,7 @@ from pbio_spark.storage.codecs import (
     codec_of_frame,
     codec_of_name,
     zstd_at_once,
+    zstd_by_head,
 )
 from pbio_spark.storage.views import ViewFile
 
@@ -77,12 +78,16 @@ class Decompressed(ViewFile):
     """The plain bytes of a compressed file, in bounded memory. Without `frames`, asking for the size reads the file.
 
     Reading and seeking raise PBIO_BAD_COMPRESSION. A truncated file just ends: see `is_truncated`.
+
+    Attributes:
+        checks_ahead: whether, without `frames`, a frame is read to its checksum before any of its bytes is given.
     """
 
     def __init__(self, stored: BinaryIO, name: str, frames: FrameIndex | None = None) -> None:
         self.stored, self.name, self._frames = stored, name, frames
         self._starts = [(0, 0)] if frames is None else list(frames.starts)
-        self._longest = 0
+        self._longest = self._checked = 0
+        self.checks_ahead = False
         self._restart((0, 0))
 
     @property
@@ -93,6 +98,12 @@ class Decompressed(ViewFile):
 
     def _size(self) -> int:
         return self.frames.size
+
+    def size_beyond(self, offset: int) -> int:
+        """See the function. Going far ahead drops the bytes that a reader needs next, so that happens only once."""
+        while self._frames is None and self._end <= offset < self._end + KEPT // 2:
+            self._advance()
+        return self._end if self._frames is None and offset < self._end else self._size()
 
     @property
     def stored_size(self) -> int:
@@ -113,11 +124,27 @@ class Decompressed(ViewFile):
         """The plain and the stored offset of the last known frame that starts at or before a plain offset."""
         return self._starts[bisect_right(self._starts, offset, key=lambda start: start[0]) - 1]
 
+    def find_next_frame(self, offset: int) -> int | None:
+        """The plain offset of the first frame known so far that starts at or after one."""
+        number = bisect_left(self._starts, (offset, 0))
+        return self._starts[number][0] if number < len(self._starts) else None
+
+    def view_at(self, offset: int, most: int) -> memoryview:
+        """Some bytes from an offset on, as far as they lie together in memory."""
+        self._position = offset
+        return next(self._pieces(most), memoryview(b""))
+
     def _views(self, size: int) -> Iterator[memoryview]:
         self._longest = max(self._longest, size)
+        return self._pieces(size)
+
+    def _pieces(self, size: int) -> Iterator[memoryview]:
         end = self._position + size
         while self._position < (end if self._frames is None else min(end, self._frames.size)):
             position = self._position
+            if self.checks_ahead and self._frames is None and position >= self._checked:
+                self._advance()
+                continue
             if self._end <= position or position < self._start:
                 frame = self.frame_at(position)
                 if position < self._start or frame[0] > self._end:
@@ -150,7 +177,9 @@ class Decompressed(ViewFile):
             return
         self._kept.append((self._end, block))
         self._end += len(block)
-        while self._end - self._start - len(self._kept[0][1]) > KEPT + self._longest:
+        # Whole frames are cheap to get again, and the memory of few stays in the processor's cache.
+        kept = max(len(block), APART) if isinstance(block, memoryview) else KEPT
+        while self._end - self._start - len(self._kept[0][1]) > kept + self._longest:
             self._start += len(self._kept.popleft()[1])
 
     def _blocks_from(self, plain: int, offset: int) -> Iterator[bytes | memoryview]:
@@ -160,9 +189,10 @@ class Decompressed(ViewFile):
         while offset < end and not is_truncated:
             if known is None and plain >= self._starts[-1][0] + APART:
                 self._starts.append((plain, offset))
-            if known is not None and (found := self._at_once(known, plain, offset)) is not None:
-                yield found[0]
+            if (found := self._at_once(known, plain, offset)) is not None:
                 plain, offset = plain + len(found[0]), found[1]
+                self._checked = max(self._checked, plain)
+                yield found[0]
                 continue
             pieces: list[bytes] = []
             before = plain
@@ -181,13 +211,17 @@ class Decompressed(ViewFile):
                 raise LimitError("PBIO_BAD_COMPRESSION", reason, file=self.name, hint=hint) from None
             except CorruptFrameError as error:
                 raise self._corrupt(f"{error}, in the frame at byte {offset} of the file") from None
-            offset = stored.tell()
+            offset, self._checked = stored.tell(), max(self._checked, plain)
             if plain > before:
                 yield b"".join(pieces)
         self._frames = self._frames or FrameIndex(plain, end, tuple(self._starts), is_truncated)
 
-    def _at_once(self, known: FrameIndex, plain: int, offset: int) -> tuple[memoryview, int] | None:
-        """The data up to the next known frame, and its stored offset, if that is near and the codec is zstd."""
+    def _at_once(self, known: FrameIndex | None, plain: int, offset: int) -> tuple[memoryview, int] | None:
+        """The data up to the next (known) frame, and its stored offset, if that is near and the codec is zstd."""
+        if known is None:
+            self.stored.seek(offset)
+            data = zstd_by_head(self.stored, 2 * FRAME)
+            return None if data is None else (data, self.stored.tell())
         number = bisect_right(known.starts, (plain, offset))
         until, end = known.starts[number] if number < len(known.starts) else (known.size, known.stored)
         if not (0 < until - plain <= 2 * FRAME and 0 < end - offset <= 2 * FRAME):
@@ -250,6 +284,11 @@ def _starts_well(stored: BinaryIO, name: str) -> bool:
 def frames_of(source: object) -> FrameIndex | None:
     """The frames of an open file; None unless it is compressed. Raises PBIO_BAD_COMPRESSION."""
     return source.frames if isinstance(source, Decompressed) else None
+
+
+def size_beyond(source: BinaryIO, offset: int) -> int:
+    """The size of an open file; of a compressed one, a smaller number may do if it exceeds an offset."""
+    return source.size_beyond(offset) if isinstance(source, Decompressed) else source.seek(0, os.SEEK_END)
 
 
 def is_truncated(source: object) -> bool:

@@ -47,7 +47,7 @@ def _read_ahead(task: Batches, has_left: Event) -> Batches:
     try:
         for batch in task:
             ready.append(batch)
-            size += batch.get_total_buffer_size()
+            size += batch.nbytes
             if size >= AHEAD or has_left.is_set():
                 break
     except Exception as error:

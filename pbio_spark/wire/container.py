@@ -160,7 +160,7 @@ class Scanner:
             TruncatedError: the last item is not complete; `offset` stays before it.
             PbioError: PBIO_NOT_FFS, PBIO_BAD_ITEM, PBIO_FORMAT_CONFLICT, or the errors of a format body.
         """
-        size = self.window.size()
+        size = self.window.size() if stop is None else self.window.size_beyond(stop + LONGEST_HEAD)
         if self.offset == 0 and size > 0:
             self._read_magic(size)
         while self.offset < (size if stop is None else min(stop, size)):
@@ -171,7 +171,8 @@ class Scanner:
                 self.ordinal += 1
             self.offset = item.end
             yield item
-        if self.offset >= size and (error := truncated_frame(self.window.source, self.window.name, size)):
+        is_at_end = self.offset >= size and self.offset >= self.window.size_beyond(self.offset)
+        if is_at_end and (error := truncated_frame(self.window.source, self.window.name, self.offset)):
             raise error
 
     def read(self, item: Item) -> bytes:
@@ -257,7 +258,7 @@ class Scanner:
                 )
             case unknown:
                 self._fail(offset, f"unknown kind of item {unknown:#04x}")
-        if item.end > size:
+        if item.end > size and item.end > (size := self.window.size_beyond(item.end)):
             self._refuse_false_length(item, size)
             self._end_early(offset, item.end - offset, size - offset)
         return item

@@ -6,6 +6,8 @@ import os
 from mmap import mmap
 from typing import BinaryIO, TypeAlias
 
+from pbio_spark.storage.compressed import size_beyond
+
 Source: TypeAlias = bytes | bytearray | memoryview | mmap | BinaryIO
 
 CHUNK = 1 << 16
@@ -39,6 +41,10 @@ class Window:
     def size(self) -> int:
         """The current number of bytes."""
         return self._file.seek(0, os.SEEK_END) if self._view is None else len(self._view)
+
+    def size_beyond(self, offset: int) -> int:
+        """The size, or a smaller number that exceeds an offset: a compressed file is not read to its end for it."""
+        return size_beyond(self._file, offset) if self._view is None else len(self._view)
 
     def read(self, offset: int, length: int) -> bytes:
         """The `length` bytes from `offset` on; fewer only at the end of the source."""

@@ -39,7 +39,7 @@ def decode_records(
     if not checked:
         return Decoder(compile_plan(plan, fused=fused)).decode(starts, ends)
     readable = [(memory.__array_interface__["data"][0], memory.nbytes)]
-    levels = [(level, level_to_texts(level, fused)) for level in levels_of(plan)]
+    levels = [(level, list(level_to_texts(level, fused))) for level in levels_of(plan)]
     compiled = CompiledPlan(
         plan,
         tuple(

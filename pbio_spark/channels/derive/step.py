@@ -25,15 +25,13 @@ from pbio_spark.channels.versions import load_versions
 from pbio_spark.columns import (
     BLANK,
     AnyConverter,
-    Converter,
     Decoded,
     Encoded,
     Encoder,
-    FilterConverter,
     FilterDecoder,
-    ProgramConverter,
     RecordRoute,
     decode_apart,
+    find_selector,
     format_to_encoder,
     runs_apart,
     samples_of,
@@ -259,7 +257,7 @@ class NativeStep:
     @property
     def selects(self) -> bool:
         """Whether it is only a filter, which passes events unchanged."""
-        return self.encoder is None and isinstance(self.converter, FilterConverter)
+        return self.encoder is None and self.converter.is_filter
 
     def run(
         self, events: EventSlice, values: Mapping[str, Any], statics: Statics | None, tally: Tally
@@ -271,11 +269,11 @@ class NativeStep:
             statics: what the programs keep, which is updated; None if they keep nothing.
             tally: counts the events on which a program trapped.
         """
-        decoder = self.given(values, statics).decoder()
-        if self.encoder is None and isinstance(decoder, FilterDecoder):
-            yield self._selected(decoder, events, tally)
+        converter = self.given(values, statics)
+        if self.selects and (selector := find_selector(converter)):
+            yield self._selected(selector, events, tally)
             return
-        ordinals = events.ordinals
+        decoder, ordinals = converter.decoder(), events.ordinals
         starts, ends = events.places(self.head)
         at, step = 0, MOST_RECORDS
         while at < len(ordinals):
@@ -301,8 +299,7 @@ class NativeStep:
         converter = self.converter
         if self.encoder is not None and events * self.encoder.plan.format.structs[0].record_length > _MOST_APART:
             return False
-        is_one = self.selects or (self.encoder is not None and isinstance(converter, ProgramConverter))
-        return is_one and not isinstance(converter, Converter) and runs_apart(converter)
+        return converter.is_filter == (self.encoder is None) and runs_apart(converter)
 
     def run_apart(
         self, events: EventSlice, stops: Int64s, values: Mapping[str, Any], states: Sequence[Statics], tally: Tally
@@ -314,11 +311,10 @@ class NativeStep:
             states: of each; updated in place.
         """
         converter = self.given(values)
-        if isinstance(converter, ProgramConverter):
+        if not self.selects:
             return self._to_result(
                 decode_apart(converter, *events.places(self.head), stops, states), events.ordinals, tally
             )
-        assert isinstance(converter, FilterConverter)
         passed, traps = select_apart(converter, *events.places(self.head), stops, states)
         tally.add_traps(traps)
         return StepResult(np.sort(events.ordinals[passed]), None)
@@ -369,9 +365,7 @@ class NativeStep:
 
 def select(steps: Sequence[tuple[NativeStep, Mapping[str, Any]]], events: EventSlice) -> list[tuple[StepResult, Tally]]:
     """The events that each of several filters keeps, given its parameter values; all in one pass."""
-    converters = [step.given(values) for step, values in steps]
-    filters = [converter for converter in converters if isinstance(converter, FilterConverter)]
-    assert len(filters) == len(steps)
+    filters = [step.given(values) for step, values in steps]
     starts, ends = events.places(steps[0][0].head)
     kept: list[list[Int64s]] = [[] for _ in steps]
     tallies = [Tally() for _ in steps]

@@ -235,10 +235,11 @@ def _failing(name: str) -> Iterator[None]:
 def _part(chunk: Chunk, kept: Int64s | slice) -> Chunk:
     """Some entries of a chunk."""
     columns = ("positions", "starts", "ends", "formats", "is_valid")
-    if chunk.decoded is not None:
-        (batch, entries), wanted = chunk.decoded, np.arange(len(chunk.positions))[kept]
-        stays = np.isin(entries, wanted, kind="table")
-        chunk = replace(chunk, decoded=(batch.filter(stays), np.searchsorted(wanted, entries[stays])))
+    if (swept := chunk.swept) is not None and len(swept.kept):
+        wanted = np.arange(len(chunk.positions))[kept]
+        stays = np.isin(swept.kept, wanted, kind="table")
+        swept = replace(swept, batch=swept.batch.filter(stays), kept=np.searchsorted(wanted, swept.kept[stays]))
+        chunk = replace(chunk, swept=swept)
     return replace(chunk, **{name: getattr(chunk, name)[kept] for name in columns})
 
 
@@ -247,7 +248,7 @@ class EventMaker(BatchMaker):
 
     def __init__(self, plan: ReadPlan, part: FilePart, formats: list[Format], stretch: FileRange, shift: int) -> None:
         super().__init__(plan, part, formats)
-        self._stretch = stretch
+        self._stretch, self._needs_places = stretch, True
         self._starts = stretch.runs["start"] + shift
         self._ends = stretch.runs["end"] + shift
         self._counted = np.zeros(len(stretch.runs), np.int64)

@@ -17,7 +17,8 @@ from pbio_spark.columns.decode.assemble import assemble
 from pbio_spark.columns.decode.fill import EXPANDS
 from pbio_spark.columns.decode.generate import KernelText, level_to_texts
 from pbio_spark.columns.decode.plan import Absent, Deref, Items, Level, Masked, Node, Plan, Structure, levels_of
-from pbio_spark.columns.decode.runner import Outputs, RoomError, Runner
+from pbio_spark.columns.decode.runner import GUESSED_BYTES, Outputs, RoomError, Runner
+from pbio_spark.columns.decode.steps import Stepper, Steps
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.wire import EXPANSION_LIMIT, EXPANSION_ROOM, VALUE_COST
@@ -54,7 +55,7 @@ class Converter:
     equal have one `CompiledPlan`, which is also pickled once.
 
     Converters with programs have the same members. Their `plan` is None, and `compiled` is that of the records which
-    a filter keeps.
+    a filter keeps. `is_filter` says that their programs only select records.
     """
 
     format: Format
@@ -62,6 +63,7 @@ class Converter:
     route: str = "direct"
     target: str | None = None
     programs: ClassVar[None] = None
+    is_filter: ClassVar[bool] = False
 
     @property
     def plan(self) -> Plan:
@@ -186,6 +188,9 @@ class Decoded:
 class AnyDecoder(Protocol):
     def decode(self, starts: Int64s, ends: Int64s) -> Decoded: ...
 
+    def find_stepper(self) -> Stepper | None:
+        """None unless it keeps no state, and is done with the bytes of a record when it has passed them once."""
+
 
 class Decoder:
     """Runs a compiled plan over records of any formats that have it.
@@ -216,37 +221,34 @@ class Decoder:
             except RoomError:
                 continue
 
-    @property
-    def takes_steps(self) -> bool:
-        """Whether its kernels are done with the bytes of a record when they have passed it once."""
-        return len(self._runners) == 1 and self._cost <= EXPANSION_ROOM
+    def find_stepper(self) -> Stepper | None:
+        if len(self._runners) > 1 or self._cost > EXPANSION_ROOM:
+            return None
+        return Stepper(sum(runner.row_bytes for runner in self._runners[0][1]), self._begin)
 
-    def decode_in_steps(self, most: int, fill: Callable[[Int64s, Int64s, Int64s], int]) -> pa.RecordBatch | None:
-        """Decode records that are in memory one after another. None if one is bad, or they exceed a batch.
-
-        Args:
-            fill: gets the address and the table of each kernel, and room for `starts` and `ends`. It calls the kernels
-                for some more records each time, and returns the number of all. It may have to begin again.
-        """
+    def _begin(self, most: int) -> Steps:
         ((_, runners),) = self._runners
-        while True:
-            (starts, ends), status = np.zeros((2, most), np.int64), np.zeros(most, np.int32)
-            outputs = Outputs(starts, ends)
-            header = (starts, 0, 0, starts, ends, status, np.full(most, self._cost), self._minimum, 0)
-            tables = [(runner, runner.prepare(header, most, outputs)) for runner in runners]
-            calls = np.array([(runner.kernel.address, table.address) for runner, table in tables], np.int64)
-            outputs.cut(count := fill(calls, starts, ends))
-            if not count:
-                return self.decode(starts[:0], ends[:0]).batch
+        outputs = Outputs(most, lambda: GUESSED_BYTES * most)
+        # Kernels of numbers touch neither of these, and `assemble` may then mark all records in one place.
+        is_checked = any(runner.has_elements for runner in runners)
+        marks, visited = np.zeros(most if is_checked else 1, np.int32), pa.allocate_buffer(8 * most * is_checked)
+        np.frombuffer(visited, np.int64).fill(self._cost)
+        status: Int32s = np.ndarray(most, np.int32, marks, strides=4 * is_checked)
+        header = (0, 0, 0, 0, 0, marks, visited, self._minimum, 0)
+        tables = [(runner, runner.prepare(header, most, outputs)) for runner in runners]
+
+        def finish(rows: int) -> pa.RecordBatch | None:
+            outputs.records = rows
             try:
                 for runner, table in tables:
-                    runner.collect(table, count, outputs)
-            except RoomError:
-                continue
+                    runner.collect(table, rows, outputs)
             except OverflowError:
                 return None
-            batch = assemble(self._plan, self._type, count, outputs, status)
-            return None if status[:count].any() else batch
+            batch = assemble(self._plan, self._type, rows, outputs, status)
+            return None if np.count_nonzero(marks[:rows].view(np.bool_)) else batch
+
+        limits = [limit for runner, table in tables for limit in runner.list_limits(table)]
+        return Steps([runner.to_call(table) for runner, table in tables], limits, finish)
 
     def _decode(self, starts: Int64s, ends: Int64s) -> Decoded:
         count = len(starts)
@@ -255,7 +257,7 @@ class Decoder:
         visited.fill(self._cost)
         if self._cost > EXPANSION_ROOM:
             status[self._cost > EXPANSION_LIMIT * (ends - starts)] = EXPANDS
-        outputs = Outputs(starts, ends)
+        outputs = Outputs(count, lambda: int((ends - starts).sum()))
         common = (starts, ends, status, visited, self._minimum, 0)
         for level, runners in self._runners:
             at, homes, rows = self._places(level, starts, outputs)

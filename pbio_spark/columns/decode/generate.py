@@ -14,7 +14,7 @@ One generator makes both kinds of kernel:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from hashlib import sha256
 
@@ -28,7 +28,6 @@ GROUP = 8
 # after its last; `homes` the places of the structures that control arrays here; `minimum` is the least offset that a
 # slot may hold. With `first`, a kernel goes on at that place, and appends to its outputs.
 HEADER = ("at", "homes", "rows", "starts", "ends", "status", "visited", "minimum", "first")
-FIRST_PLACE = HEADER.index("first")
 
 _PLACE = ("i", "at", "row", "start", "home", "length", "status_", "visited_", "minimum_")
 """What every function that fills a node is given first."""
@@ -48,11 +47,11 @@ class KernelText:
     entries: tuple[tuple[int, str] | int, ...]
 
 
-def level_to_texts(level: Level, is_fused: bool) -> list[KernelText]:
+def level_to_texts(level: Level, is_fused: bool) -> Iterator[KernelText]:
     """The kernels of a level."""
     size = GROUP if is_fused else 1
     groups = [level.nodes[i : i + size] for i in range(0, len(level.nodes), size)]
-    return [_Kernel(level, is_fused).generate(nodes) for nodes in groups]
+    return (_Kernel(level, is_fused).generate(nodes) for nodes in groups)
 
 
 class _Kernel(Filling):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from math import prod
 from typing import Any, TypeAlias
 
@@ -15,6 +15,7 @@ from ecode.native.table import TableEntry
 from pbio_spark.columns.decode.fill import stored_size
 from pbio_spark.columns.decode.generate import HEADER, KernelText
 from pbio_spark.columns.decode.plan import Chars, Deref, Filled, Items, Scalar, Text, is_contiguous
+from pbio_spark.columns.decode.steps import Call
 
 Key: TypeAlias = tuple[int, str]
 """The number of a node, and the name of an entry: `values`, `offsets`, `data`, `valid`, `addresses`, `extents0` ..."""
@@ -26,6 +27,11 @@ _MAX_TEXT = 2**31 - 1
 BATCH_ROOM, BATCH_LIMIT, BATCH_MOST = 128 << 20, 8, 1 << 40
 """The most bytes, or the most times their own size, that the columns of several records may take; a single record's
 expansion is bounded separately. Larger batches are decoded in parts."""
+
+GUESSED_BYTES = 32
+"""What a record is taken to hold of a string or an array, if neither its size nor an earlier record is known."""
+
+_OF_CALL = [8 * HEADER.index(name) for name in ("at", "ends", "first")]
 
 
 class RoomError(Exception):
@@ -40,23 +46,15 @@ class Outputs:
         used: the number of elements (or bytes of text) of each node that has any.
         rows: int32, by the number of a node that makes places: the record that each place belongs to.
         made: the approximate bytes of all that.
+        total: gives the bytes of all records.
     """
 
-    def __init__(self, starts: Int64s, ends: Int64s) -> None:
+    def __init__(self, records: int, total: Callable[[], int]) -> None:
         self.blocks: dict[Key, pa.Buffer] = {}
         self.used: dict[int, int] = {}
         self.rows: dict[int, npt.NDArray[np.int32]] = {}
         self.made = 0
-        self.records = len(starts)
-        self._starts, self._ends = starts, ends
-
-    def cut(self, records: int) -> None:
-        """Fewer records have come than there was room for."""
-        self.records, self._starts, self._ends = records, self._starts[:records], self._ends[:records]
-
-    def total(self) -> int:
-        """The bytes of all records."""
-        return int((self._ends - self._starts).sum())
+        self.records, self.total = records, total
 
     def array(self, key: Key, kind: npt.DTypeLike, count: int) -> npt.NDArray[Any]:
         """The first numbers of a block."""
@@ -90,6 +88,12 @@ class _Growing:
         """The elements that records of the last batch had."""
         self.least = 0
         """The elements of this batch, if it ran out of room before."""
+
+    @property
+    def row_bytes(self) -> float:
+        """The bytes of its `room` for each record, at the root level."""
+        elements = (self.fixed or GUESSED_BYTES / self.stride) if self.per_record is None else self.per_record * 1.25
+        return self.cost * self.factor * elements
 
     def room(self, count: int, outputs: Outputs) -> int:
         """The room in elements: by the last batch, else the maximum without sharing."""
@@ -131,6 +135,23 @@ class Runner:
                         self._by_element.append((at, entry, size))
                     else:
                         self._by_place.append((at, entry, size, size if name == "offsets" else 0))
+
+    @property
+    def has_elements(self) -> bool:
+        return bool(self._growing)
+
+    @property
+    def row_bytes(self) -> float:
+        return self._cost + sum([node.row_bytes for node in self._growing])
+
+    def to_call(self, table: Table) -> Call:
+        """For a kernel of the root level."""
+        return Call(self.kernel.address, table.address, *[table.address + at for at in _OF_CALL])
+
+    def list_limits(self, table: Table) -> list[tuple[int, int]]:
+        """For `Steps.limits`: a batch ends while there is still some room for elements."""
+        rooms = {number: table[at] for at, number in self._capacities}
+        return [(table.address + 8 * at, rooms[number] * 7 // 8) for at, number in self._used]
 
     def run(self, header: Sequence[TableEntry], count: int, outputs: Outputs) -> None:
         """Run over the places of a level.
@@ -180,7 +201,7 @@ class Runner:
             used = outputs.used[node.number]
             if used > _MAX_TEXT:
                 raise OverflowError("these records exceed the size of a batch")
-            node.per_record = used / outputs.records if outputs.records else 0.0
+            node.per_record = used / outputs.records if outputs.records else node.per_record
             node.least = used if is_short else 0
         if is_short:
             raise RoomError

@@ -23,6 +23,7 @@ from ecode.errors import BatchTooLarge
 from ecode.interpreter.convert import completed
 from ecode.native.table import TableEntry
 from ecode.outcome import Statics
+from ecode.typed_to_numba.kernel import PROGRESS
 from ecode.types import Record
 from morph.chains.conform import conform
 from morph.chains.hops import Hop, route_to_hops, with_presence
@@ -31,6 +32,7 @@ from morph.effects import programs_to_effects, unwritten_paths
 from morph.refusals import NOT_NULLABLE, find_refusal
 from pbio_spark.columns.decode.converter import AnyDecoder, CompiledPlan, Converter, Decoded, SharedPlans
 from pbio_spark.columns.decode.runner import Int64s
+from pbio_spark.columns.decode.steps import Call, Stepper, Steps, chain_steppers
 from pbio_spark.columns.programs.binding import WireBinding
 from pbio_spark.columns.programs.direct import ColumnGroup, find_fallible, split_columns
 from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED, BlockFilter, program_to_excluding
@@ -289,6 +291,38 @@ class Programs:
         """The same for programs that only select, to be run bit by bit."""
         return self.program.begin(self.blocks, len(starts), memory=self.memory(starts, ends))
 
+    def find_stepper(self, room: Mapping[str, int], records: int, output: ProgramOutput | None) -> Stepper | None:
+        """`room` is what batches of up to so many records have needed. Without `output`, batches are empty."""
+        program, nowhere = self.program, np.empty(0, np.int64)
+        if self.initial or "log" in program.event.entries:
+            return None
+        (buffers,) = program.outputs
+        per_record = {level: room.get(level, 0) / records for level in buffers.capacities}
+
+        def begin(most: int) -> Steps:
+            scaled = {level: int(places * most) + 1024 for level, places in per_record.items()}
+            outputs = OutputMemory({**room, **scaled}, pa.allocate_buffer)
+            run = program.begin(self.blocks, most, {}, memory=self.memory(nowhere, nowhere), outputs=outputs)
+
+            def finish(rows: int) -> pa.RecordBatch | None:
+                result = run.result()
+                if result.traps or output is None:
+                    return None if result.traps else pa.record_batch([])
+                try:
+                    batch, bad = output.to_batch(result.filled[buffers.name].column())
+                except OverflowError:
+                    return None
+                return None if len(bad) else batch
+
+            table, index = run.table, program.event.entries.index
+            starts, ends = (table.address + 8 * index(name) for name in ("starts", "ends"))
+            event, trapped = (table[index("progress")] + 8 * PROGRESS.index(name) for name in ("event", "trapped"))
+            passed = table[index("passed")] if {FILTER, TRANSFORM} & set(self.names) else 0
+            call = Call(program.kernel.address, table.address, starts, ends, event, passed)
+            return Steps([call], [(trapped, 0)], finish)
+
+        return Stepper(sum(size * per_record.get(level, 1) for level, size in buffers.bytes_of.items()), begin)
+
     def memory(self, starts: Int64s, ends: Int64s) -> dict[str, TableEntry]:
         """The table entries of records, and of what the programs read besides."""
         # Arrow tells where memory is faster than numpy does.
@@ -359,6 +393,7 @@ class FilterConverter:
     target: str | None = None
     fallback: FilterConverter | ProgramConverter | None = None
     plan: ClassVar[None] = None
+    is_filter: ClassVar[bool] = True
 
     @property
     def format(self) -> Format:
@@ -416,6 +451,10 @@ class FilterDecoder:
         self._state.keep(statics)
         return _with_rows(decoded, kept, self.converter.programs, result)
 
+    def find_stepper(self) -> Stepper | None:
+        own = self.converter.programs.find_stepper(self._room, 1, None)
+        return chain_steppers([own, self._inner.find_stepper()], lambda batches, _: batches[1])
+
     def select(self, starts: Int64s, ends: Int64s) -> tuple[npt.NDArray[np.bool_], Mapping[int, PbioError | None]]:
         """Which records pass, and those on which the filter ended in a trap, with the reasons; nothing is decoded."""
         programs, statics = self.converter.programs, self._state.copy()
@@ -444,6 +483,7 @@ class ProgramConverter:
     compiled: ClassVar[None] = None
     fallback: FilterConverter | ProgramConverter | None = None
     plan: ClassVar[None] = None
+    is_filter: ClassVar[bool] = False
 
     @property
     def format(self) -> Format:
@@ -489,6 +529,7 @@ class ProgramDecoder:
     def __init__(self, converter: ProgramConverter, most_bytes: int) -> None:
         self.converter, self._most_bytes = converter, most_bytes
         self._room: dict[str, int] = {}
+        self._most_records = 1
         self._state = KeptState(converter.programs.initial, converter.programs.statics)
 
     def decode(self, starts: Int64s, ends: Int64s) -> Decoded:
@@ -496,7 +537,11 @@ class ProgramDecoder:
         result = self.converter.programs.run(starts, ends, self._room, self._most_bytes, statics)
         decoded = self.converter.decoded(result)
         self._state.keep(statics)
+        self._most_records = max(self._most_records, len(decoded.status))
         return decoded
+
+    def find_stepper(self) -> Stepper | None:
+        return self.converter.programs.find_stepper(self._room, self._most_records, self.converter.output)
 
 
 def _with_rows(decoded: Decoded, kept: Int64s | None, programs: Programs, result: BatchResult) -> Decoded:

@@ -10,6 +10,7 @@ import pyarrow as pa
 
 from pbio_spark.columns.decode.converter import AnyDecoder, Decoded
 from pbio_spark.columns.decode.runner import Int64s
+from pbio_spark.columns.decode.steps import Stepper, chain_steppers
 from pbio_spark.errors import PbioError
 from pbio_spark.pushdown.pruning import leaves
 from pbio_spark.values.lists import bitmap
@@ -23,6 +24,9 @@ class OptionalDecoder:
 
     def __init__(self, inner: AnyDecoder) -> None:
         self._inner, self._has_warned = inner, False
+
+    def find_stepper(self) -> Stepper | None:
+        return self._inner.find_stepper()
 
     def decode(self, starts: Int64s, ends: Int64s) -> Decoded:
         decoded = self._inner.decode(starts, ends)
@@ -49,6 +53,9 @@ class RetryingDecoder:
     def __init__(self, first: AnyDecoder, second: AnyDecoder) -> None:
         self._first, self._second = first, second
 
+    def find_stepper(self) -> Stepper | None:
+        return self._first.find_stepper()
+
     def decode(self, starts: Int64s, ends: Int64s) -> Decoded:
         decoded = self._first.decode(starts, ends)
         if not decoded.errors or decoded.refused is None:
@@ -73,6 +80,9 @@ class JoiningDecoder:
 
     def __init__(self, decoders: Sequence[AnyDecoder], schema: pa.Schema) -> None:
         self._decoders, self._schema = decoders, schema
+
+    def find_stepper(self) -> Stepper | None:
+        return chain_steppers([decoder.find_stepper() for decoder in self._decoders], self._join)
 
     def decode(self, starts: Int64s, ends: Int64s) -> Decoded:
         parts, count = [], len(starts)

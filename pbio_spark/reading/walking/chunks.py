@@ -14,7 +14,6 @@ from typing import BinaryIO
 
 import numpy as np
 import numpy.typing as npt
-import pyarrow as pa
 
 from ecode.native import Kernel
 from ecode.native.table import address_of
@@ -22,9 +21,9 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatFinder
 from pbio_spark.reading.request import BatchLimits
-from pbio_spark.reading.walking.sweep import WINDOW, Sweeper
+from pbio_spark.reading.walking.sweep import MOST_SWEPT, WINDOW, Sweeper, Swept
 from pbio_spark.reading.walking.walk import Stop, Walked, Walker
-from pbio_spark.storage.compressed import LARGEST_EXPANDED
+from pbio_spark.storage.compressed import LARGEST_EXPANDED, Decompressed, size_beyond
 from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.container import (
     GO_ON,
@@ -47,6 +46,7 @@ UNASKED = -5
 """The same in a ULog file, for a sound message that is no record of a wanted topic."""
 
 FIRST_WINDOW = 1 << 18
+_ALL_VALID = np.broadcast_to(True, MOST_SWEPT)
 
 ASKED = 100_000
 """How many unknown IDs are remembered, to avoid repeated look-ups."""
@@ -68,7 +68,7 @@ class Chunk:
         left_out: how many bytes that skips, and how many records, if known.
         is_counted: whether the number of records before it is known.
         refused: why the record, the only one, is bad although its item is whole. Its bytes are not all in `data`.
-        decoded: if a sweep has read the records, their rows, and the entry of each. `data` is then empty.
+        swept: the rows, if a sweep has read the records. `data` is then empty, and places are as `Swept` has them.
     """
 
     data: npt.NDArray[np.uint8]
@@ -84,7 +84,7 @@ class Chunk:
     resumed: int | None = None
     left_out: tuple[int, int | None] = (0, None)
     is_counted: bool = True
-    decoded: tuple[pa.RecordBatch, npt.NDArray[np.int64]] | None = None
+    swept: Swept | None = None
 
     def select(self, entries: npt.NDArray[np.int64]) -> Chunk:
         """Some entries, which lose their ordinals unless they are all."""
@@ -147,8 +147,10 @@ class Chunker:
         self._asked: set[bytes] = set()
         self._is_counted = True
         self._resumption = resumption
-        self.find_sweeper: Callable[[int], Sweeper | None] = lambda number: None
-        """Set by a reader that takes chunks which are `decoded`; it gets the number of a format."""
+        self.find_sweeper: Callable[[npt.NDArray[np.int32]], Sweeper | None] = lambda numbers: None
+        """Set by a reader that takes chunks which are `swept`; it gets the formats of the last records."""
+        self._next_sweep = self._pause = 0
+        """The offset before which no sweep is tried, and the bytes by which the last one put it off."""
         # Looks at what the compiled walk stops at, in the file itself.
         self._scanner = Scanner(source, name, formats={form.id: form for form in reversed(formats)})
 
@@ -191,6 +193,8 @@ class Chunker:
             position = walked.next
             if false is None and (swept := (yield from self._sweep(walked, end, ordinal))):
                 position, ordinal = 0, ordinal + swept
+                if self._offset == end:
+                    return
                 continue
             if walked.stop is Stop.FULL and false is None:
                 continue
@@ -216,23 +220,24 @@ class Chunker:
             position = self._go_to(item.end, end)
 
     def _sweep(self, walked: Walked, end: int, ordinal: int) -> Generator[Chunk, None, int]:
-        """After records of one format, the run that goes on like them. Returns its length, with the data after it."""
-        offset, count, limits = self._offset + walked.next, 0, self._limits
+        """After sound records, the run that goes on like them. Returns its length, with the data after it."""
+        start, count = self._offset + walked.next, 0
         is_on_disk = isinstance(getattr(self.source, "raw", self.source), FileIO)
-        if not is_on_disk or end - offset < WINDOW or len(walked.formats) < 4 or np.ptp(walked.formats):
+        if not is_on_disk or not self._next_sweep <= start <= end - WINDOW or len(walked.formats) < 4:
             return 0
-        sweeper = self.find_sweeper(number := int(walked.formats[0]))
-        size = (walked.next - int(walked.positions[0])) // len(walked.positions)
-        while sweeper is not None and 4 * size <= WINDOW <= min(limits.most_bytes, size * limits.most_records):
-            span, most = range(offset, min(offset + limits.most_bytes, end)), limits.most_bytes // size
-            swept = sweeper.sweep(self.source.fileno(), span, self.walker, min(most, limits.most_records))
-            if swept is None or not (records := len(swept.offsets)):
-                break
-            ends = np.add(swept.ends, address_of(nothing := self._buffer[:0]), out=swept.ends)
-            alike = np.broadcast_to(np.int32(number), records), np.broadcast_to(True, records)
-            chunk = Chunk(nothing, 0, swept.offsets, ends, ends, *alike, ordinal + count, is_counted=self._is_counted)
-            yield replace(chunk, decoded=(swept.batch, swept.kept))
-            size, offset, count = (swept.next - offset) // records, swept.next, count + records
+        if not walked.is_valid.all() or (sweeper := self.find_sweeper(walked.formats)) is None:
+            return 0
+        size, nothing = (walked.next - int(walked.positions[0])) // len(walked.positions), self._buffer[:0]
+        for swept in sweeper.sweep(self.source.fileno(), range(start, end), self.walker, size):
+            offsets, ends, formats = swept.places
+            ends = ends + address_of(nothing) if sweeper.needs_places else ends
+            entries = offsets, ends, ends, formats, _ALL_VALID[: swept.records]
+            yield Chunk(nothing, 0, *entries, ordinal + count, is_counted=self._is_counted, swept=swept)
+            count += swept.records
+        offset = sweeper.offset
+        has_gained = offset - start >= max(sweeper.wasted, 2 * WINDOW)
+        self._pause = sweeper.wasted + (0 if has_gained else 2 * self._pause + WINDOW)
+        self._next_sweep = offset + self._pause
         if count:
             self._buffer = np.empty(FIRST_WINDOW, np.uint8)
             self._data, self._offset = self._buffer[:0], offset
@@ -295,7 +300,7 @@ class Chunker:
         self._scanner.offset = self._offset + position
         known = len(self._scanner.formats)
         try:
-            item = next(self._scanner.items())
+            item = next(self._scanner.items(self._scanner.offset + 1))
         except PbioError as error:
             if not isinstance(error, TruncatedError) and error.code != "PBIO_BAD_ITEM":
                 raise
@@ -312,12 +317,13 @@ class Chunker:
         head = self._data[walked.next : walked.next + LONGEST_HEAD].tobytes()
         if head[:2] == RECORD and legible_id(head[ITEM_HEAD:]) in self._scanner.formats:
             return None
-        if after >= end or after >= self.source.seek(0, os.SEEK_END):
+        if after >= end or after >= size_beyond(self.source, after):
             return None
         if self._follows_magic(walked.next):
             return find_tear(self._scanner, offset, after)
         try:
-            next(Scanner(self.source, offset=after, formats=self._scanner.formats, chunk=1, search=False).items())
+            scanner = Scanner(self.source, offset=after, formats=self._scanner.formats, chunk=1, search=False)
+            next(scanner.items(after + 1))
         except PbioError as error:
             if not isinstance(error, TruncatedError) and error.code != "PBIO_BAD_ITEM":
                 return None
@@ -371,7 +377,7 @@ class Chunker:
         if size > LARGEST_EXPANDED and size - ITEM_HEAD > largest_item(self.source):
             return False
         last = self._offset + position + size
-        return last <= end and last <= self.source.seek(0, os.SEEK_END)
+        return last <= end and last <= size_beyond(self.source, last)
 
     def _more(self, position: int, end: int, records_found: int = 0) -> bool:
         """Drop the data before a position, which becomes 0, and read more; False at the end.
@@ -384,10 +390,15 @@ class Chunker:
         else:
             size = len(self._buffer)
         size = max(size, 2 * len(rest), FIRST_WINDOW)
+        self._offset += position
+        if isinstance(self.source, Decompressed):
+            view = self.source.view_at(self._offset, min(size, end - self._offset))
+            if len(view) >= max(2 * len(rest), FIRST_WINDOW):
+                self._data = np.frombuffer(view, np.uint8)
+                return True
         buffer = self._buffer if size <= len(self._buffer) <= 4 * size else np.empty(size, np.uint8)
         filled = len(rest)
         buffer[:filled] = rest
-        self._offset += position
         read_from = self._offset + filled
         wanted = min(len(buffer) - filled, end - read_from)
         self.source.seek(read_from)
@@ -435,7 +446,7 @@ class Chunker:
         else:
             error.reason = f"{error.reason}; reading can resume at offset {resumed}"
             error.hint = "with mode=PERMISSIVE or DROPMALFORMED, or with ignoreCorruptFiles=true, it does"
-        chunk = self._lone(position, min(len(self._data), last - self._offset), DAMAGE, ordinal, error)
+        chunk = self._lone(position, last - self._offset, DAMAGE, ordinal, error)
         records = None if next_ordinal is None else max(next_ordinal - ordinal, 0)
         self._is_counted = records is not None
         return replace(chunk, resumed=resumed, left_out=(last - offset, records))

@@ -11,7 +11,7 @@ from __future__ import annotations
 import hashlib
 import logging
 import os
-from bisect import bisect_left
+import sys
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -33,7 +33,7 @@ from pbio_spark.reading.request import BatchLimits
 from pbio_spark.reading.walking.chunkers import StructChunker, choose_chunker
 from pbio_spark.reading.walking.chunks import Chunker, Resumption
 from pbio_spark.reading.walking.ulog import ULogChunker
-from pbio_spark.storage.compressed import decompressed, frames_of
+from pbio_spark.storage.compressed import Decompressed, decompressed, frames_of
 from pbio_spark.storage.files import opened_as_stored
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.pool import Threads, at_once
@@ -240,12 +240,12 @@ def _first_spans(file: ListedFile, known: FileIndex | None, options: Options) ->
 def _of_compressed(
     file: ListedFile, source: BinaryIO, walker: Callable[[ListedFile, BinaryIO], _Found], *, is_head: bool
 ) -> _Found:
-    """Finding the frames costs a pass over the file. If only its head matters, that is left to the task."""
+    """The walk finds the frames. If only the head of the file matters, that is left to the task."""
     try:
         if is_head and len(head := source.read(2 * HEAD)) == 2 * HEAD:
             file_index, error = walker(replace(file, version=FileVersion(len(head), file.modified)), BytesIO(head))
             return replace(file_index, size=file.size), error
-        return walker(replace(file, frames=frames_of(source)), source)
+        return walker(file, source)
     except PbioError as corrupt:
         return FileIndex(file.size, file.modified, (), (), (), False), corrupt
 
@@ -283,13 +283,14 @@ def index_file(
     error: PbioError | None = None
     chunker = Chunker(source, file.path, (), store, CHUNKS, resumption=Resumption(search=resync))
     finder = RangeFinder(with_texts=True)
+    size = sys.maxsize if file.frames is None and isinstance(source, Decompressed) else file.size
     try:
-        for chunk in chunker.chunks(0, file.size if stop is None else min(stop, file.size), 0):
+        for chunk in chunker.chunks(0, size if stop is None else min(stop, size), 0):
             error = chunk.error or error
             numbers, records = np.unique(chunk.formats, return_counts=True)
             counts.update(dict(zip(numbers.tolist(), records.tolist(), strict=True)))
             while points_of is None:
-                row = int(np.searchsorted(chunk.positions, _next_point(points, file) - chunk.offset))
+                row = int(np.searchsorted(chunk.positions, _next_point(points, source) - chunk.offset))
                 if row == len(chunk.positions):
                     break
                 ordinal = chunk.ordinal + row if chunk.is_counted else None
@@ -298,7 +299,7 @@ def index_file(
                 finder.add(chunk, chunker.formats, [point.offset for point in points])
     except PbioError as caught:
         error = caught
-    formats = tuple(chunker.formats)
+    file, formats = replace(file, frames=file.frames or frames_of(source)), tuple(chunker.formats)
     is_whole = error is None and (stop is None or stop >= file.size)
     found_of = tuple(counts[number] for number in range(len(formats)))
     ranges = finder.made(formats, len(points) + 1) if ranged and is_whole else ()
@@ -306,14 +307,10 @@ def index_file(
     return _made(replace(file_index, frames=file.frames), source), error
 
 
-def _next_point(points: Sequence[SplitPoint], file: ListedFile) -> int:
+def _next_point(points: Sequence[SplitPoint], source: BinaryIO) -> int:
     """The least offset of the next point: reading a compressed file can start only where a frame does."""
     least = (points[-1].offset if points else 0) + STEP
-    if file.frames is None:
-        return least
-    starts = file.frames.starts
-    number = bisect_left(starts, (least, 0))
-    return starts[number][0] if number < len(starts) else max(least, file.size + 1)
+    return (source.find_next_frame(least) or sys.maxsize) if isinstance(source, Decompressed) else least
 
 
 def chunker_of(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing
@@ -18,7 +19,7 @@ from pbio_spark.reading.counters import COUNTERS
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import FilePart, ReadPlan
 from pbio_spark.reading.request import BatchLimits
-from pbio_spark.storage.compressed import frames_of
+from pbio_spark.storage.compressed import Decompressed, frames_of
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.changed import check_planned, check_size, check_sums, check_unchanged
 from pbio_spark.tables.files.format_lookup import EarlierFormats
@@ -112,9 +113,10 @@ def read_split(
     try:
         with opener(split) as source:
             before = FileVersion.of_open(source)
+            is_open_ended = not is_stream and _begin_single_pass(split, source, options)
             if not is_stream:
                 check_planned(split, source, before)
-                split = _with_frames(split, source)
+                split = Split(split.file, 0, sys.maxsize, 0) if is_open_ended else _with_frames(split, source)
             if split.blocks:
                 check_size(split, source, before)  # or a truncated file would be a corrupt one, which may be tolerated
             check_sums(split, source, before)
@@ -127,13 +129,13 @@ def read_split(
             for start, end, ordinal in parts:
                 anchors = tuple(anchor for anchor in split.anchors if start < anchor.offset <= end)
                 part = FilePart(path, start, end, ordinal, partition, split.records, anchors, split.file.raw)
-                errors = plan.errors if end == split.file.size else within
+                errors = plan.errors if is_open_ended or end == split.file.size else within
                 finder = None if earlier is None else earlier.before(start)
                 yield from read(replace(plan, formats=formats, errors=errors), part, source, finder)
             after = FileVersion.of_open(source)
             check_size(split, source, after)
             if not is_stream:
-                check_unchanged(split, source, before, after)
+                check_unchanged(_with_frames(split, source), source, before, after)
     except FileNotFoundError:
         if not options.ignore_missing_files:
             raise PbioError(
@@ -153,6 +155,18 @@ def read_split(
         COUNTERS["corruptFiles" if is_tolerated else "missingFiles"] += 1
 
 
+def _begin_single_pass(split: Split, source: BinaryIO, options: Options) -> bool:
+    """Whether a compressed file is read without first finding its size; it then checks each frame before its rows.
+
+    Raw records need the size, and `ignoreCorruptFiles` leaves out the whole of a file with a corrupt frame.
+    """
+    file = split.file
+    if not isinstance(source, Decompressed) or file.frames or file.raw is not None or options.ignore_corrupt_files:
+        return False
+    source.checks_ahead = True
+    return True
+
+
 def _with_frames(split: Split, source: BinaryIO) -> Split:
     """The split of a whole compressed file whose plain size planning has not found."""
     if split.file.frames is not None or (frames := frames_of(source)) is None:
@@ -166,7 +180,7 @@ def gather(batches: Iterable[pa.RecordBatch], limits: BatchLimits) -> Iterator[p
     rows = size = 0
     for batch in batches:
         _check_nulls(batch)
-        more = batch.nbytes
+        more = batch.nbytes if batch.num_rows < limits.most_records else 0  # a full one stays alone anyway
         if waiting and (rows + batch.num_rows > limits.most_records or size + more > limits.most_bytes):
             yield _concat(waiting)
             waiting, rows, size = [], 0, 0
@@ -183,8 +197,8 @@ def _concat(batches: list[pa.RecordBatch]) -> pa.RecordBatch:
 
 def _check_nulls(batch: pa.RecordBatch) -> None:
     """Refuse a null in a column that is NOT NULL in .schema(), which would break the query elsewhere."""
-    for field, column in zip(batch.schema, batch.columns, strict=True):
-        if not field.nullable and column.null_count:
+    for number, field in enumerate(batch.schema):
+        if not field.nullable and batch.column(number).null_count:
             raise PbioError(
                 "PBIO_UNEXPECTED_NULL",
                 "the column is NOT NULL in .schema(), but some records have no value for it",

@@ -11,6 +11,7 @@ import random
 import shutil
 import subprocess
 import tracemalloc
+from itertools import pairwise
 from pathlib import Path
 
 import fsspec
@@ -337,3 +338,46 @@ def test_a_changed_byte_in_a_written_frame_is_an_error(tmp_path, suffix) -> None
     for at in range(len(data) // 2, len(data) // 2 + 12):
         path.write_bytes(data[:at] + bytes([data[at] ^ 1]) + data[at + 1 :])
         assert code_of(path) in ("PBIO_BAD_COMPRESSION", "PBIO_TRUNCATED")
+
+
+def cut_into_frames(data: bytes, states_sizes: bool) -> list[bytes]:
+    """Frames of zstd, large and small, that end anywhere in a record."""
+    cuts = sorted([0, 3, 100, 1000, *random.Random(1).sample(range(len(data)), 9), len(data)])
+    parts = [data[start:end] for start, end in pairwise(cuts)]
+    return [compressed.CODECS["zstd"].compress(part) if states_sizes else packed(part, "zst") for part in parts]
+
+
+@pytest.mark.parametrize("states_sizes", [True, False])
+@pytest.mark.parametrize(("options", "passes"), [({}, 2), ({"schema": SCHEMA}, 1)])
+def test_passes_over_a_file_without_a_sidecar(tmp_path, monkeypatch, states_sizes, options, passes) -> None:
+    data, path = plain(tmp_path, 3 * MANY), tmp_path / "a.ffs.zst"
+    path.write_bytes(b"".join(cut_into_frames(data, states_sizes)))
+    sizes, blocks_from = [], compressed.Decompressed._blocks_from
+
+    def note_blocks(*given):
+        for block in blocks_from(*given):
+            sizes.append(len(block))
+            yield block
+
+    monkeypatch.setattr(compressed.Decompressed, "_blocks_from", note_blocks)
+    assert np.array_equal(pb.read_arrow(path, **options)["n"], np.arange(3 * MANY))
+    assert round(sum(sizes) / len(data)) == passes
+
+
+def test_a_single_pass_gives_no_row_of_a_corrupt_frame(tmp_path) -> None:
+    data, path, rows = plain(tmp_path, MANY), tmp_path / "a.ffs.gz", []
+    first, second = (gzip.compress(part, 1) for part in (data[: len(data) // 2], data[len(data) // 2 :]))
+    path.write_bytes(first + second[:-8] + bytes(4) + second[-4:])
+    with pytest.raises(PbioError, match="PBIO_BAD_COMPRESSION"):
+        rows.extend(map(len, pb.read_batches(path, schema=SCHEMA)))
+    assert 0 < sum(rows) <= MANY // 2
+    assert numbers(path, schema=SCHEMA, ignoreCorruptFiles=True) == []
+
+
+@pytest.mark.parametrize("lost", [1, 4, 5, 3000])
+def test_a_single_pass_finds_a_truncated_frame(tmp_path, lost) -> None:
+    path = tmp_path / "a.ffs.zst"
+    path.write_bytes(b"".join(cut_into_frames(plain(tmp_path, MANY), True))[:-lost])
+    assert code_of(path, schema=SCHEMA) == code_of(path) == "PBIO_TRUNCATED"
+    found = numbers(path, schema=SCHEMA, truncatedTail="ignore")
+    assert found == numbers(path, truncatedTail="ignore") == list(range(max(len(found), MANY // 2)))

@@ -61,6 +61,14 @@ def rows() -> Iterator[Row]:
         yield from scan_two_columns(Path(folder))
 
 
+def read_bytes(path: Path) -> None:
+    """Also decompresses them, by the suffix."""
+    window = bytearray(WINDOW)
+    with pa.input_stream(str(path)) as file:
+        while file.readinto(window):
+            pass
+
+
 def scan_two_columns(folder: Path, count: int = 5_000_000) -> Iterator[Row]:
     """Medians on one core. A bare read of the file is the bound for any reader of rows."""
     chance = np.random.default_rng(1)
@@ -70,16 +78,10 @@ def scan_two_columns(folder: Path, count: int = 5_000_000) -> Iterator[Row]:
     pq.write_table(table, theirs := folder / "wide.parquet")
     pa.set_cpu_count(1)
 
-    def read_bytes() -> None:
-        window = bytearray(WINDOW)
-        with open(ours, "rb", buffering=0) as file:
-            while file.readinto(window):
-                pass
-
     runs: dict[str, Callable[[], object]] = {
         "ours": lambda: sum(map(len, pbio.read_batches(ours, columns=["n0", "n9"]))),
         "Parquet by pyarrow": lambda: sum(map(len, pq.ParquetFile(theirs).iter_batches(columns=["n0", "n9"]))),
-        "reading the bytes": read_bytes,
+        "reading the bytes": lambda: read_bytes(ours),
     }
     seconds = in_turns(runs, 9, choose=median)
     for peer, goal in (("Parquet by pyarrow", 0.9), ("reading the bytes", None)):

@@ -28,6 +28,7 @@ _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[^\W\dA-Z_]+|\d+")
 _UNIT = re.compile(
     r"[num]?s(ec)?|[mck]?m|ft|mi|kmh|kph|mph|mps|kt|deg|rad|[cfk]|[mk]?g|lbs?|[hk]?pa|m[av]|v|m?ah|k?wh|[km]?hz|k?w|[kmg]b|bytes|pct|percent"
     r"|cents|seconds|minutes|hours|meters?|degrees|radians|pounds|feet|miles|celsius|kelvin|fahrenheit"
+    r"|usd|eur|gbp|jpy|cny|chf|inr"
 )
 
 

@@ -14,6 +14,7 @@ True
 from __future__ import annotations
 
 import html
+import logging
 import os
 from collections.abc import Callable, Container, Iterable
 from dataclasses import dataclass, field, replace
@@ -138,7 +139,7 @@ class Format:
 
         Args:
             record: a type in any spelling, such as a dict or a dataclass. On the native machine, a numpy dtype and a
-                ctypes structure keep their own offsets and byte order.
+                ctypes structure keep their own offsets and byte order. A format loses its history.
             machine: a name from `MACHINES`, such as `x86-64` or `sparc`, or a `Machine`.
 
         Raises PBIO_UNKNOWN_MACHINE, PBIO_BAD_TYPE, PBIO_UNSUPPORTED_TYPE, PBIO_BAD_LAYOUT, PBIO_BAD_TYPE_STRING.
@@ -149,6 +150,9 @@ class Format:
         """
         from pbio_spark.formats.spellings import type_to_format  # which makes formats
 
+        if isinstance(record, Format) and record.transforms:
+            warning = "Format.of leaves out the transforms of %s; to keep them, use the format as it is"
+            logging.getLogger("pbio_spark").warning(warning, record.name)
         return type_to_format(record.record if isinstance(record, Format) else record, machine)
 
     @staticmethod

@@ -93,7 +93,7 @@ def _table(columns: Iterator[_Column]) -> pa.Table:
         try:
             arrays.append(to_arrow(values))
         except (pa.ArrowException, OverflowError, UnicodeError) as error:
-            hint = "give the column dense values of one type, or write its rows as dicts"
+            hint = "give the column dense values of one type with astype, or write its rows as dicts"
             raise PbioError("PBIO_BAD_VALUE", str(error), field="$" + step_to_text(name), hint=hint) from None
         except PbioError as error:
             error.field = f"${step_to_text(name)}{error.field or ''}"

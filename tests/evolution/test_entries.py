@@ -171,3 +171,10 @@ def test_the_unit_of_a_field_that_no_file_has_is_named_as_a_guess(tmp_path, capl
     assert not caplog.text
     read(tmp_path / "[ac].ffs", entries, readerFormat="oldest")
     assert "'b', so its unit is taken to be cm" in caplog.text
+
+
+def test_a_format_of_a_format_says_that_it_loses_the_history(caplog):
+    new = pbio.evolve(pbio.Format.of(pbio.Format.of(spell("a:int8"))), spell("b:int8"), changes={"a": "b"})
+    assert not caplog.text
+    assert not pbio.Format.of(new).history
+    assert "leaves out the transforms" in caplog.text

@@ -209,6 +209,8 @@ def test_saved_suggestions_warn_of_a_version_that_they_do_not_name(tmp_path, cap
     [
         ({"level": PRICES}, {"level": PRICES * 1.609344}),
         ({"level_m": PRICES}, {"level_m": PRICES * 10}),
+        ({"gdp_usd": PRICES}, {"gdp_eur": PRICES * 0.99}),
+        ({"price": PRICES}, {"price": (PRICES * 11.5).astype(int)}),
         ({"shake": NOISE}, {"shake": NOISE * 10}),
         ({"time": PRICES, "way": PRICES}, {"time": PRICES * 10, "way": PRICES * 17}),
         ({"uptime": np.arange(1000, 1300)}, {"uptime": np.arange(1000, 1300) * 1000}),

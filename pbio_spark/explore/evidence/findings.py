@@ -19,11 +19,13 @@ from pbio_spark.explore.evidence.scales import (
     Rescaling,
     compose_scales,
     find_scale,
+    is_convincing,
     is_retyped,
     is_unmistakable,
     measure_misfit,
     measure_shift,
     states_one_unit,
+    states_two_units,
     units_to_rescaling,
 )
 
@@ -126,7 +128,8 @@ def _find_jumps(old: Profiles, new: Profiles, kind: FindingKind) -> Iterator[Fin
         elif not _declares_units(before, after):
             scale, shift = find_scale(before, after), measure_shift(before, after)
             is_changed = is_retyped(before, after) or before.field.notes.units != after.field.notes.units
-            is_sure = scale and (is_changed or (shift > 2 * most and is_unmistakable(scale, before, after)))
+            judge = is_convincing if is_changed else is_unmistakable
+            is_sure = scale and (is_changed or shift > 2 * most) and judge(scale, before, after)
             if is_sure or (is_changed and shift > 2 * FAR) or (scale and len(drifts) > 2 and shift > 16 * usual):
                 yield Finding(kind, path, before, after, _describe_jump(before, after, scale), scale, not is_sure)
 
@@ -196,6 +199,8 @@ def _weigh_rename(
     elif not (shares_unit or states_one_unit(before, after)):
         is_sure = _keeps_unit(before, after) and not (has_values and is_varied) and measure_shift(before, after) < FAR
         reasons += [f"but {'other' if has_values else 'too few'} values, so check the unit"] * (not is_sure)
+    if is_sure and not (scale or shares_unit) and states_two_units(before, after):
+        reasons, is_sure = [*reasons, "but the names state different units"], False
     if path[-1].lower() == new_path[-1].lower() and not is_sure:  # readers take them for one name anyway
         scale, is_sure = None, True
     finding = Finding(FindingKind.RENAMED, path, before, after, "; ".join(reasons), scale, not is_sure)

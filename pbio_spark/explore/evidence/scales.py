@@ -136,6 +136,12 @@ def is_unmistakable(scale: Rescaling, old: Profile, new: Profile) -> bool:
     return is_close and step > UNMISTAKABLE * max(old.spread, new.spread) and not states_one_unit(old, new)
 
 
+def is_convincing(scale: Rescaling, old: Profile, new: Profile) -> bool:
+    """For a field whose type changed too. Two sources may differ tenfold by chance, but hardly in each quantile."""
+    is_close = _measure_residue(scale, old, new) < math.log(scale.factor) / 25
+    return scale.factor >= 1000 or is_close or is_unmistakable(scale, old, new)
+
+
 def is_retyped(old: Profile, new: Profile) -> bool:
     """Another width says nothing about a unit."""
     return len({(field_to_kind(side.field), side.field.notes.logical) for side in (old, new)}) > 1
@@ -144,6 +150,16 @@ def is_retyped(old: Profile, new: Profile) -> bool:
 def states_one_unit(old: Profile, new: Profile) -> bool:
     """Whether both names end in the same unit."""
     return split_name(old.field.name)[1] == split_name(new.field.name)[1] != ""
+
+
+def states_two_units(old: Profile, new: Profile) -> bool:
+    """Whether the names end in units that are not two spellings of one."""
+    before, after = split_name(old.field.name)[1], split_name(new.field.name)[1]
+    if not (before and after) or before == after:
+        return False
+    with suppress(NotExpressibleError):
+        return units_to_scale(before, after) != SAME
+    return True
 
 
 def measure_misfit(scale: Rescaling, old: Profile, new: Profile) -> float:

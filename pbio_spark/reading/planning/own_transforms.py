@@ -85,7 +85,7 @@ def _warn_of_unlinked(
             if history.version_of(form.id.hex()) not in family:
                 catalogue.warnings[f"unlinked {new.name}"] = (
                     f"the option transforms changes the meaning of {'.'.join(path)!r}, but has no entry for the format "
-                    f"{form.id.hex()}, whose values are not converted; add one"
+                    f"{form.id.hex()}, whose meaning is guessed from its fields; add one"
                 )
 
 

@@ -333,6 +333,7 @@ _BP_FILES = frozenset({"md.idx", "md.0", "mmd.0", "data.0"})
 _BP_HINT = 'read its folder with spark.read.format("bp5"), or look into it with `pbio bp5 ls`'
 _FFS_HEAD = "an FFS file starts with 43 56 ff a9"
 _RAW = f"{_FFS_HEAD}; for C structs as fwrite stores them, give their header with cHeader"
+_STRAY = f"{_FFS_HEAD}; to leave other files out, name the wanted ones with a glob, such as 'logs/*.ffs'"
 AVRO = b"Obj\1"
 _BY_TABLE = "{} makes a table of it that open_writer takes"
 _OTHERS = {
@@ -394,7 +395,7 @@ def _what_text_it_is(head: bytes, base: str) -> tuple[str, str] | None:
             return "this looks like XML", "Spark's format xml reads it"
     if suffix in (".csv", ".tsv"):
         return "this looks like CSV", f"Spark's format csv reads it; {_BY_TABLE.format('pyarrow.csv.read_csv')}"
-    return f"this is text, which starts with {text.splitlines()[0][:20]!r}", _FFS_HEAD
+    return f"this is text, which starts with {text.splitlines()[0][:20]!r}", _STRAY
 
 
 def legible_id(start: bytes) -> bytes:

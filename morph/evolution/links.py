@@ -175,13 +175,14 @@ class _Linker:
         """The moves that give one waypoint as many fields of another as the rules can."""
         distances, _ = self._trace(start.paths, end)
         ranks = {
-            use: (distance, not use.is_up, bool(use.reads), self._counts[use.rule.path] * (-1) ** use.is_up)
+            use: (bool(use.reads), distance, not use.is_up, self._counts[use.rule.path] * (-1) ** use.is_up)
             for use, distance in distances.items()
             if start.paths.issuperset(use.reads) and all(map(self._known.get, use.fills))
         }
         if not ranks:
             return ()
-        # What is furthest from the end comes first; then the order in which the types have made the changes.
+        # A null or a constant fills only what no value can. Then what is furthest from the end comes first, and then
+        # the order in which the types have made the changes.
         first = max(ranks, key=ranks.__getitem__)
         groups = {(use.rule.entry, use.is_up, use.fills[0][0]) for use in ranks if ranks[use] == ranks[first]}
         uses = tuple(use for use in ranks if (use.rule.entry, use.is_up, use.fills[0][0]) in groups)

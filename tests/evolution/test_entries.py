@@ -64,6 +64,13 @@ def test_each_type_may_have_made_another_change(tmp_path):
     }
 
 
+def test_a_field_that_is_dropped_later_keeps_its_values_through_renames(tmp_path):
+    types = write(tmp_path, ["a:int8", "b:int8", "c:int8", "sats:int8"])
+    entries = [{"changes": changes} for changes in ({"a": "b"}, {"b": "c"}, {"c": None})]
+    for name, type_ in zip("abc", types, strict=False):
+        assert read(tmp_path, entries, readerFormat=type_)[name] == [0, 1, 2, None]
+
+
 def test_an_upgrade_is_followed_by_a_rename(tmp_path):
     write(tmp_path, ["lat:int32", "fine:int64"])
     entries = [{"changes": {"lat": "nano / 100"}, "upgrade": {"nano": "lat * 100"}}, {"changes": {"nano": "fine"}}]

@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from pbio_spark.columns.decode.plan import slot_at as slot_at
     from pbio_spark.columns.decode.planner import format_to_plan as format_to_plan
     from pbio_spark.columns.decode.runner import RoomError as RoomError
-    from pbio_spark.columns.decode.steps import Call as Call
+    from pbio_spark.columns.decode.steps import KernelCall as KernelCall
     from pbio_spark.columns.decode.steps import Stepper as Stepper
     from pbio_spark.columns.decode.steps import Steps as Steps
     from pbio_spark.columns.decode.symbols import schema_to_symbols as schema_to_symbols

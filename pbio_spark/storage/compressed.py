@@ -96,6 +96,10 @@ class Decompressed(ViewFile):
             self._advance()
         return self._frames
 
+    def release(self) -> None:
+        """Free the bytes that are kept, which a cycle of references would leave to the garbage collector."""
+        self._restart((0, 0))
+
     def _size(self) -> int:
         return self.frames.size
 

@@ -6,6 +6,7 @@ generate   level -> text of its kernels, fused or ready-made
 fill       what they do for one node
 converter  `Converter`: a plan and its kernels; running it
 runner     one kernel: its memory and its calls
+steps      the same calls for a loop that has few records in memory at a time
 assemble   the output of kernels -> Arrow arrays
 explain    why a record is bad
 symbols    names of an enumeration's values from other versions

@@ -15,7 +15,7 @@ from ecode.native.table import TableEntry
 from pbio_spark.columns.decode.fill import stored_size
 from pbio_spark.columns.decode.generate import HEADER, KernelText
 from pbio_spark.columns.decode.plan import Chars, Deref, Filled, Items, Scalar, Text, is_contiguous
-from pbio_spark.columns.decode.steps import Call
+from pbio_spark.columns.decode.steps import KernelCall
 
 Key: TypeAlias = tuple[int, str]
 """The number of a node, and the name of an entry: `values`, `offsets`, `data`, `valid`, `addresses`, `extents0` ..."""
@@ -144,9 +144,9 @@ class Runner:
     def row_bytes(self) -> float:
         return self._cost + sum([node.row_bytes for node in self._growing])
 
-    def to_call(self, table: Table) -> Call:
+    def to_call(self, table: Table) -> KernelCall:
         """For a kernel of the root level."""
-        return Call(self.kernel.address, table.address, *[table.address + at for at in _OF_CALL])
+        return KernelCall(self.kernel.address, table.address, *[table.address + at for at in _OF_CALL])
 
     def list_limits(self, table: Table) -> list[tuple[int, int]]:
         """For `Steps.limits`: a batch ends while there is still some room for elements."""

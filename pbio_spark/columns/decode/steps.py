@@ -8,7 +8,7 @@ from typing import NamedTuple
 import pyarrow as pa
 
 
-class Call(NamedTuple):
+class KernelCall(NamedTuple):
     """A kernel that goes on where it has stopped, and appends to its outputs. All attributes are addresses.
 
     Attributes:
@@ -34,7 +34,7 @@ class Steps(NamedTuple):
             After RoomError, the next batch has more room. It keeps the memory of the calls alive.
     """
 
-    calls: Sequence[Call]
+    calls: Sequence[KernelCall]
     limits: Sequence[tuple[int, int]]
     finish: Callable[[int], pa.RecordBatch | None]
 

@@ -32,7 +32,7 @@ from morph.effects import programs_to_effects, unwritten_paths
 from morph.refusals import NOT_NULLABLE, find_refusal
 from pbio_spark.columns.decode.converter import AnyDecoder, CompiledPlan, Converter, Decoded, SharedPlans
 from pbio_spark.columns.decode.runner import Int64s
-from pbio_spark.columns.decode.steps import Call, Stepper, Steps, chain_steppers
+from pbio_spark.columns.decode.steps import KernelCall, Stepper, Steps, chain_steppers
 from pbio_spark.columns.programs.binding import WireBinding
 from pbio_spark.columns.programs.direct import ColumnGroup, find_fallible, split_columns
 from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED, BlockFilter, program_to_excluding
@@ -318,7 +318,7 @@ class Programs:
             starts, ends = (table.address + 8 * index(name) for name in ("starts", "ends"))
             event, trapped = (table[index("progress")] + 8 * PROGRESS.index(name) for name in ("event", "trapped"))
             passed = table[index("passed")] if {FILTER, TRANSFORM} & set(self.names) else 0
-            call = Call(program.kernel.address, table.address, starts, ends, event, passed)
+            call = KernelCall(program.kernel.address, table.address, starts, ends, event, passed)
             return Steps([call], [(trapped, 0)], finish)
 
         return Stepper(sum(size * per_record.get(level, 1) for level, size in buffers.bytes_of.items()), begin)

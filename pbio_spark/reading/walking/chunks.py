@@ -315,6 +315,9 @@ class Chunker:
             return None
         offset, after = self._offset + int(walked.positions[-1]), self._offset + walked.next
         head = self._data[walked.next : walked.next + LONGEST_HEAD].tobytes()
+        if len(head) < LONGEST_HEAD and after < end:
+            self.source.seek(after)
+            head = self.source.read(min(LONGEST_HEAD, end - after))
         if head[:2] == RECORD and legible_id(head[ITEM_HEAD:]) in self._scanner.formats:
             return None
         if after >= end or after >= size_beyond(self.source, after):

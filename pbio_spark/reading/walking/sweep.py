@@ -20,7 +20,7 @@ import pyarrow.compute as pc
 
 from ecode.native import Kernel, Table, compile_kernel, loads
 from ecode.native.table import TableEntry
-from pbio_spark.columns import AnyDecoder, Call, Int64s, RoomError, Steps
+from pbio_spark.columns import AnyDecoder, Int64s, KernelCall, RoomError, Steps
 from pbio_spark.reading.null_check import forbids_nulls, unexpected_nulls
 from pbio_spark.reading.request import BatchLimits
 from pbio_spark.reading.walking.bounds import FieldBound
@@ -107,7 +107,7 @@ def kernel(most, table):
                     left += as_int64((value >= low) & (value <= high) | (value < least) | (value > greatest))
                 bound += {8 * len(FieldBound._fields)}
             while call < last_call:
-{_load_from("call", Call._fields, 4)}
+{_load_from("call", KernelCall._fields, 4)}
                 # A kernel numbers records from the start of the batch, and looks only at those of this window.
                 first = load_int64(first_at)
                 store_int64(starts_at, row_starts - 8 * first)
@@ -120,7 +120,7 @@ def kernel(most, table):
                     for i in range(tested):
 {indent(_KEEP, " " * 24)}
                         left += load_uint8(passed + first + i)
-                call += {8 * len(Call._fields)}
+                call += {8 * len(KernelCall._fields)}
             store_int64(lane, rows + left)
         count += taken
         limit = limits
@@ -146,7 +146,7 @@ class Lane(NamedTuple):
     bounds: tuple[FieldBound, ...]
 
 
-class Places(NamedTuple):
+class ItemPlaces(NamedTuple):
     """For each record, the offsets in the file at which its item begins and ends, and the number of its format."""
 
     offsets: Int64s
@@ -167,11 +167,11 @@ class Swept:
     records: int
     skipped: int
     kept: Int64s
-    places: Places
+    places: ItemPlaces
 
 
 _NOWHERE = np.broadcast_to(np.int64(-1), MOST_SWEPT)
-_UNKNOWN = Places(_NOWHERE, _NOWHERE, np.broadcast_to(np.int32(-1), MOST_SWEPT))
+_UNKNOWN = ItemPlaces(_NOWHERE, _NOWHERE, np.broadcast_to(np.int32(-1), MOST_SWEPT))
 
 
 @dataclass(slots=True)
@@ -232,7 +232,8 @@ class Sweeper:
         batch, room = self.limits.most_records, min(self.limits.most_bytes, MOST_SWEPT)
         row_bytes = max(row_bytes + 8 * len(self.lanes) * self._numbers_rows, 8 * len(self.schema), 8)
         fitting = int(room / row_bytes)
-        batches = 1 if self.needs_places else max(1, min(fitting // NARROW // batch, NARROW))
+        filling = fitting * max(len(self.lanes), 1)  # each lane has room for all records, and gets only its own
+        batches = 1 if self.needs_places else max(1, min(filling // NARROW // batch, NARROW))
         most = min(batches * batch, fitting, MOST_SWEPT // size)
         if not 4 * size <= WINDOW <= min(most * size, room) or row_bytes > WIDEST * size:
             return 0
@@ -247,7 +248,7 @@ class Sweeper:
         lanes, limits = Table(entries), _pack([limit for own in steps for limit in own.limits])
         places = _UNKNOWN
         if self.needs_places:
-            places = Places(_allocate(8 * most), _allocate(8 * most), np.empty(most, np.int32))
+            places = ItemPlaces(_allocate(8 * most), _allocate(8 * most), np.empty(most, np.int32))
         outputs = places if self.needs_places else (0, 0, 0)
         table = Table([self.offset, 0, 0, end, lanes.address, *limits, *outputs, *of_run.array.tolist()])
         lacks_room = self.kernel(most, table)
@@ -259,7 +260,7 @@ class Sweeper:
         if any(batch is None for batch in batches):
             return None, offset - self.offset
         batch, numbers = self._merge(batches, kept, records, most)
-        places = Places(places.offsets[:records], places.ends[:records], places.formats[:records])
+        places = ItemPlaces(places.offsets[:records], places.ends[:records], places.formats[:records])
         return Swept(batch, records, records - served, numbers, places), offset - self.offset
 
     def _merge(

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import IntEnum
 from functools import cache
@@ -149,6 +149,8 @@ class Stop(IntEnum):
 
 
 _FORM = 72
+_OUTPUTS: Sequence[tuple[Any, int]] = ((np.int64, 0), (np.int64, 8), (np.int64, 16), (np.int32, 24), (np.bool_, 28))
+"""The arrays of `Walked` in one block: the type of each, and the bytes that those before it take for a record."""
 
 
 @cache
@@ -244,11 +246,11 @@ class Walker:
 
     def prepare(self, data: npt.NDArray[np.uint8], position: int, most: int) -> Table:
         """The table of a walk."""
-        positions, starts, ends = (np.empty(most, np.int64) for _ in range(3))
-        formats, is_valid = np.empty(most, np.int32), np.empty(most, np.bool_)
-        self._outputs = positions, starts, ends, formats, is_valid
+        memory = pa.allocate_buffer(29 * most)  # Arrow's pool recycles it; new pages would cost more than the walk
+        self._outputs = [np.frombuffer(memory, kind, most, before * most) for kind, before in _OUTPUTS]
         known: list[Any] = [self._packed, self._places, len(self._places) - 1, *self._factors]
-        self._table = Table([data, len(data), position, 0, *known, *self._outputs])
+        others = [memory.address + before * most for _, before in _OUTPUTS[1:]]
+        self._table = Table([data, len(data), position, 0, *known, memory, *others])
         return self._table
 
     def walk_on(self, position: int) -> Walked:

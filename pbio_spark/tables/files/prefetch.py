@@ -9,7 +9,7 @@ from itertools import compress
 from typing import BinaryIO, cast
 
 from pbio_spark.storage.buckets import bucket_of
-from pbio_spark.storage.compressed import decompressed
+from pbio_spark.storage.compressed import Decompressed, decompressed
 from pbio_spark.storage.download import WINDOW, Download
 from pbio_spark.storage.errors import if_permitted, translated
 from pbio_spark.storage.files import opened_as_stored
@@ -81,7 +81,9 @@ def open_split(split: Split, download: Download | None = None) -> Iterator[Binar
     is_plain = file.frames is None and bool(split.start or split.skips)  # and a store need not send its start
     with translated(file.path), download or opened_as_stored(file.path) as source:
         stored = cast(BinaryIO, source if download is None else download.opened())
-        yield stored if is_plain else decompressed(stored, file.path, file.frames)
+        yield (plain := stored if is_plain else decompressed(stored, file.path, file.frames))
+        if isinstance(plain, Decompressed):
+            plain.release()
 
 
 def _download_of(split: Split) -> Download | None:

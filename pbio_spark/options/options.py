@@ -329,7 +329,7 @@ class Options:
     )
     records_per_batch: int = option(values.positive, 32768, *READS, doc="The most records in one Arrow batch.")
     max_batch_bytes: int = option(
-        values.size, 16 << 20, *READS, doc="The approximate limit of bytes of records in one Arrow batch."
+        values.size, 16 << 20, *READS, doc="The approximate limit of bytes in one Arrow batch."
     )
     recursive_field_max_depth: int = option(
         values.depth,

@@ -440,7 +440,7 @@ class BatchMaker:
 def group_entries(numbers: npt.NDArray[np.int32], first: int) -> Iterator[tuple[int, npt.NDArray[np.int64]]]:
     """Format numbers in ascending order, each with its entries; `numbers[0]` is of the entry `first`."""
     if (numbers == numbers[0]).all():
-        yield int(numbers[0]), first + np.arange(len(numbers))
+        yield int(numbers[0]), np.arange(first, first + len(numbers))
         return
     is_narrow = numbers.max() < 1 << 15  # numpy sorts these in linear time
     order = np.argsort(numbers.astype(np.int16) if is_narrow else numbers, kind="stable")

@@ -16,7 +16,7 @@ from ecode.native.compile import is_compiled
 from pbio_spark.columns.decode.assemble import assemble
 from pbio_spark.columns.decode.fill import EXPANDS
 from pbio_spark.columns.decode.generate import KernelText, level_to_texts
-from pbio_spark.columns.decode.plan import Absent, Deref, Items, Level, Masked, Node, Plan, Structure, levels_of
+from pbio_spark.columns.decode.plan import Absent, Deref, Items, Level, Masked, Node, Plan, Scalar, Structure, levels_of
 from pbio_spark.columns.decode.runner import GUESSED_BYTES, Outputs, RoomError, Runner
 from pbio_spark.columns.decode.steps import Stepper, Steps
 from pbio_spark.errors import PbioError
@@ -206,6 +206,8 @@ class Decoder:
         self._type = pa.struct(list(compiled.plan.schema))
         self._cost = VALUE_COST * compiled.plan.parts
         self._minimum = -(-compiled.plan.size // 8) * 8
+        self._has_checks = not all(isinstance(node, Scalar) for node in compiled.levels[0].level.nodes)
+        """Kernels of numbers alone touch neither `status` nor `visited`."""
 
     def decode(self, starts: Int64s, ends: Int64s) -> Decoded:
         """Decode records in memory.
@@ -229,12 +231,9 @@ class Decoder:
     def _begin(self, most: int) -> Steps:
         ((_, runners),) = self._runners
         outputs = Outputs(most, lambda: GUESSED_BYTES * most)
-        # Kernels of numbers touch neither of these, and `assemble` may then mark all records in one place.
-        is_checked = any(runner.has_elements for runner in runners)
-        marks, visited = np.zeros(most if is_checked else 1, np.int32), pa.allocate_buffer(8 * most * is_checked)
-        np.frombuffer(visited, np.int64).fill(self._cost)
-        status: Int32s = np.ndarray(most, np.int32, marks, strides=4 * is_checked)
-        header = (0, 0, 0, 0, 0, marks, visited, self._minimum, 0)
+        marks = np.zeros(most if self._has_checks else 1, np.int32)  # `assemble` may mark all records in one place
+        status: Int32s = np.ndarray(most, np.int32, marks, strides=4 * self._has_checks)
+        header = (0, 0, 0, 0, 0, marks, self._start_visits(most), self._minimum, 0)
         tables = [(runner, runner.prepare(header, most, outputs)) for runner in runners]
 
         def finish(rows: int) -> pa.RecordBatch | None:
@@ -253,12 +252,10 @@ class Decoder:
     def _decode(self, starts: Int64s, ends: Int64s) -> Decoded:
         count = len(starts)
         status = np.zeros(count, np.int32)
-        visited = np.empty(count, np.int64)
-        visited.fill(self._cost)
         if self._cost > EXPANSION_ROOM:
             status[self._cost > EXPANSION_LIMIT * (ends - starts)] = EXPANDS
         outputs = Outputs(count, lambda: int((ends - starts).sum()))
-        common = (starts, ends, status, visited, self._minimum, 0)
+        common = (starts, ends, status, self._start_visits(count), self._minimum, 0)
         for level, runners in self._runners:
             at, homes, rows = self._places(level, starts, outputs)
             header = (at, 0 if homes is None else homes, 0 if rows is None else rows, *common)
@@ -269,6 +266,14 @@ class Decoder:
                     outputs.rows[node.number] = np.arange(count, dtype=np.int32) if rows is None else rows
         batch = assemble(self._plan, self._type, count, outputs, status)
         return Decoded(batch, status)
+
+    def _start_visits(self, count: int) -> pa.Buffer | int:
+        """The entry `visited` of so many records."""
+        if not self._has_checks:
+            return 0
+        visited = pa.allocate_buffer(8 * count)
+        np.frombuffer(visited, np.int64).fill(self._cost)
+        return visited
 
     def _places(self, level: Level, starts: Int64s, outputs: Outputs) -> tuple[Int64s, Int64s | None, Int32s | None]:
         """The addresses of a level's places, of the structures that control arrays there if these are elsewhere, and

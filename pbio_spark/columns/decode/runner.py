@@ -137,10 +137,6 @@ class Runner:
                         self._by_place.append((at, entry, size, size if name == "offsets" else 0))
 
     @property
-    def has_elements(self) -> bool:
-        return bool(self._growing)
-
-    @property
     def row_bytes(self) -> float:
         return self._cost + sum([node.row_bytes for node in self._growing])
 

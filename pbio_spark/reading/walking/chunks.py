@@ -347,8 +347,7 @@ class Chunker:
 
     def _ask(self, walked: Walked) -> bool:
         """Look up the formats of records that are still unknown; returns whether one was found."""
-        unknown = np.flatnonzero(walked.formats < 0)
-        if not len(unknown):
+        if walked.is_valid.all() or not len(unknown := np.flatnonzero(walked.formats < 0)):
             return False
         address = address_of(self._data)
         places = zip(walked.positions[unknown].tolist(), (walked.ends[unknown] - address).tolist(), strict=True)

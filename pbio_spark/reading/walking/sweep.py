@@ -41,7 +41,18 @@ _UNSERVED, _SKIPPED = -1, -2
 """In place of the lane of a format: the loop stops at its records, or passes over them."""
 
 _OF_SWEEP = ("offset", "count", "served", "end", "lanes", "limits", "last_limit", "offsets", "afters", "numbers")
-_OF_RUN = ("descriptor", "size", "walk", "of_walk", "lane_of", "lane_count", "kept_step", "row_starts", "row_ends")
+_OF_RUN = (
+    "descriptor",
+    "size",
+    "walk",
+    "of_walk",
+    "lane_of",
+    "has_unserved",
+    "lane_count",
+    "kept_step",
+    "row_starts",
+    "row_ends",
+)
 _OF_LANE = ("rows", "kept", "bound", "last_bound", "call", "last_call")
 
 
@@ -69,7 +80,7 @@ def kernel(most, table):
         call_kernel(walk, min(most - count + 1, size // 16), of_walk)
         walked = load_int64({_of_walk("count")})
         taken = find_zero(rights, walked)
-        for i in range(taken):
+        for i in range(taken * has_unserved):
             if load_int8(lane_of + load_int32(of_format + 4 * i)) == {_UNSERVED}:
                 taken = i
                 break
@@ -204,7 +215,7 @@ class Sweeper:
         of_walk = walker.prepare(_allocate(WINDOW + 8).view(np.uint8), 0, WINDOW // 16)  # a bound loads a whole word
         walk = descriptor, WINDOW, walker.kernel.address, of_walk.address
         in_window = [pa.allocate_buffer(WINDOW // 2) for _ in range(2)]
-        of_run = Table([*walk, lane_of, len(self.lanes), 8 * self._numbers_rows, *in_window])
+        of_run = Table([*walk, lane_of, _UNSERVED in lane_of, len(self.lanes), 8 * self._numbers_rows, *in_window])
         is_strict, tries = forbids_nulls(self.schema), 0
         while self.offset < span.stop and tries < MOST_TRIES:
             steppers = [stepper for lane in self.lanes if (stepper := lane.decoder.find_stepper())]
@@ -275,7 +286,9 @@ class Sweeper:
             ((batch, numbers),) = filled
             is_sparse = 8 * len(batch) < 7 * most  # a copy frees the room that is left
             return pa.concat_batches([batch]) if is_sparse else batch, numbers if self.needs_places else unknown
-        row_of, rows = np.full(records, -1, np.int32), 0
+        row_of, rows = np.empty(records, np.int32), 0
+        if len(unknown) < records:
+            row_of.fill(-1)
         for _, numbers in filled:
             row_of[numbers] = np.arange(rows, rows := rows + len(numbers), dtype=np.int32)
         numbers = np.flatnonzero(row_of >= 0) if self.needs_places or rows < records else unknown

@@ -31,7 +31,7 @@ from pbio_spark.options.options import Options, fails_on_truncation
 from pbio_spark.reading.ranges import RangeFinder
 from pbio_spark.reading.request import BatchLimits
 from pbio_spark.reading.walking.chunkers import StructChunker, choose_chunker
-from pbio_spark.reading.walking.chunks import Chunker, Resumption
+from pbio_spark.reading.walking.chunks import Chunk, Chunker, Resumption
 from pbio_spark.reading.walking.ulog import ULogChunker
 from pbio_spark.storage.compressed import Decompressed, decompressed, frames_of
 from pbio_spark.storage.files import opened_as_stored
@@ -287,8 +287,7 @@ def index_file(
     try:
         for chunk in chunker.chunks(0, size if stop is None else min(stop, size), 0):
             error = chunk.error or error
-            numbers, records = np.unique(chunk.formats, return_counts=True)
-            counts.update(dict(zip(numbers.tolist(), records.tolist(), strict=True)))
+            counts.update(_count_formats(chunk))
             while points_of is None:
                 row = int(np.searchsorted(chunk.positions, _next_point(points, source) - chunk.offset))
                 if row == len(chunk.positions):
@@ -305,6 +304,14 @@ def index_file(
     ranges = finder.made(formats, len(points) + 1) if ranged and is_whole else ()
     file_index = FileIndex(file.size, file.modified, formats, found_of, tuple(points), is_whole, ranges=ranges)
     return _made(replace(file_index, frames=file.frames), source), error
+
+
+def _count_formats(chunk: Chunk) -> dict[int, int]:
+    """The number of entries of each format; most chunks have one, and need no sorting."""
+    if (least := int(chunk.formats.min())) == chunk.formats.max():
+        return {least: len(chunk.formats)}
+    numbers, records = np.unique(chunk.formats, return_counts=True)
+    return dict(zip(numbers.tolist(), records.tolist(), strict=True))
 
 
 def _next_point(points: Sequence[SplitPoint], source: BinaryIO) -> int:

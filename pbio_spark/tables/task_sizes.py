@@ -6,8 +6,6 @@ import math
 from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
 
-import pyarrow as pa
-
 from pbio_spark.reading.plan import ReadPlan
 
 T = TypeVar("T")
@@ -20,19 +18,9 @@ NARROW = 4
 
 def count_tasks(size: int, most: int, parallelism: int, plan: ReadPlan) -> int:
     """The number of tasks for so many bytes: whole rounds of those that can run at once, of `most` bytes or fewer."""
-    rounds = math.ceil(size * _weigh_columns(plan) / (most * parallelism))
+    share = (len(plan.selection.data_schema) + 1) / (len(plan.selection.reader_schema) + 1)
+    rounds = math.ceil(size * max(share, 1 / NARROW) / (most * parallelism))
     return max(1, min(rounds * parallelism, size // LEAST_BYTES))
-
-
-def count_thread_tasks(size: int, plan: ReadPlan) -> int:
-    """The same for threads, which hold the batches of their tasks: those of a narrow scan read more bytes, as long as
-    each core gets several."""
-    most = size // LEAST_BYTES + 1  # small files stay together, and are fetched together
-    return min(most, max(math.ceil(most * _weigh_columns(plan)), 4 * pa.cpu_count()))
-
-
-def _weigh_columns(plan: ReadPlan) -> float:
-    return max((len(plan.selection.data_schema) + 1) / (len(plan.selection.reader_schema) + 1), 1 / NARROW)
 
 
 def gains_by_threads(size: int, parts: int) -> bool:

@@ -27,7 +27,7 @@ from pbio_spark.tables.files.raw import check_lengths, list_with_layouts
 from pbio_spark.tables.files.skipping import Pruner, Skip, counted_rows, joined, log_skips, with_skips
 from pbio_spark.tables.query.request import options_to_pushdown
 from pbio_spark.tables.query.schema import claim_version, infer_schema, wanted_formats, with_special_columns
-from pbio_spark.tables.task_sizes import LEAST_BYTES, count_tasks, count_thread_tasks, distribute, pack_in_order
+from pbio_spark.tables.task_sizes import LEAST_BYTES, count_tasks, distribute, pack_in_order
 from pbio_spark.wire.hints.sidecar import ChecksumBlock, FileIndex, SplitPoint
 
 OPEN_COST = 4 << 20
@@ -104,7 +104,7 @@ def plan_partitions(
         return pack(_kept_splits(files, file_indexes, options, plan), options)
     size = sum(file.size for file in files)
     if parallelism == IN_THREADS:
-        parallelism = count_thread_tasks(size, plan)
+        parallelism = size // LEAST_BYTES + 1  # small files stay together, and are fetched together
     of_task = size // count_tasks(size, PARTITION_BYTES, parallelism, plan) + 1
     each = max(of_task // math.ceil(of_task / PARTITION_BYTES), LEAST_BYTES)  # so that tasks get equally many splits
     splits = list(_kept_splits(files, file_indexes, replace(options, max_partition_bytes=each), plan))

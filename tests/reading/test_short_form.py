@@ -45,7 +45,7 @@ def test_a_rejection_names_the_version_and_the_changes_that_mend_it(tmp_path) ->
     assert form.id.hex() not in caught.value.reason
     assert "from sensor@2 to sensor" in caught.value.hint
     changes, _ = json.JSONDecoder().raw_decode(caught.value.hint.partition('"changes": ')[2])
-    assert changes == {"rh": None}  # only its position speaks for humidity
+    assert changes == {"rh": "humidity"}
     transforms = [{"from": "sensor@2", "to": "sensor", "changes": {"rh": "humidity"}}]
     assert pbio.read_arrow(tmp_path, readerFormat=V1, transforms=transforms).to_pylist() == [OLD_ROW] * 2
 

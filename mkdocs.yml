@@ -35,38 +35,18 @@ markdown_extensions:
       toc_depth: 3
       slugify: !!python/object/apply:pymdownx.slugs.slugify { kwds: { case: lower } } # the anchors of GitHub
 
+not_in_nav: |
+  internals/
+  contributing.md
+  conformance.md
+
 nav:
   - Start: index.md
-  - Tutorial: tutorial.md
-  - When to use it: why.md
-  - Spark:
-      - Reading and writing: spark/reading-and-writing.md
-      - spark/streams.md
-      - spark/pushdown.md
-      - spark/tables.md
-      - spark/compression.md
-      - spark/storage.md
-      - spark/clusters.md
-      - spark/connect.md
-      - spark/performance.md
-      - spark/troubleshooting.md
-  - Formats:
-      - programs/evolution.md
-      - programs/matching.md
-      - programs/check.md
-      - explore.md
-      - programs/e-code.md
-      - Safe filters: programs/safe-filters.md
-      - programs/python-types.md
-      - c-structs.md
-      - ulog.md
-      - bp5.md
-  - Events:
-      - events/channels.md
-      - events/live.md
-      - events/eager-handlers.md
-      - events/gateways.md
-      - events/kafka.md
+  - concepts.md
+  - Reading and writing: [python.md, spark.md, streams.md, c-logs.md, bp5.md]
+  - Changing records: [versions.md, changes.md]
+  - Events: [channels.md, code.md, kafka.md, gateways.md]
+  - Production: [operating.md, speed.md, upgrading.md, changelog.md]
   - Notebooks:
       - notebooks/01-evolving-formats.md
       - notebooks/02-channels.md
@@ -78,43 +58,5 @@ nav:
       - reference/types.md
       - Python API: reference/api.md
       - reference/cli.md
-      - reference/environment.md
       - reference/limits.md
       - reference/errors.md
-      - Upgrading: upgrading.md
-      - changelog.md
-  - Rules and edge cases:
-      - Differences from Parquet: reference/differences.md
-      - Schema evolution: reference/evolution-rules.md
-      - reference/maxmatch.md
-      - Streams: reference/stream-rules.md
-      - Overwrites: reference/overwrite-rules.md
-      - Writes: reference/write-rules.md
-      - Pushdown: reference/pushdown-rules.md
-      - reference/stores.md
-      - reference/c-headers.md
-      - BP5: reference/bp5-rules.md
-      - Channels: reference/channel-rules.md
-      - Derived channels: reference/derived-channels.md
-      - Gateways: reference/gateway-rules.md
-      - Kafka: reference/kafka-rules.md
-  - Specifications:
-      - FFS: spec/ffs.md
-      - E-code: spec/e-code.md
-      - The log: spec/log.md
-      - Spark's Python sources: spec/spark-data-sources.md
-  - Development:
-      - contributing.md
-      - map.md
-      - design.md
-      - threat-model.md
-      - conformance.md
-      - Decisions:
-          - decisions/kernels.md
-          - Nulls: decisions/nulls.md
-          - Statistics: decisions/statistics.md
-          - File identity: decisions/file-identity.md
-          - The log: decisions/log.md
-          - Derived events: decisions/derived-events.md
-          - State: decisions/state.md
-          - Concentrator: decisions/concentrator.md

@@ -3,7 +3,7 @@
 The writer that does nothing gets its batches as ours does and throws them away, so that what our time exceeds its by is
 all that writing PBIO costs. The writer of zeros also throws them away, and writes as many bytes as our files have: no
 writer of such files can be faster. Avro's jar is asked of Maven by its name; without it its lines are left out. The
-session has `spark.sql.execution.arrow.maxBytesPerBatch` at its greatest (docs/spark/performance.md), except in the
+session has `spark.sql.execution.arrow.maxBytesPerBatch` at its greatest (docs/speed.md), except in the
 table's last line. `PBIO_BENCH_ROWS` says how many rows there are.
 """
 

@@ -17,6 +17,7 @@ from docs.reference.generate_api import api
 from docs.reference.generate_cli import cli
 from docs.reference.generate_keywords import KEYWORDS, keywords
 from docs.reference.generate_limits import limits
+from docs.reference.generate_remedies import REMEDIES, SYMPTOMS
 from ecode.errors import CODES as ECODE_CODES
 from ecode.types import (
     CHAR,
@@ -81,6 +82,8 @@ def options() -> str:
         "",
         "Names and words may be in any case. An unknown option, or a value that an option cannot have, is an error.",
         'In "applies to", `bp5:` marks the calls of the BP5 source, `format("bp5")`.',
+        "Outside Spark, `read` stands for `scan`, `read`, `read_arrow` and `read_batches` (for BP5, `read_bp5`), and",
+        "`write` for `pbio.write` and, as far as an option concerns one file, `open_writer`.",
     ]
     of_pbio, of_bp5 = ({entry.name: entry for entry in fields(table)} for table in (Options, Bp5Options))
     kinds = {of_pbio[name].metadata["parse"].__doc__: kind for kind, name in VALUE_KINDS.items()}
@@ -112,7 +115,7 @@ def _default(value: object) -> str:
 def errors() -> str:
     """Every code with its meaning."""
     lines = [
-        "# Errors",
+        "# Errors and troubleshooting",
         "",
         "Every error's text begins with a code in brackets, whose meaning never changes. The reason, the place (file,",
         "offset, format, field) and a hint follow. Through Spark the code is in the first line, or for an error in a",
@@ -121,6 +124,8 @@ def errors() -> str:
         "",
         "In a notebook, an error shows the frames of your cells, not those of the package. Set `PBIO_TRACEBACK=1` to",
         "see all of them. An exception without a code always shows its whole traceback.",
+        "",
+        SYMPTOMS,
     ]
     for heading, codes in (
         ("Records, files and Spark", PBIO_CODES),
@@ -128,7 +133,9 @@ def errors() -> str:
         ("E-code", ECODE_CODES),
     ):
         lines += ["", f"## {heading}", "", "| code | meaning |", "| --- | --- |"]
-        lines += [f"| `{code}` | {meaning} |" for code, meaning in sorted(codes.items())]
+        for code, meaning in sorted(codes.items()):
+            text = f"{meaning} {REMEDIES[code]}" if code in REMEDIES else meaning
+            lines.append(f"| `{code}` | {text} |")
     return "\n".join(lines) + "\n"
 
 
@@ -200,7 +207,7 @@ LOSSLESS = """\
 ## Reading as another type: only without loss
 
 With `.schema()`, `readerFormat`, `from_pbio`, and when `load()` joins several versions, a column may have another
-type than its field. One rule decides this everywhere, including [matching](../programs/matching.md). Reading keeps a
+type than its field. One rule decides this everywhere, including [matching](../versions.md#reading-as-your-own-type). Reading keeps a
 value exactly, or makes a bad record, which `mode` handles. Writing into a field of another type, as with
 `writeFormat`, raises an error for a value that the field cannot hold. The table is for reading. *all*: every value of
 the field is a value of the column. *each*: every value is checked. `-`: planning refuses the query."""
@@ -292,7 +299,7 @@ The folder reads as one table.
 
 A channel that was created from a schema has masks, so a DataFrame with nulls can be published unchanged.
 A channel from a record type or a file represents nulls as that type does.
-[Nulls](../decisions/nulls.md) gives
+[Nulls](../internals/decisions/nulls.md) gives
 the reasons.
 
 ## Writing in an existing format
@@ -312,7 +319,7 @@ metadata of a field has `units`, `accuracy` and `comment` as text, and `pbio.def
 There, symbols are the values of a
 string column. DDL has no notes, and a field that is a pointer has no default.
 
-A column has [one unit](evolution-rules.md#columns-of-all-versions). Records in another unit pass through a transform
+A column has [one unit](../versions.md#columns-of-all-versions). Records in another unit pass through a transform
 that converts them, or the read fails. A column is not written to a field of another unit.
 
 A field without a unit fits any, so state units in the types of channels and of lasting jobs. Otherwise each run takes
@@ -335,6 +342,8 @@ value that would lose a part is `PBIO_BAD_VALUE`. Scalars of numpy and Arrow cou
 | date, timestamp | a date, a datetime or ISO 8601 text, to the microsecond; UTC without a zone | ISO 8601 text |
 | interval | a timedelta or an ISO 8601 duration, `P1DT90.5S`, to the microsecond | ISO 8601 text |
 | array, structure, map | a sequence, a dict, a dict or pairs | array, object |
+
+Plain `pbio cat` prints dates and times as their stored numbers, such as `19783`; with `--columns` it prints this text.
 
 Columns of Arrow and Spark must be of the field's kind: cast a `DOUBLE` column before writing it to an integer field.
 

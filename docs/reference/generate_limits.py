@@ -27,7 +27,7 @@ def limits() -> str:
 
 Input beyond one of these limits is an error that names the limit. Such a file may be valid, so `ignoreCorruptFiles`
 does not leave it out. A single record beyond a limit is a bad record, which the option `mode` handles.
-[The threat model](../threat-model.md) says what the limits defend against.
+[The threat model](../internals/threat-model.md) says what the limits defend against.
 
 ## Files and records
 

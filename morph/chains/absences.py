@@ -1,4 +1,4 @@
-"""Which fields of a transform's output are null for which nulls of its input (docs/decisions/nulls.md)."""
+"""Which fields of a transform's output are null for which nulls of its input (docs/internals/decisions/nulls.md)."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The transforms of a route as they run: only the statements that some fields need, and the nulls that they pass on.
 
 E-code reads a null as zero. A field that is copied from one, or computed from one that its transform does not expect,
-is null again to the programs after it and in the table (docs/decisions/nulls.md).
+is null again to the programs after it and in the table (docs/internals/decisions/nulls.md).
 """
 
 from __future__ import annotations

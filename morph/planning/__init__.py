@@ -1,4 +1,4 @@
-"""How the records of each format fill a reader's columns (docs/reference/evolution-rules.md).
+"""How the records of each format fill a reader's columns (docs/versions.md).
 
 reader    what a reader has stated
 binding   each column -> a field of one version, once for a query; an unlinked type -> its nearest version

@@ -107,7 +107,7 @@ def text_to_config(text: str) -> Config:
         raise PbioError(
             "PBIO_BAD_OPTION",
             f"the gateway's configuration is not TOML: {why}",
-            hint="docs/events/gateways.md has an example",
+            hint="docs/gateways.md has an example",
         ) from None
     _check_keys(said, [own.name for own in fields(Config)], "the top level")
     evpath, grid = (_table(said.get(name, {}), f"[{name}]") for name in ("evpath", "grid"))

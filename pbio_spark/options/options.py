@@ -100,7 +100,7 @@ class Options:
         dict,
         *Scope,
         doc="Also a prefix: `storage.endpoint_url`, `storage.key`, `storage.secret` and all other arguments of the "
-        "file system of a URL, with fsspec's names; see [storage](../spark/storage.md).",
+        "file system of a URL, with fsspec's names; see [storage](../operating.md#storage).",
     )
     format_name: tuple[str, ...] = option(
         values.names,
@@ -120,7 +120,7 @@ class Options:
         *DECODES,
         doc="The C header whose struct the files hold as raw records, as `fwrite` stores them; in `from_pbio`, each "
         "value. With patterns, the first that fits the end of a file's path decides, and `readerFormat` and "
-        "`transforms` may name versions by them. See [C structs](../c-structs.md).",
+        "`transforms` may name versions by them. See [C structs](../c-logs.md).",
     )
     c_struct: str | Mapping[int | str, str] | None = option(
         values.c_structs,
@@ -133,7 +133,7 @@ class Options:
         values.text,
         None,
         *READS,
-        doc="The struct with which every record of a [framed log](../c-structs.md#logs-with-several-kinds-of-record) "
+        doc="The struct with which every record of a [framed log](../c-logs.md#logs-with-several-kinds-of-record) "
         "begins. `cSync`, `cLength` and `cTag` are expressions over its members; without it, over those of `cStruct`.",
     )
     c_sync: str | None = option(
@@ -156,7 +156,7 @@ class Options:
         values.checksum,
         None,
         *READS,
-        doc="The [checksum](c-headers.md#checksums) of each record, which decides what is a record "
+        doc="The [checksum](../c-logs.md#checksums) of each record, which decides what is a record "
         "and where reading resumes.",
     )
     c_trailer: int | None = option(
@@ -420,7 +420,7 @@ class Options:
         *DECODES,
         doc="What happens to a column of `.schema()` or `readerFormat` that no record, transform or default can "
         "fill, a name in `defaults` or `fieldAliases` that matches nothing, and one of `transforms` that fits no "
-        "type. The default is [an error for likely mistakes](../programs/matching.md#never-a-silent-null), else a "
+        "type. The default is [an error for likely mistakes](../versions.md#never-a-silent-null), else a "
         "warning.",
     )
     filter: str | None = option(
@@ -448,7 +448,7 @@ class Options:
         None,
         Scope.STREAM,
         doc="A folder in which a stream keeps its columns. Each keeps its name, type and meaning, and new fields "
-        "become new columns; see [streams](../spark/streams.md).",
+        "become new columns; see [streams](../streams.md).",
     )
     max_files_per_trigger: int | None = option(
         values.positive, None, Scope.STREAM, doc="The most files that one micro-batch reads from."
@@ -485,7 +485,7 @@ class Options:
         None,
         *READS,
         doc="Code that runs at the sources of the channel's events; the query reads its events: see [eager "
-        "handlers](../events/eager-handlers.md#from-spark). For a stream, sources run it while the query runs or, "
+        "handlers](../code.md#from-spark). For a stream, sources run it while the query runs or, "
         "with `subscriber`, as long as that name is known; for a batch, from the first read with this code on.",
     )
     parameters: Mapping[str, Any] | str | None = option(
@@ -618,7 +618,7 @@ class Options:
         values.one_of("none", "uncompressed", "zstd", "lz4", "gzip", "bzip2", "xz"),
         None,
         *WRITES,
-        doc="The codec of written files; see [compression](../spark/compression.md). By default Spark does not "
+        doc="The codec of written files; see [compression](../operating.md#compression). By default Spark does not "
         "compress, and `open_writer` goes by the suffix of its file. Readers need no option.",
     )
     checksums: bool = option(
@@ -631,7 +631,7 @@ class Options:
         values.written_format,
         None,
         *ENCODES,
-        doc="[The version](write-rules.md) that the rows are. Or the exact format: that of a file, with its layout "
+        doc="[The version](../versions.md#which-version-a-write-stores) that the rows are. Or the exact format: that of a file, with its layout "
         "and ID, so programs that read that file can read the new one. "
         "Columns must be its fields; values that a field cannot hold are errors.",
     )

@@ -40,7 +40,7 @@ def spark_session(builder: SparkSession.Builder | None = None) -> SparkSession:
     package only while its environment is active. This sets the variable to the running Python, unless it is set.
 
     Unless the session has `spark.sql.execution.arrow.maxBytesPerBatch`, it is set to its greatest value, which makes
-    writes faster (docs/spark/performance.md). The JVM adapter is switched on, as by `register`.
+    writes faster (docs/speed.md). The JVM adapter is switched on, as by `register`.
 
     Args:
         builder: with the session's settings, such as `SparkSession.builder.master("local[4]")`.
@@ -66,8 +66,8 @@ def register(spark: SparkSession) -> bool:
     """Switch the JVM adapter on, through which Spark pushes columns, filters, limits and counts down to the sources.
 
     Returns whether it is on. It stays off if `spark.pbio.adapter.enabled` is false, and with a warning if it does not
-    fit this Spark. Queries give the same answers without it (docs/spark/pushdown.md).
-    Either way the sources get Hadoop's settings, and plans hide the options `storage.*` (docs/spark/storage.md).
+    fit this Spark. Queries give the same answers without it (docs/spark.md).
+    Either way the sources get Hadoop's settings, and plans hide the options `storage.*` (docs/operating.md).
     It also registers the sources if Spark has not found them, as with `--py-files`.
 
     Args:

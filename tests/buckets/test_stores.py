@@ -242,5 +242,5 @@ def test_wrong_settings_are_errors_without_the_secret(azure, caplog, make_option
 
 def test_the_example_of_the_page(spark, endpoint):
     names = {"spark": spark, "key": "dummy", "secret": "dummy"}
-    exec(code("spark/storage.md", "python").replace("https://minio.example:9000", endpoint), names)
+    exec(code("operating.md", "python", "Storage").replace("https://minio.example:9000", endpoint), names)
     assert list(names["space"].channels()) == []

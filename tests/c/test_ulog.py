@@ -97,7 +97,8 @@ def test_the_examples_of_the_page(flights, spark, pbio, monkeypatch):
     for name, latitude in (("a.ulg", OLD), ("c", NEW)):
         (flights / name).write_bytes(make_log(latitude, more="uint8_t satellites_used;"))
     monkeypatch.chdir(folder := flights.parent)
-    page = (ROOT / "docs" / "ulog.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "c-logs.md").read_text(encoding="utf-8")
+    page = page.partition("## PX4 flight logs")[2].partition("\n## ")[0]
     page, known = re.sub(r'"(?=(flights|tables|state)/)', f'"{folder}/', page), {"spark": spark}
     for language, code in re.findall(r"```(\w+)\n(.*?)```", page, re.DOTALL):
         if language == "bash":

@@ -12,7 +12,7 @@ import pytest
 
 import pbio_spark as pb
 from morph.evolution.changes import ChangeKind, field_changes
-from tests.test_layers import ROOT
+from tests.pages import manual
 
 
 def typed(**fields: Any) -> str:
@@ -33,7 +33,7 @@ def unit(name: str, type_: str = "double") -> dict[str, str]:
 
 def test_the_page_is_true(pbio, tmp_path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)
-    session = (ROOT / "docs" / "programs" / "check.md").read_text().split("```")[1]
+    session = manual.code("changes.md", "console")
     steps = re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", session, re.MULTILINE)
     assert len(steps) == 5
     for command, shown in steps:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -12,20 +11,25 @@ import pytest
 import ecode
 from ecode.cli.description import Description, described
 from ecode.columns import columns_of, values_of
+from tests.pages.manual import DOCS, EXAMPLES, code
 
-DOCS = Path(__file__).parents[2] / "docs" / "programs"
-PAGES = ("e-code.md", "safe-filters.md")
+PAGES = {
+    DOCS / "code.md": "e-code.md",
+    EXAMPLES / "e-code.md": "e-code.md",
+    EXAMPLES / "safe-filters.md": "safe-filters.md",
+}
+"""Each page, and the examples that declare its parameters."""
 
 
 def examples() -> list[Any]:
     found = []
-    for page in PAGES:
-        text = (DOCS / page).read_text(encoding="utf-8")
-        description = described(json.loads(re.findall(r"```json\n(.*?)```", text, re.DOTALL)[0]))
+    for page, declaring in PAGES.items():
+        text = page.read_text(encoding="utf-8")
+        description = described(json.loads(code(EXAMPLES / declaring, "json")))
         for number, block in enumerate(re.findall(r"```ecode\n(.*?)```", text, re.DOTALL), 1):
             comments, source = re.fullmatch(r"((?://[^\n]*\n)+)(.*)", block, re.DOTALL).groups()  # type: ignore[union-attr]
             said = [line.removeprefix("// ") for line in comments.splitlines()]
-            found.append(pytest.param(description, source, said, id=f"{page}-{number}"))
+            found.append(pytest.param(description, source, said, id=f"{page.name}-{number}"))
     return found
 
 

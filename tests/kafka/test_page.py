@@ -13,13 +13,15 @@ from pyspark.sql import SparkSession
 
 from tests.conftest import ROOT
 from tests.kafka.test_store import make
-
-PAGE = (ROOT / "docs" / "events" / "kafka.md").read_text(encoding="utf-8")
+from tests.pages.manual import DOCS, EXAMPLES
 
 pytestmark = pytest.mark.spark
 
 
+@pytest.mark.parametrize(("folder", "archived"), [(DOCS, 2), (EXAMPLES, 4)], ids=["page", "examples"])
 def test_the_page_runs(
+    folder: Path,
+    archived: int,
     kafka_spark: SparkSession,
     broker: str,
     tmp_path: Path,
@@ -27,13 +29,13 @@ def test_the_page_runs(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    page = PAGE.replace("localhost:9092", broker)
+    page = (folder / "kafka.md").read_text(encoding="utf-8").replace("localhost:9092", broker)
     made = re.search(r"with the topics (.*?); create", page, re.DOTALL)
     assert made is not None
     for topic in re.findall(r"`(\w+)`", made[1]):
         make(broker, topic)
     code = "".join(re.findall(r"^```python\n(.*?)^```$", page, re.DOTALL | re.MULTILINE))
-    exec(compile(code, "docs/events/kafka.md", "exec"), {"spark": kafka_spark})
+    exec(compile(code, "kafka.md", "exec"), {"spark": kafka_spark})
     said = capsys.readouterr().out
     for line in re.findall(r"^print\(.*?  # (.*)$", code, re.MULTILINE):
         assert line in said
@@ -42,7 +44,7 @@ def test_the_page_runs(
 
     verbs = [line for line in page.splitlines() if line.startswith("pbio space ")]
     assert len(verbs) == 2
-    for line, out in zip(verbs, ("high: events relayed: 1", "loads: events archived: 4"), strict=True):
+    for line, out in zip(verbs, ("high: events relayed: 1", f"loads: events archived: {archived}"), strict=True):
         main = [sys.executable, "-c", "from pbio_spark.cli import main; main()", *shlex.split(line)[1:]]
         environment = {"PYTHONPATH": str(ROOT)}
         ran = subprocess.run(main, capture_output=True, text=True, env={**__import__("os").environ, **environment})

@@ -8,41 +8,38 @@ import pytest
 
 from pbio_spark import read_arrow
 from pbio_spark.spark.compat import VERSION
-from tests.pages.manual import PROSE, blocks, code, printed_lines
+from tests.pages.manual import DOCS, EXAMPLES, PROSE, blocks, code, printed_lines
 from tests.test_layers import ROOT
 
 HERE = "tests/pages/test_blocks.py"
+BASICS = ("", "Reading", "Writing", "SQL and tables")
 RUN_BY = {
     "README.md": {"python sh": "tests/pages/test_readme.py"},
     "docs/bp5.md": {"python sh": "tests/pages/test_bp5.py"},
-    "docs/c-structs.md": {"c python sh": "tests/pages/test_c_structs.py"},
-    "docs/events/channels.md": {"bash python": "tests/pages/test_channels.py"},
-    "docs/events/eager-handlers.md": {"python": "tests/pages/test_eager_handlers.py"},
-    "docs/events/gateways.md": {"bash python": "tests/pages/test_gateways.py"},
-    "docs/events/live.md": {"python": "tests/pages/test_live.py"},
-    "docs/explore.md": {"bash python": "tests/pages/test_explore.py"},
-    "docs/events/kafka.md": {"python sh": "tests/kafka/test_page.py"},
-    "docs/programs/check.md": {"console": "tests/cli/test_check.py"},
-    "docs/programs/e-code.md": {"ecode json": "tests/ecode/test_pages.py"},
-    "docs/programs/evolution.md": {"pycon": "tests/pages/test_evolution.py"},
-    "docs/programs/matching.md": {"pycon": HERE},
-    "docs/programs/python-types.md": {"pycon": "tests/values/test_python_types.py"},
-    "docs/programs/safe-filters.md": {"ecode json": "tests/ecode/test_pages.py"},
+    "docs/c-logs.md": {"c python sh": "tests/pages/test_c_structs.py", "bash python": "tests/c/test_ulog.py"},
+    "docs/changes.md": {"bash python": "tests/pages/test_explore.py", "console": "tests/cli/test_check.py"},
+    "docs/channels.md": {"bash python": "tests/pages/test_channels.py"},
+    "docs/code.md": {"python": "tests/pages/test_eager_handlers.py", "ecode": "tests/ecode/test_pages.py"},
+    "docs/gateways.md": {"bash python toml": "tests/pages/test_gateways.py"},
+    "docs/internals/maxmatch.md": {"pycon": "tests/pages/test_matching.py"},
+    "docs/internals/spec/log.md": {"pycon": HERE},
+    "docs/kafka.md": {"python sh": "tests/kafka/test_page.py"},
+    "docs/operating.md": {
+        "pycon": "tests/spark/files/test_compression.py",
+        "python": "tests/spark/test_session.py tests/buckets/test_stores.py",
+    },
+    "docs/python.md": {"pycon": "tests/values/test_python_types.py"},
     "docs/reference/api.md": {"pycon": "tests/pages/test_api.py"},
     "docs/reference/cli.md": {"sh": "tests/cli/test_examples.py"},
-    "docs/reference/maxmatch.md": {"pycon": "tests/pages/test_matching.py"},
-    "docs/spark/compression.md": {"pycon": "tests/spark/files/test_compression.py"},
-    "docs/spark/connect.md": {"python": "tests/spark/test_session.py"},
-    "docs/spark/performance.md": {"python": "tests/pages/test_performance.py"},
-    "docs/spark/pushdown.md": {"python": "tests/pushdown/test_adapter.py", "sh": "tests/cli/test_examples.py"},
-    "docs/spark/reading-and-writing.md": {"python": HERE},
-    "docs/spark/storage.md": {"python": "tests/buckets/test_stores.py"},
-    "docs/spark/streams.md": {"python": HERE},
-    "docs/spark/tables.md": {"sql": HERE},
-    "docs/spark/troubleshooting.md": {"python sql": HERE},
-    "docs/spec/log.md": {"pycon": HERE},
-    "docs/tutorial.md": {"c console python": "tests/pages/test_tutorial.py"},
-    "docs/ulog.md": {"python": "tests/c/test_ulog.py", "bash": "tests/c/test_ulog.py"},
+    "docs/reference/errors.md": {"python": HERE},
+    "docs/spark.md": {
+        "python sql": HERE,
+        "python": "tests/pushdown/test_adapter.py",
+        "sh": "tests/cli/test_examples.py",
+    },
+    "docs/speed.md": {"python": "tests/pages/test_performance.py"},
+    "docs/streams.md": {"python": HERE},
+    "docs/versions.md": {"pycon": "tests/pages/test_evolution.py"},
 }
 """By page, the languages of its blocks and the test that runs them."""
 
@@ -53,20 +50,32 @@ def test_every_block_has_a_test(page: str) -> None:
     assert languages == {language for some in RUN_BY.get(page, ()) for language in some.split()}
 
 
-@pytest.mark.parametrize("page", [page for page, tests in RUN_BY.items() if tests.get("pycon") == HERE])
-def test_sessions_print_what_is_shown(page: str) -> None:
-    results = doctest.testfile(str(ROOT / page), module_relative=False)
+@pytest.mark.parametrize(
+    ("page", "language", "sections"),
+    [
+        ("spark.md", "python", (*BASICS, "Reading less")),
+        ("spark.md", "sql", ("SQL and tables", "The JVM adapter")),
+        ("operating.md", "python", ("Spark Connect", "Storage")),
+    ],
+)
+def test_pages_that_run_by_sections_run_whole(page, language, sections) -> None:
+    assert code(page, language, *sections) == code(page, language)
+
+
+@pytest.mark.parametrize("page", [DOCS / "internals/spec/log.md", EXAMPLES / "matching.md"], ids=["log", "matching"])
+def test_sessions_print_what_is_shown(page) -> None:
+    results = doctest.testfile(str(page), module_relative=False)
     assert (results.failed, results.attempted > 0) == (0, True)
 
 
 def test_the_command_for_the_jar_is_the_example_of_its_help() -> None:
-    assert code("spark/pushdown.md", "sh") in code("reference/cli.md", "sh")
+    assert code("spark.md", "sh") in code("reference/cli.md", "sh")
 
 
 def test_reading_and_writing(on, tmp_path, capsys) -> None:
-    page = "spark/reading-and-writing.md"
+    page = "spark.md"
     try:
-        exec(code(page, "python").replace("build/", f"{tmp_path}/"), names := {})
+        exec(code(page, "python", *BASICS).replace("build/", f"{tmp_path}/"), names := {})
     finally:
         on.catalog.dropTempView("loads")
     assert printed_lines(capsys.readouterr().out) == printed_lines(code(page, "text"))
@@ -77,7 +86,7 @@ def test_streams(on, tmp_path, capsys) -> None:
     for folder, n in (("logs", "1L"), ("senders", "2L"), ("senders/.late", "'three'")):
         on.sql(f"SELECT {n} n, 'kPa' unit, 2D temp").write.format("pbio").mode("append").save(str(tmp_path / folder))
     next((tmp_path / "senders/.late").glob("*.ffs")).rename(tmp_path / "senders/late.ffs")
-    page = code("spark/streams.md", "python").replace("/data/", f"{tmp_path}/")
+    page = code("streams.md", "python").replace("/data/", f"{tmp_path}/")
     exec(page, names := {"spark": on})
     assert [tuple(row) for row in on.table("readings").collect()] == [(1, "kPa")]
     assert names["table"].collect() == [(1, "kPa", 2.0)]
@@ -89,7 +98,8 @@ def test_streams(on, tmp_path, capsys) -> None:
 
 
 def test_troubleshooting(spark, tmp_path) -> None:
-    python, sql = (code("spark/troubleshooting.md", one).replace("/data/", f"{tmp_path}/") for one in ("python", "sql"))
+    python = code("reference/errors.md", "python").replace("/data/", f"{tmp_path}/")
+    sql = code("spark.md", "sql", "The JVM adapter").replace("/data/", f"{tmp_path}/")
     exec(python, {"spark": spark})
     try:
         for statement in sql.splitlines():
@@ -103,7 +113,8 @@ def test_troubleshooting(spark, tmp_path) -> None:
 def test_tables(on, tmp_path) -> None:
     try:
         *_, rows = [
-            on.sql(line) for line in code("spark/tables.md", "sql").replace("/data", str(tmp_path)).splitlines()
+            on.sql(line)
+            for line in code("spark.md", "sql", "SQL and tables").replace("/data", str(tmp_path)).splitlines()
         ]
         assert [(*row[:3], row[3].endswith(".ffs")) for row in rows.collect()] == [("bob", 1.5, 2, True)]
     finally:

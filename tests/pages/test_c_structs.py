@@ -1,4 +1,4 @@
-"""The blocks of docs/c-structs.md run in their order."""
+"""The blocks of docs/c-logs.md run in their order."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ def test_the_blocks_run(spark, tmp_path, monkeypatch) -> None:
     needed("cc")
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PATH", f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}")
-    page = (ROOT / "docs" / "c-structs.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "c-logs.md").read_text(encoding="utf-8")
+    page = re.sub(r"(?s)## PX4 flight logs.*?\n## ", "", page)  # tests/c/test_ulog.py runs these
     blocks = re.findall(r"```(\w*)\n(.*?)```", page, re.DOTALL)
     assert {language for language, _ in blocks} == {"c", "sh", "python"}
     Path("gps.log").write_bytes(b"$GPTXT*00\r\n" + ubx_log(3))

@@ -10,16 +10,18 @@ from pathlib import Path
 import pytest
 from pyspark.sql import SparkSession
 
+from tests.channels.live.conftest import runtime  # noqa: F401
 from tests.command import Ran
-from tests.conftest import ROOT
+from tests.pages.manual import DOCS, EXAMPLES
 
 
 @pytest.mark.spark
+@pytest.mark.parametrize("folder", [DOCS, EXAMPLES], ids=["page", "examples"])
 def test_every_example_and_every_command_of_the_page_runs(
-    pbio: Callable[..., Ran], spark: SparkSession, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    folder: Path, pbio: Callable[..., Ran], spark: SparkSession, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    text = (ROOT / "docs" / "events" / "channels.md").read_text(encoding="utf-8")
+    text = (folder / "channels.md").read_text(encoding="utf-8")
     blocks = re.findall(r"^```(\w+)\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
     assert {language for language, _ in blocks} == {"python", "bash"}
     names: dict[str, object] = {"spark": spark}
@@ -27,7 +29,7 @@ def test_every_example_and_every_command_of_the_page_runs(
         if language == "python":
             # Spark's processes work in another folder.
             exec(
-                compile(block.replace("build/space", f"{tmp_path}/build/space"), "docs/events/channels.md", "exec"),
+                compile(block.replace("build/space", f"{tmp_path}/build/space"), "channels.md", "exec"),
                 names,
             )
             continue

@@ -17,9 +17,9 @@ from tests.pages.manual import DOCS, PROSE
 from tests.test_layers import ROOT, SOURCES
 
 CITED = {
-    "DESIGN": DOCS / "design.md",
-    "ffs-wire-format": DOCS / "spec" / "ffs.md",
-    "ecode-language": DOCS / "spec" / "e-code.md",
+    "DESIGN": DOCS / "internals" / "design.md",
+    "ffs-wire-format": DOCS / "internals" / "spec" / "ffs.md",
+    "ecode-language": DOCS / "internals" / "spec" / "e-code.md",
 }
 """The word under which code and pages cite a page."""
 CITATION = re.compile(
@@ -119,4 +119,4 @@ def test_decisions_are_numbered_without_gaps() -> None:
 
 def test_the_design_leads_to_every_longer_argument() -> None:
     linked = set(re.findall(r"\]\(decisions/([^)#]*)", CITED["DESIGN"].read_text(encoding="utf-8")))
-    assert linked == {page.name for page in (DOCS / "decisions").iterdir()}
+    assert linked == {page.name for page in (DOCS / "internals" / "decisions").iterdir()}

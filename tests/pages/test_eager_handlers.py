@@ -10,37 +10,42 @@ from typing import Any
 import pytest
 from pyspark.sql import SparkSession
 
-from tests.conftest import ROOT
+from tests.pages.manual import DOCS, EXAMPLES
 
-PAGE = (ROOT / "docs" / "events" / "eager-handlers.md").read_text(encoding="utf-8")
-ABOVE, _, BELOW = PAGE.partition("\n## Recipes\n")
-RECIPES = dict(re.findall(r"^### (.*?)\n(.*?)(?=^### |\Z)", BELOW, re.DOTALL | re.MULTILINE))
+
+def read_recipes(page: Path) -> dict[str, str]:
+    """By its title, each recipe after the start of its page."""
+    above, _, below = page.read_text(encoding="utf-8").partition("\n## Recipes\n")
+    found = re.findall(r"^### (.*?)\n(.*?)(?=^### |\Z)", below, re.DOTALL | re.MULTILINE)
+    recipes = {title: text for title, text in found if "```python" in text}
+    assert all("assert " in examples(text) for text in recipes.values())
+    return {title: above + text for title, text in recipes.items()}
 
 
 def examples(text: str) -> str:
     return "".join(re.findall(r"^```python\n(.*?)^```$", text, re.DOTALL | re.MULTILINE))
 
 
+RECIPES = read_recipes(DOCS / "code.md") | read_recipes(EXAMPLES / "eager-handlers.md")
 SPARK = "From Spark"
 
 
 @pytest.mark.parametrize("name", [name for name in RECIPES if name != SPARK])
 def test_a_recipe_of_the_page_runs(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    assert "assert " in examples(RECIPES[name])
-    exec(compile(examples(ABOVE) + examples(RECIPES[name]), "docs/events/eager-handlers.md", "exec"), {})
+    exec(compile(examples(RECIPES[name]), name, "exec"), {})
 
 
 @pytest.mark.spark
 def test_the_recipe_for_spark_runs(spark: SparkSession, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     # Spark's processes work in another folder.
-    code = (examples(ABOVE) + examples(RECIPES[SPARK])).replace("build/eager", f"{tmp_path}/build/eager")
+    code = (examples(RECIPES[SPARK])).replace("build/eager", f"{tmp_path}/build/eager")
     names: dict[str, Any] = {"spark": spark}
-    exec(compile(code, "docs/events/eager-handlers.md", "exec"), names)
+    exec(compile(code, "docs/code.md", "exec"), names)
     while [info.name for info in names["space"].channels()] != ["stocks"]:  # the code goes with the query
         time.sleep(0.05)
 
 
 def test_the_page_has_all_recipes() -> None:
-    assert len(RECIPES) == 10
+    assert len(RECIPES) == 12

@@ -6,14 +6,18 @@ import ast
 import doctest
 import re
 
+import pytest
+
 import pbio_spark as pbio
+from tests.pages.manual import EXAMPLES
 from tests.test_layers import ROOT
 
-PAGE = ROOT / "docs" / "programs" / "evolution.md"
+PAGE = ROOT / "docs" / "versions.md"
 
 
-def test_the_examples_run() -> None:
-    results = doctest.testfile(str(PAGE), module_relative=False)
+@pytest.mark.parametrize("page", [PAGE, EXAMPLES / "evolution.md"], ids=["page", "examples"])
+def test_the_examples_run(page) -> None:
+    results = doctest.testfile(str(page), module_relative=False)
     assert (results.failed, results.attempted > 20) == (0, True)
 
 

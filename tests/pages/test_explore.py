@@ -1,4 +1,4 @@
-"""The blocks of docs/explore.md run, and print what the page says."""
+"""The blocks of docs/changes.md run, and print what the page says."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def test_the_blocks_run(pbio: Callable[..., Ran], tmp_path: Path, monkeypatch: p
     monkeypatch.chdir(tmp_path)
     list(write_files())
     pyplot.switch_backend("agg")
-    page = (ROOT / "docs" / "explore.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "changes.md").read_text(encoding="utf-8")
     code, printed = "".join(re.findall(r"```python\n(.*?)```", page, re.DOTALL)), list[str]()
     names = {"print": lambda value: printed.append(str(value))}
     exec(code, names)

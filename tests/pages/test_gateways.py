@@ -10,27 +10,30 @@ from pathlib import Path
 
 import pytest
 
-from pbio_spark.gateways.config import Tls
+from pbio_spark.gateways.config import Tls, text_to_config
 from pbio_spark.gateways.evpath import Stone, ThinSettings
 from pbio_spark.gateways.grid import GridSettings
 from pbio_spark.gateways.limits import GatewayLimits
 from tests.command import Ran
 from tests.conftest import ROOT
+from tests.pages.manual import DOCS, EXAMPLES, blocks
 
-PAGE = (ROOT / "docs" / "events" / "gateways.md").read_text(encoding="utf-8")
-REFERENCE = (ROOT / "docs" / "reference" / "gateway-rules.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "gateways.md").read_text(encoding="utf-8")
 
 
+@pytest.mark.parametrize("folder", [DOCS, EXAMPLES], ids=["page", "examples"])
 def test_every_example_and_every_command_of_the_page_runs(
-    pbio: Callable[..., Ran], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    folder: Path, pbio: Callable[..., Ran], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    blocks = re.findall(r"^```(\w+)\n(.*?)^```$", PAGE, re.DOTALL | re.MULTILINE)
-    assert {language for language, _ in blocks} <= {"python", "bash", "text"}
+    found = blocks(folder / "gateways.md")
+    assert {language for language, _ in found} <= {"python", "bash", "toml"}
     names: dict[str, object] = {}
-    for language, block in blocks:
+    for language, block in found:
         if language == "python":
-            exec(compile(block, "docs/events/gateways.md", "exec"), names)
+            exec(compile(block, "gateways.md", "exec"), names)
+        elif language == "toml":
+            assert text_to_config(block) != text_to_config("")
         elif language == "bash":
             for command in block.splitlines():
                 assert pbio(*shlex.split(command)[1:]).code == 0, command
@@ -38,7 +41,7 @@ def test_every_example_and_every_command_of_the_page_runs(
 
 def rows_of(section: str) -> dict[str, str]:
     """Of the table's part about a section: what each key is without it."""
-    part = REFERENCE.partition(f"| **`[{section}]`**")[2].partition("\n| **")[0]
+    part = PAGE.partition(f"| **`[{section}]`**")[2].partition("\n| **")[0]
     rows = re.findall(r"^\| (`[^|]*) \|([^|]*)\|", part, re.MULTILINE)
     found = {}
     for keys, values in rows:

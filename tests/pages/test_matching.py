@@ -10,7 +10,7 @@ from morph import PAPER
 from morph.policy import CONVERTIBLE
 from tests.test_layers import ROOT
 
-PAGE = ROOT / "docs" / "reference" / "maxmatch.md"
+PAGE = ROOT / "docs" / "internals" / "maxmatch.md"
 
 
 def test_the_examples_run() -> None:

@@ -1,4 +1,4 @@
-"""The settings in docs/spark/performance.md exist, and the session of the tests has them."""
+"""The settings in docs/speed.md exist, and the session of the tests has them."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pyspark.sql import SparkSession
 from benchmarks.__main__ import homes
 from tests.test_layers import ROOT
 
-PAGE = (ROOT / "docs" / "spark" / "performance.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "speed.md").read_text(encoding="utf-8")
 BLOCKS = re.findall(r"^```python\n(.*?)^```$", PAGE, re.DOTALL | re.MULTILINE)
 LIMIT = "spark.sql.execution.arrow.maxBytesPerBatch"
 

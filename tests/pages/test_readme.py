@@ -28,6 +28,7 @@ SOURCES_OF_FIGURES = {
     ("reads and writes", "Parquet"): ("Buckets", "(read|write).*", "speed against Parquet"),
     ("writing rows", "Avro"): ("Writes and streams", "write against Avro", ".+"),
     ("decoding records", "the FFS library in C"): ("Records", "records of (100 B to Arrow|10 kB)", "ratio"),
+    ("a query in Polars", "Parquet"): ("Data frames", "a query in Polars", "speed"),
 }
 """For each row of the README's table, in order: the section, the rows and the columns on the page on performance."""
 
@@ -87,7 +88,13 @@ def test_the_other_commands_of_the_set_up_run_in_a_fresh_clone(tmp_path: Path) -
 @pytest.mark.spark
 @pytest.mark.essential
 def test_the_examples_run_in_an_empty_folder_and_print_what_is_shown(tmp_path: Path) -> None:
-    compare = "assert sorted(map(tuple, sensors.collect())) == [tuple(row.values()) for row in table.to_pylist()]"
+    compare = """
+latest = spark.read.format("pbio").option("readerFormat", "latest").load("sensor-*.ffs")
+assert latest.columns == list(frame) == ["id", "percent", "temp", "site"]
+assert sorted(map(tuple, latest.collect())) == [tuple(row.values()) for row in sensors.to_arrow().to_pylist()]
+assert sorted(latest.collect()) == [(1, 50.0, 100.0, None), (2, 75.0, 20.0, None), (3, 40.0, 25.0, "roof")]
+assert pbio.read_arrow("mild")["id"].to_pylist() == [2, 3]
+"""
     output = run([sys.executable, "-c", code(README, "python") + compare], tmp_path)
     assert printed_lines(output) == printed_lines(code(README, "text"))
     run(["sh", "-ec", COMMANDS], tmp_path)
@@ -106,7 +113,7 @@ def read_table(section: str) -> list[list[str]]:
 
 
 def test_the_figures_are_those_of_the_page_on_performance() -> None:
-    page = (DOCS / "spark" / "performance.md").read_text(encoding="utf-8")
+    page = (DOCS / "speed.md").read_text(encoding="utf-8")
     _, *headlines = read_table(TEXT.partition("\n## Speed\n")[2])
     for headline, (label, (title, row, column)) in zip(headlines, SOURCES_OF_FIGURES.items(), strict=True):
         job, against, speed, benchmark = headline
@@ -117,4 +124,4 @@ def test_the_figures_are_those_of_the_page_on_performance() -> None:
         places = [place for place, name in enumerate(heading) if re.fullmatch(column, name)]
         figures = [cells[place] for cells in rows if re.fullmatch(row, cells[0]) for place in places]
         ends = min(figures, key=float), max(figures, key=float)
-        assert speed == " to ".join(f"**{end}**" if float(end) < 1 else end for end in ends), job
+        assert speed == " to ".join(f"**{end}**" if float(end) < 1 else end for end in dict.fromkeys(ends)), job

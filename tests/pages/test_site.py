@@ -53,7 +53,7 @@ def test_from_disk_a_notebook_has_its_report_and_the_search_finds(site: Path) ->
         assert "Monitor@1 read as Monitor@3" in " ".join(page.inner_text(".why").split())
         assert page.locator(".md-search__input").is_visible()
         page.locator(".md-search__input").press_sequentially("cHeader")
-        page.wait_for_selector(".md-search-result__link[href*='c-structs.html']")
+        page.wait_for_selector(".md-search-result__link[href*='c-logs.html']")
     assert [url for url in requested if not url.startswith("file:")] == []
 
 
@@ -63,10 +63,10 @@ def test_broken_links_fail_the_build(tmp_path: Path) -> None:
     shutil.copy(ROOT / "docs" / "site" / "hooks.py", tmp_path / "docs" / "site")
     settings = (ROOT / "mkdocs.yml").read_text(encoding="utf-8").partition("\nnav:")[0]
     (tmp_path / "mkdocs.yml").write_text(settings)
-    for name in ("CHANGELOG.md", "CONTRIBUTING.md", "tests/golden/README.md", "docs/map.md"):
+    for name in ("CHANGELOG.md", "CONTRIBUTING.md", "tests/golden/README.md", "docs/spark.md"):
         (tmp_path / name).write_text("# Title\n")
-    (tmp_path / "README.md").write_text("[a](docs/map.md#title) [b](docs/map.md#nowhere) [c](gone.py)\n")
+    (tmp_path / "README.md").write_text("[a](docs/spark.md#title) [b](docs/spark.md#nowhere) [c](gone.py)\n")
     built = build(tmp_path, tmp_path / "site")
     warnings = [line for line in built.stderr.splitlines() if line.startswith("WARNING")]
     assert built.returncode == 1
-    assert sorted(re.findall(r"contains a link '(.*?)'", "\n".join(warnings))) == ["gone.py", "map.md#nowhere"]
+    assert sorted(re.findall(r"contains a link '(.*?)'", "\n".join(warnings))) == ["gone.py", "spark.md#nowhere"]

@@ -1,4 +1,4 @@
-"""The blocks of docs/tutorial.md run in their order, print what the page shows, and draw what it says."""
+"""From the C logs of two firmwares to a chart: the blocks run in their order, and print what they show."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import numpy as np
 import pytest
 
 from tests.c.compilers import needed
-from tests.test_layers import ROOT
+from tests.pages.manual import EXAMPLES
 
 
 @pytest.mark.more
@@ -22,7 +22,7 @@ def test_the_tutorial(spark, tmp_path, monkeypatch) -> None:
     needed("cc"), needed("zstd")
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PATH", f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}")
-    blocks = re.findall(r"```(\w*)\n(.*?)```", (ROOT / "docs" / "tutorial.md").read_text(encoding="utf-8"), re.DOTALL)
+    blocks = re.findall(r"```(\w*)\n(.*?)```", (EXAMPLES / "tutorial.md").read_text(encoding="utf-8"), re.DOTALL)
     assert {language for language, _ in blocks} == {"c", "console", "python"}
     names: dict[str, Any] = {}
     for language, text in blocks:
@@ -35,7 +35,7 @@ def test_the_tutorial(spark, tmp_path, monkeypatch) -> None:
             assert (ran.returncode, ran.stderr, re.sub(r"\b02\w{22}\b", "ID", ran.stdout)) == (0, "", shown)
     plt.close(names["figure"])
     assert names["spark"] is spark
-    assert plt.imread("temperature.png").shape == plt.imread(ROOT / "docs" / "temperature.png").shape
+    assert plt.imread("temperature.png").shape == plt.imread(EXAMPLES / "temperature.png").shape
     minutes = np.arange(6 * 1440)
     celsius = 16 + 6 * (np.sin(minutes / 2500) / 2 - np.cos((minutes - 180) * 6.2832 / 1440))
     drawn = np.array([line.get_ydata() for line in names["axes"].lines])

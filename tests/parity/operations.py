@@ -195,7 +195,7 @@ def follow_settings(place):
 def insert_from_a_stream(place):
     """A stream has a session of its own."""
     if os.environ.get("PBIO_DEPLOYMENT") == "connect":
-        pytest.skip("Spark loses a client's jars in foreachBatch, whatever the format; see docs/spark/connect.md")
+        pytest.skip("Spark loses a client's jars in foreachBatch, whatever the format; see docs/operating.md")
     place.write().save(place.path)
     stream = place.spark.readStream.format(place.format).schema("id INT, name STRING, day INT").load(place.path)
     writer = stream.writeStream.foreachBatch(lambda rows, _: rows.write.insertInto("t"))

@@ -2,7 +2,6 @@
 
 import os
 import random
-import re
 import subprocess
 import sys
 import threading
@@ -21,6 +20,7 @@ from pbio_spark.spark.adapter import jar
 from tests.adapter import plan_of, setting
 from tests.bp5.made import make
 from tests.conftest import ROOT
+from tests.pages import manual
 from tests.pushdown.table import ROWS, predicate
 from tests.pushdown.test_scan import save
 from tests.selection import LONG
@@ -238,8 +238,8 @@ def test_through_connect(table, tmp_path):
 
 
 def test_the_examples_of_the_page(on, tmp_path, capsys):
-    page = (ROOT / "docs" / "spark" / "pushdown.md").read_text(encoding="utf-8").replace("build/", f"{tmp_path}/")
-    known = {}
-    exec("".join(re.findall(r"^```python\n(.*?)^```$", page, re.DOTALL | re.MULTILINE)), known)
+    known = {"spark": on}
+    examples = manual.code("spark.md", "python", "Reading less").replace("build/", f"{tmp_path}/")
+    exec(f"import pbio_spark as pbio\n{examples}", known)
     assert firsts(known["busy"]) == list(range(906, 1000, 7))
     assert "day = 3, load > 9.0], ReadSchema: struct<id:bigint,load:double>" in capsys.readouterr().out

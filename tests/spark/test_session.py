@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 import subprocess
 import sys
 from pathlib import Path
@@ -13,6 +12,7 @@ from pyspark import SparkContext
 
 from pbio_spark import spark_session
 from pbio_spark.errors import PbioError
+from tests.pages.manual import DOCS, blocks
 from tests.test_layers import ROOT
 
 NOT_ACTIVE = """
@@ -76,9 +76,7 @@ def test_an_environment_need_not_be_active(tmp_path: Path) -> None:
 
 @pytest.mark.spark
 def test_spark_connect(tmp_path: Path) -> None:
-    (block,) = re.findall(
-        r"```python\n(.*?)```", (ROOT / "docs" / "spark" / "connect.md").read_text(encoding="utf-8"), re.DOTALL
-    )
+    [(_, block)] = blocks(DOCS / "operating.md", "Spark Connect")
     run(CONNECT + block.replace("sc://host:15002", "local[1]").replace("/data/", f"{tmp_path}/"), tmp_path)
 
 

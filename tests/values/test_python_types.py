@@ -107,7 +107,7 @@ def stored(request, tmp_path):
 
 @needs_scan
 def test_the_page_runs() -> None:
-    found = doctest.testfile(str(ROOT / "docs" / "programs" / "python-types.md"), module_relative=False)
+    found = doctest.testfile(str(ROOT / "docs" / "python.md"), module_relative=False)
     assert (found.failed, found.attempted > 9) == (0, True)
 
 

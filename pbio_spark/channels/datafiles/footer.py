@@ -5,7 +5,7 @@ It is a comment (ffs-wire-format 2), which every reader of FFS files skips. Its 
     pbio values <JSON, compressed, base64> <digest> <length of the item, 8 hexadecimal digits>
 
 so that a reader of a file's end can find its start. Like everything of this kind it is a hint;
-docs/decisions/statistics.md says when readers believe it.
+docs/internals/decisions/statistics.md says when readers believe it.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The base of a log that was cut: the state after the commit `cut`, and the earlier commits that are still needed.
 
 These commits are in remnants, which are named by their digests, since the chain no longer vouches for them. A base and
-its remnants never change: the next cut replaces them (docs/spec/log.md).
+its remnants never change: the next cut replaces them (docs/internals/spec/log.md).
 """
 
 from __future__ import annotations

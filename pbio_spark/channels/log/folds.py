@@ -1,4 +1,4 @@
-"""Old commits in folds: one file holds many, so that the listing of a log stays short (docs/spec/log.md).
+"""Old commits in folds: one file holds many, so that the listing of a log stays short (docs/internals/spec/log.md).
 
 A fold is a line of JSON with the length of each commit, then the commits as they were written. Folds have fixed
 boundaries, a hundred or ten thousand commits, so every program makes the same ones. The commits' own files, and folds

@@ -57,7 +57,7 @@ def arrow_to_record(schema: pa.Schema, name: str, nulls: Nulls = "none") -> Reco
     inner one becomes a structure, because its count differs from element to element. A column that may be null
     becomes a pointer if it is a structure. With `nulls`, every other column except strings, which are pointers already,
     becomes a pointer too; or it gets a bit in a hidden field at the end of its structure, and each element of an array
-    a byte in a hidden array beside it (docs/decisions/nulls.md). Without, the writer deals with other nulls.
+    a byte in a hidden array beside it (docs/internals/decisions/nulls.md). Without, the writer deals with other nulls.
 
     Raises PBIO_UNSUPPORTED_TYPE and PBIO_BAD_LAYOUT, with the path of the column, before anything is written.
 

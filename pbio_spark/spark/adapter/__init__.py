@@ -1,4 +1,4 @@
-"""The optional JVM adapter, which relays between Spark's optimiser and the Python sources (docs/spark/pushdown.md).
+"""The optional JVM adapter, which relays between Spark's optimiser and the Python sources (docs/spark.md).
 
 java          the JVM end; `Relay` is the provider that Spark finds
 jar           compiles, caches and installs the jar

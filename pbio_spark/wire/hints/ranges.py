@@ -1,7 +1,7 @@
 """`Ranges`: the least and the greatest value of fields in each block of a file, so that readers can skip blocks.
 
 A block is the part of a file between two points of its index. Ranges are a hint, like the rest of a file index;
-docs/decisions/statistics.md says how they are checked.
+docs/internals/decisions/statistics.md says how they are checked.
 """
 
 from __future__ import annotations

@@ -88,7 +88,7 @@ def frames_read(monkeypatch: pytest.MonkeyPatch) -> list[int]:
 
 
 def test_the_page_runs() -> None:
-    found = doctest.testfile(str(ROOT / "docs" / "spark" / "compression.md"), module_relative=False)
+    found = doctest.testfile(str(ROOT / "docs" / "operating.md"), module_relative=False)
     assert (found.failed, found.attempted > 4) == (0, True)
 
 

@@ -39,7 +39,8 @@ from morph.units import Path, field_at
 @lru_cache(maxsize=1 << 10)
 def to_nullable_twin(record: Record) -> Record:
     """The twin with a bit or a mark for each null that any twin may have. A program can fill all of it, since only
-    structures that contain themselves stay behind pointers. Stored programs depend on it (docs/internals/spec/ffs.md)."""
+    structures that contain themselves stay behind pointers. Stored programs depend on it
+    (docs/internals/spec/ffs.md)."""
     inner = {name for s in record.structs for f in s.fields for name in references(f.type)}
     recursive = {
         name for name in inner for s in record.subrecord(name).structs for f in s.fields if name in references(f.type)

@@ -207,7 +207,8 @@ LOSSLESS = """\
 ## Reading as another type: only without loss
 
 With `.schema()`, `readerFormat`, `from_pbio`, and when `load()` joins several versions, a column may have another
-type than its field. One rule decides this everywhere, including [matching](../versions.md#reading-as-your-own-type). Reading keeps a
+type than its field. One rule decides this everywhere, including [matching](../versions.md#reading-as-your-own-type).
+Reading keeps a
 value exactly, or makes a bad record, which `mode` handles. Writing into a field of another type, as with
 `writeFormat`, raises an error for a value that the field cannot hold. The table is for reading. *all*: every value of
 the field is a value of the column. *each*: every value is checked. `-`: planning refuses the query."""

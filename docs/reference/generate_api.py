@@ -91,7 +91,7 @@ def api() -> str:
         "| --- | --- |",
         *(f"| {title} | {', '.join(map(_link, calls))} |" for title, calls in EXAMPLES.items()),
         "",
-        "[`ecode`](../code.md#e-code) has E-code itself, and [`morph`](../versions.md#reading-as-your-own-type) has MaxMatch.",
+        "[`ecode`](../code.md#e-code) has E-code itself, and [`morph`](../internals/maxmatch.md) has MaxMatch.",
     ]
     for title, calls in EXAMPLES.items():
         lines += ["", f"## {title}"]

@@ -21,8 +21,9 @@ INTRODUCTION = """\
 `pbio` inspects, checks and converts files, and manages channels and gateways. `ecode` checks and runs E-code. Neither
 starts Spark. Each command shows the text below with `--help`.
 
-A `FILE` may be a folder, a URL such as `s3://bucket/loads` ([storage](../operating.md#storage)), or `-` for standard input.
-An option that takes a program or a type also takes `@FILE`. Every command of `pbio` takes `--storage KEY=VALUE`, once
+A `FILE` may be a folder, a URL such as `s3://bucket/loads` ([storage](../operating.md#storage)), or `-` for
+standard input. An option that takes a program or a type also takes `@FILE`. Every command of `pbio` takes
+`--storage KEY=VALUE`, once
 for each of the options `storage.KEY`.
 
 | exit code | meaning |

@@ -34,4 +34,4 @@ def test_every_example_and_every_command_of_the_page_runs(
             )
             continue
         for command in block.splitlines():
-            assert pbio(*shlex.split(command)[1:]).code == 0, command
+            assert pbio(*shlex.split(command, comments=True)[1:]).code == 0, command

@@ -1,7 +1,7 @@
 """Skips blocks in which, by the file index of a file, no record passes the filter or the predicate; and counts.
 
-Outlines are believed as far as docs/internals/decisions/statistics.md says: a task skips only what the driver planned, and only
-if the file is still the one that the file index describes.
+Outlines are believed as far as docs/internals/decisions/statistics.md says: a task skips only what the driver planned,
+and only if the file is still the one that the file index describes.
 """
 
 from __future__ import annotations

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
+from functools import partial
 from typing import TypeGuard
 
 from ecode.analysis.slices import can_trap
@@ -35,6 +36,14 @@ def needs_guard(node: Typed) -> TypeGuard[Evaluate | Declare | If | Loop]:
     return isinstance(node, Evaluate | Declare | If | Loop) and any(map(can_trap, walk(own)))
 
 
+def _unguard(implied: Collection[Param], node: Typed) -> Typed:
+    """A statement without a guard that one around it has passed."""
+    match node:
+        case If(condition=Read(place=Parameter(param=flag))) if flag in implied:
+            return node.then
+    return node
+
+
 def guard_statements(
     program: TypedProgram, find_needed: Callable[[int], Inputs | None], required: Mapping[str, Inputs]
 ) -> TypedProgram:
@@ -55,7 +64,9 @@ def guard_statements(
         if not needs_guard(node) or (needed := find_needed(at)) == frozenset():
             return node
         condition = Constant(at, INT32, 0) if needed is None else ask(at, needed)
-        return If(at, condition, node, replace(node, values=()) if isinstance(node, Declare) else None)
+        implied = [flag for inputs, flag in flags.items() if inputs <= (needed or frozenset())]
+        guarded = rewritten(node, partial(_unguard, implied))
+        return If(at, condition, guarded, replace(node, values=()) if isinstance(node, Declare) else None)
 
     source, body = program.source, rewritten(fold_constants(program).body, guard)
     for line, inputs in required.items():

@@ -63,6 +63,13 @@ def _fields_below(type_: Ref, structs: Structs) -> set[tuple[str, str]]:
     return found
 
 
+def _may_move(node: Assign | CompoundAssign) -> bool:
+    """Whether its place, if repeated, may be another one."""
+    indexes = (part.index for part in walk(node.place) if isinstance(part, Element))
+    are_plain = all(isinstance(part, Constant | Convert | Read | Local) for index in indexes for part in walk(index))
+    return not are_plain or any(isinstance(part, Assign | CompoundAssign) for part in walk(node.value))
+
+
 class _Lowering:
     def __init__(self, structs: Structs, unset: set[tuple[str, str]], variables: list[Variable]) -> None:
         self.structs, self.unset, self.variables = structs, unset, variables
@@ -74,10 +81,10 @@ class _Lowering:
             case Present(at=at, place=FieldOf() as place) if (bits := self._byte(place)) is not None:
                 byte, bit = bits
                 masked = Arithmetic(at, INT32, "&", Convert(at, INT32, Read(at, UINT8, byte)), Constant(at, INT32, bit))
-                return Logical(at, INT32, "&&", node, Not(at, INT32, masked))
+                return Logical(at, INT32, "&&", node, Not(at, INT32, masked), tests_null_bit=True)
             case Assign(place=place) | CompoundAssign(place=place) if self._marks(place):
                 assert isinstance(node, Assign | CompoundAssign)
-                indexes, place = self._settled(place)
+                indexes, place = self._settled(place) if _may_move(node) else ([], place)
                 return Sequence(node.at, node.type, (*indexes, *self._marks(place)), replace(node, place=place))
             case CopyRecord(place=place) if self._marks(place):
                 indexes, place = self._settled(place)

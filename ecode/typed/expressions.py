@@ -74,12 +74,13 @@ class Not(Typed):
 
 @dataclass(frozen=True, slots=True)
 class Logical(Typed):
-    """`&&` and `||`."""
+    """`&&` and `||`. With `tests_null_bit`, the left is a `Present`, and the right only tests that field's bit."""
 
     type: Basic
     op: str
     left: Expression
     right: Expression
+    tests_null_bit: bool = False
 
 
 @dataclass(frozen=True, slots=True)

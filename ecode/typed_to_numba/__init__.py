@@ -6,7 +6,7 @@ stages    several programs, one after another, as one kernel
 bindings  text that reads the fields of a parameter
 presence  the nulls of an input, however they are stored
 code      the state of writing a program; operands in order
-emitter   lines, temporaries, traps, names
+emitter   lines, temporaries, traps, names; `checks` drops those of indexes that repeat others
 numbers   arithmetic as text; `fitting` says which numbers fit where
 stored    the program's own storage: Python variables where possible, else memory
 state     static variables and state parameters

@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 
 from ecode.errors import NotCompilable, TrapKind
+from ecode.typed_to_numba.checks import drop_repeated_checks
 from ecode.types import Basic
 
 # Python refuses deeper indentation, and more than twenty nested loops.
@@ -129,7 +130,7 @@ class Emitter:
         self._lines.insert(position, "    " * self._depth + text)
 
     def text(self) -> str:
-        return "\n".join(self._lines)
+        return "\n".join(drop_repeated_checks(self._lines))
 
     # Names
 

@@ -26,6 +26,7 @@ from ecode.typed import (
     Logical,
     Negate,
     Not,
+    Parameter,
     Place,
     PointerAdd,
     PointerDifference,
@@ -45,6 +46,7 @@ from ecode.typed_to_numba.nodes.calls import call
 from ecode.typed_to_numba.nodes.copying import copy_value
 from ecode.typed_to_numba.nodes.operators import arithmetic, moved
 from ecode.typed_to_numba.nodes.places import address, located, number
+from ecode.typed_to_numba.presence import NullAwareBinding
 from ecode.typed_to_numba.stored import InMemory, Scattered
 from ecode.types import STRING, Basic, Pointer
 
@@ -141,6 +143,8 @@ def condition(code: Code, node: Expression) -> str:
             return _compare(code, node)
         case Not():
             return f"(not {condition(code, node.value)})"
+        case Logical(left=Present(place=place), tests_null_bit=True) if _knows_nulls(code, place):
+            return condition(code, node.left)
         case Logical():
             return _logical(code, node)
         case Present():
@@ -253,7 +257,17 @@ def _logical(code: Code, node: Logical) -> str:
     return result
 
 
+def _knows_nulls(code: Code, place: Place) -> bool:
+    """Whether the reader of a place tests its bit, and all that contains it, by itself."""
+    while isinstance(place, FieldOf | Element):
+        place = place.record if isinstance(place, FieldOf) else place.array
+    return isinstance(place, Parameter) and isinstance(code.roots[place.param.name][0], NullAwareBinding)
+
+
 def _present(code: Code, place: Place) -> str:
+    if isinstance(place, FieldOf) and _knows_nulls(code, place):
+        reader, site = located(code, place)
+        return reader.present(code.emitter, site)
     if isinstance(place, Target) and isinstance(place.pointer, Read):
         reader, site = located(code, place.pointer.place)
         here, outer = reader.present(code.emitter, site), _present(code, place.pointer.place)

@@ -366,3 +366,25 @@ def test_an_index_is_told_with_its_array_and_the_length(source: str, detail: str
     assert caught.value.excerpt.splitlines()[0] == f"    {source}"
     ((_, trap),) = program.kernel().run({"input": batch_of(program, "input", [value])}, 1).traps
     assert str(trap) == str(caught.value)
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "s = V; i += 2; s = V;",
+        "s = V; i <<= 1; s = V;",
+        "s = V; if (s) i = 2; s = V;",
+        "s = V; while (s) { s = V; i++; }",
+        "i = 2; if (input.n == 9) s = V; else s = V + 1;",
+        "i = 2; while (s) s = V; s = V;",
+        "long *p = &i; s = V; *p = 2; s = V;",
+    ],
+)
+def test_an_index_is_checked_again_unless_its_check_still_holds(body: str) -> None:
+    type_ = record("input", [Field("n", INT32), Field("v", Array(INT32, (2,)))])
+    source = f"{{ long i = input.n; int s = 0; {body.replace('V', 'input.v[i]')} return s; }}"
+    program, value = ecode.compile(source, [ecode.Param("input", type_)]), {"n": 1, "v": [3, 4]}
+    with pytest.raises(ecode.Trap) as caught:
+        program.run({"input": value})
+    ((_, trap),) = program.kernel().run({"input": batch_of(program, "input", [value])}, 1).traps
+    assert str(trap) == str(caught.value)

@@ -14,7 +14,7 @@ import ecode
 from ecode.types import Field, Notes, Record
 from morph.effects import Computed, Effect, Linear, Unwritten, effect_to_assignment, parameter_type, programs_to_effects
 from morph.shortform.expressions import NotExpressibleError
-from morph.shortform.numbers import notes_to_scale
+from morph.shortform.numbers import count_decimals, notes_to_scale
 from morph.transforms import Route, Transform, TransformGraph, Upgrade
 from morph.units import Path, record_to_leaves
 
@@ -30,12 +30,16 @@ class Kinship(Enum):
 
 
 class _Link(NamedTuple):
-    """The field that has the values of another after a step. `factor` and `offset` are what the types do not show."""
+    """The field that has the values of another after a step. Between `units`, its line is NaN if it is unknown."""
 
     path: Path
     factor: float = 1.0
     offset: float = 0.0
     units: tuple[str, str] = ("", "")
+
+    def keeps(self, path: Path) -> bool:
+        """Whether it does nothing to a field that the types do not show."""
+        return self.path == path and (any(self.units) or (self.factor, self.offset) == (1, 0))
 
 
 class _Step(NamedTuple):
@@ -60,21 +64,32 @@ def find_original(graph: TransformGraph, route: Route, path: Path, candidates: I
 
 def _arrives(steps: Sequence[_Step], origin: Path, path: Path) -> bool | None:
     """Whether the values of a field end up in another, in their scale; None if their trace is lost."""
-    place, factor, offset, units = origin, 1.0, 0.0, Counter[str]()
+    place, links = origin, []
     for step in steps:
         if (link := step.links.get(place)) is None:
             return None
-        place, factor, offset = link.path, factor * link.factor, offset * link.factor + link.offset
-        units[link.units[0]] -= 1
-        units[link.units[1]] += 1
-    return place == path and math.isclose(factor, 1) and abs(offset) < 1e-9 and not any(units.values())
+        place = link.path
+        links.append(link)
+    if place != path or Counter(link.units[0] for link in links) != Counter(link.units[1] for link in links):
+        return False
+    conversions = [link for link in links if any(link.units)]
+    is_trusted = any(math.isnan(link.factor) for link in conversions)
+    others = [link for link in links if not any(link.units)]
+    return _cancel(others, 1e-9) and (is_trusted or _cancel(conversions, 1e-2))  # people round a unit's constants
+
+
+def _cancel(links: Iterable[_Link], tolerance: float) -> bool:
+    factor, offset = 1.0, 0.0
+    for link in links:
+        factor, offset = factor * link.factor, offset * link.factor + link.offset
+    return math.isclose(factor, 1, rel_tol=tolerance) and abs(offset) < tolerance
 
 
 def _follow(steps: Sequence[_Step], path: Path) -> Kinship:
     if (is_same := _arrives(steps, path, path)) is not None:
         return Kinship.SAME if is_same else Kinship.REDEFINED
     keeping = [step for step in steps if path in step.before and path in step.after]
-    if changes := sum(step.links.get(path, _Link(()))[:3] != (path, 1, 0) for step in keeping):
+    if changes := sum(not step.links.get(path, _Link(())).keeps(path) for step in keeping):
         return Kinship.REBUILT if changes == len(steps) == 2 else Kinship.REDEFINED
     is_used = any(path in step.used for step in steps if (path in step.before) != (path in step.after))
     return Kinship.REBUILT if is_used else Kinship.INTERRUPTED
@@ -134,7 +149,11 @@ def _find_origin(effect: Effect, source: Record) -> Path | None:
 def _link(path: Path, effect: Effect, new: Field, old: Field, is_copied_back: bool | None) -> _Link | None:
     """None if the old field is no copy or linear function of the new one. In doubt, an `upgrade` decides."""
     if new.notes.units and old.notes.units and new.notes.units != old.notes.units:
-        return _Link(path, units=(new.notes.units, old.notes.units))
+        line, new_one, old_one = effect_to_assignment(effect), *(10 ** count_decimals(f.notes) for f in (new, old))
+        units = new.notes.units, old.notes.units
+        if isinstance(line, Linear) and line.factor:
+            return _Link(path, line.factor * new_one / old_one, line.offset / old_one, units)
+        return _Link(path, math.nan, math.nan, units)
     with suppress(NotExpressibleError):
         # Columns have the names of enumerated values and whole decimals, whatever numbers stand for them.
         digits = notes_to_scale(Notes(new.notes.logical), Notes(old.notes.logical)).factor

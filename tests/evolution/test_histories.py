@@ -9,8 +9,9 @@ from tests.selection import LONG
 
 QUICK_SEEDS = range(12)
 """These take every kind of read; the others draw a few, since most reads compile a kernel."""
-RARE_SEEDS = (97, 1210, 1223)
-"""Two versions with a parent of their own type and another one; two branches with the same division of integers."""
+RARE_SEEDS = (97, 1206, 1210, 1223)
+"""Two versions with a parent of their own type and another one; a unit that returns with another zero; two
+branches with the same division of integers."""
 
 
 @pytest.mark.parametrize("seed", range(2000) if LONG else [*QUICK_SEEDS, *RARE_SEEDS])

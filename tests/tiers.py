@@ -12,7 +12,7 @@ from statistics import mean
 import pytest
 
 CHECK, TEST, MORE = TIERS = ("check", "test", "more")
-BUDGETS = {CHECK: 0.25, TEST: 3.0}
+BUDGETS = {CHECK: 0.25, TEST: 2.0}
 DURATIONS = "tests/durations.json"
 
 SERVERS = ("brokers", "azure", "minio", "gcs", "hdfs", "browser")
@@ -81,7 +81,7 @@ def pytest_runtest_logreport(report):
 
 
 def pytest_terminal_summary(config):
-    if config.option.store_durations:
+    if config.option.store_durations and not hasattr(config, "workerinput"):
         store_durations(_seconds, config.rootpath / DURATIONS)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import os
 import sys
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -70,6 +71,19 @@ def short_lived_processes(tmp_path_factory: pytest.TempPathFactory) -> None:
     for name in ("bin", "jars"):
         (home / name).symlink_to(Path(pyspark.__file__).with_name(name))
     os.environ.setdefault("SPARK_HOME", str(home))
+
+
+@pytest.fixture(scope="module", autouse=True)
+def ending_periods() -> Iterator[None]:
+    """A space runs its periods until it is collected. Their commits would pass through the patches of later tests."""
+    yield
+    for thread in threading.enumerate():
+        if thread.name == "pbio periods" and (serve := getattr(thread, "_target", None)):
+            timer = serve.__self__
+            with timer._changed:
+                timer._run = lambda: None
+                timer._changed.notify()
+            thread.join()
 
 
 @pytest.fixture(scope="session")

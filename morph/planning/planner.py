@@ -137,7 +137,8 @@ class FormatPlanner:
         _, plan, binding, route, unwritten = (
             offers[0] if offers else (None, direct, BoundColumns({}, next(iter(passages.routes))), (), ())
         )
-        answer = scorer.answer(key, considered[:SHOWN], len(considered[SHOWN:]), problems, route, unwritten)
+        donors = (version.key for version in binding.references.values())
+        answer = scorer.answer(key, considered[:SHOWN], len(considered[SHOWN:]), problems, route, unwritten, donors)
         return Decision(plan, binding, problems, scorer.with_versions(answer))
 
     def _rank(self, offer: _Offer) -> tuple[object, ...]:

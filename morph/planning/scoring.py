@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from itertools import islice
 from types import MappingProxyType
@@ -73,12 +73,14 @@ class Scorer:
         problems: tuple[Problem, ...],
         route: Route,
         unwritten: tuple[Path, ...],
+        donors: Iterable[Key] = (),
     ) -> Resolution | Rejection:
-        """The answer for candidates, of which the first takes a route that leaves some fields unwritten."""
+        """The answer for candidates. The first takes a route, which leaves some fields unwritten, and may have fields
+        of other formats, the donors."""
         common = incoming, self.graph.known(incoming).name, considered, passed_over, problems
         names = self._wanted(unwritten, considered[0]) if considered else ()
         if not is_accepted(considered):
-            reason, hint = self._why(common[1], considered)
+            reason, hint = self._why(common[1], considered, donors)
             if not record_to_fields(self.graph.known(incoming)).keys().isdisjoint(unwritten):
                 reason += "; fields of the same name may have another meaning there"
             if names:
@@ -99,13 +101,17 @@ class Scorer:
         versions = self._labels()
         return replace(answer, versions=tuple({key: versions[key] for key in keys if key in versions}.items()))
 
-    def _why(self, name: str, considered: tuple[Candidate, ...]) -> tuple[str, str]:
+    def _why(self, name: str, considered: tuple[Candidate, ...], donors: Iterable[Key]) -> tuple[str, str]:
         """Why nothing matches, and what would help."""
         if considered:
             best, versions = considered[0], self._labels()
+            units = self.matcher.units[best.wanted]
+            if best.verdict is Verdict.UNITS:
+                conflicting = (key for key in (best.reached, *donors) if units.conflict(self.graph.known(key)))
+                best = replace(best, reached=next(conflicting, best.reached))
             wanted, reached = (versions.get(key, key) for key in (best.wanted, best.reached))
             transform = f"add a transform from {reached} to {wanted}{self._show_changes(best)}"
-            if conflict := self.matcher.units[best.wanted].conflict(self.graph.known(best.reached)):
+            if conflict := units.conflict(self.graph.known(best.reached)):
                 return str(conflict), f"{transform}, which converts the unit; or leave the field out"
             reason = f"the nearest reader schema is {wanted} with {describe(best.comparison)}: {best.verdict}"
             if best.verdict is Verdict.DIFF:

@@ -182,6 +182,61 @@ def test_an_old_job_without_units_extends_its_version(sensors, warnings):
     assert (column(sensors, "temp", "latest"), warnings()) == ([100, 20, 10], [])
 
 
+def test_a_reader_in_a_third_unit_is_told_to_convert_the_renamed_field(sensors):
+    kelvin = {"s": {"id": "int64", "temp": {"type": "float64", "units": "K"}}}
+    with pytest.raises(pbio.PbioError, match=r'(?s)PBIO_REJECTED.*degC.*from s@2.*"changes": \{\}'):
+        read(sensors, kelvin)
+    assert column(sensors, "temp", kelvin, transforms=[{"from": "s@2", "to": kelvin, "changes": {}}]) == [
+        373.15,
+        293.15,
+    ]
+
+
+COUNTED = {"s": {"id": "int64", "n": "*int32", "t": CELSIUS}}
+
+
+@pytest.fixture
+def counted(tmp_path):
+    (folder := tmp_path / "counted").mkdir()
+    write(folder / "1.ffs", COUNTED, {"id": 1, "n": None, "t": 20.0}, {"id": 2, "n": 7, "t": 30.0})
+    return folder
+
+
+@pytest.mark.parametrize("mode", ["append", "overwrite"])
+def test_a_step_without_changes_keeps_units_and_integers(counted, warnings, mode):
+    for more in ({}, {}, {"site": "a"}):
+        cleaned = read(counted, "s@1").to_pandas().assign(hot=True, **more)
+        pbio.write(cleaned, counted, mode=mode, transforms=step("s@1", {}))
+        assert len(labels(counted)) == 2 + len(more)
+        latest = read(counted).schema
+        assert latest.names == list(cleaned)
+        assert (latest.field("t").metadata[b"units"], latest.field("n").type) == (b"degC", pa.int32())
+    with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_REJECTED.*degC"):
+        read(counted, {"s": {"t": {"type": "float64", "units": "K"}}})
+    assert not warnings()
+
+
+def test_a_job_keeps_its_stored_version_without_units(counted):
+    bare = pbio.evolve(COUNTED, {"s": {"id": "int64", "n": "float64", "t": "float64", "hot": "bool"}}, changes={})
+    cleaned = read(counted).to_pandas().assign(hot=True)
+    write(counted / "2.ffs", bare, {"id": 3, "n": 1.0, "t": 40.0, "hot": True})
+    append(counted, cleaned, transforms=step("s@1", {}))
+    assert (labels(counted), column(counted, "t", "latest")) == (["s@1", "s@2"], [20, 20, 30, 30, 40])
+
+
+@pytest.mark.parametrize("at", [pa.array([2_000_000], pa.timestamp("us", "UTC")), ["2"]])
+def test_a_column_of_another_sort_gains_no_unit(tmp_path, at):
+    write(tmp_path / "1.ffs", {"s": {"id": "int64", "at": {"type": "int64", "units": "s"}}}, {"id": 1, "at": 1})
+    append(tmp_path, {"id": [2], "at": at}, transforms=step("s@1", {}))
+    assert column(tmp_path, "at") == [1, 2]
+    assert b"units" not in read(tmp_path).schema.field("at").metadata
+
+
+def test_a_frame_reaches_a_new_folder_by_a_file_of_its_version(counted, tmp_path):
+    pbio.write(read(counted).to_pandas(), tmp_path / "new", writeFormat=counted / "1.ffs")
+    assert read(tmp_path / "new").equals(read(counted), check_metadata=True)
+
+
 def test_a_version_of_another_name_does_not_split_a_folder(orders, tmp_path):
     append(tmp_path / "table", read(orders))
     with pytest.raises(pbio.PbioError, match="PBIO_SEVERAL_FORMATS"):

@@ -123,25 +123,7 @@ class Candidates:
         return {(path, unit) for path, unit in units if path in self.paths and path not in stated}
 
     def close_gaps(self, gaps: Mapping[str, pa.Array], versions: Sequence[Version]) -> pa.Schema:
-        """The columns, with the types of some versions for those that are floats only for their gaps."""
-        readable = [version for version in reversed(versions) if gaps and read_as(self._record_of(version))]
-        fields = [
-            field for version in readable for field in record_to_arrow(self._record_of(version)) if field.name in gaps
-        ]
-
-        def retype(column: pa.Field) -> pa.Field:
-            types = [field.type for field in fields if field.name == column.name]
-            if not types or any(map(pa.types.is_floating, types)):
-                return column
-            values = gaps[column.name]
-            if values.null_count == len(values):
-                return column.with_type(types[0])
-            for type_ in (*types, pa.int64()) if all(map(pa.types.is_integer, types)) else ():
-                with suppress(PbioError):  # a fraction, or too large
-                    return column.with_type(cast_column(values, column.with_type(type_)).type)
-            return column
-
-        return pa.schema(map(retype, self.schema))
+        return close_gaps(self.schema, gaps, map(self._record_of, reversed(versions)))
 
     def place_as(self, version: Version) -> Placement:
         """The columns, cast to a version."""
@@ -200,6 +182,27 @@ class Candidates:
         if self._has_type(record) or read_as(record) is None:
             return self.schema
         return cast_schema(plain_schema(self.schema), record_to_arrow(record))
+
+
+def close_gaps(schema: pa.Schema, gaps: Mapping[str, pa.Array], records: Iterable[Record]) -> pa.Schema:
+    """Columns that are floats only for their gaps take the first type of their fields that holds their values."""
+    if not gaps:
+        return schema
+    fields = [field for record in filter(read_as, records) for field in record_to_arrow(record) if field.name in gaps]
+
+    def retype(column: pa.Field) -> pa.Field:
+        types = [field.type for field in fields if field.name == column.name]
+        if not types or any(map(pa.types.is_floating, types)):
+            return column
+        values = gaps[column.name]
+        if values.null_count == len(values):
+            return column.with_type(types[0])
+        for type_ in (*types, pa.int64()) if all(map(pa.types.is_integer, types)) else ():
+            with suppress(PbioError):  # a fraction, or too large
+                return column.with_type(cast_column(values, column.with_type(type_)).type)
+        return column
+
+    return pa.schema(map(retype, schema))
 
 
 @lru_cache(maxsize=1 << 10)

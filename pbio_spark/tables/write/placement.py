@@ -7,9 +7,11 @@ from dataclasses import dataclass, replace
 
 import pyarrow as pa
 
-from ecode.types import STRING, Pointer, Record, Struct
+from ecode.types import STRING, Field, Pointer, Record, Struct
 from morph import MorphError
 from morph.evolution.complete import write_program
+from morph.planning.binding import field_to_kind
+from morph.shortform.numbers import is_moment_and_number
 from morph.twins import is_nullable, with_null_bit, with_null_elements
 from morph.units import field_at, record_to_fields, struct_at
 from morph.versions import record_to_shape
@@ -101,7 +103,7 @@ def with_units(record: Record, model: Record) -> Record:
     units = {
         (struct_at(record, path[:-1]).name, path[-1]): field.notes.units
         for path, field in record_to_fields(model).items()
-        if field.notes.units and path in own
+        if field.notes.units and path in own and _is_same_sort(own[path], field)
     }
 
     def add_units(struct: Struct) -> Struct:
@@ -112,6 +114,12 @@ def with_units(record: Record, model: Record) -> Record:
         return Struct(struct.name, tuple(fields))
 
     return Record(tuple(map(add_units, record.structs))) if units else record
+
+
+def _is_same_sort(column: Field, field: Field) -> bool:
+    """Text and times that are made from a number do not have its unit."""
+    becomes_text = field_to_kind(column)[0] == "text" != field_to_kind(field)[0]
+    return not (becomes_text or is_moment_and_number(column.notes, field.notes))
 
 
 def _with_masks(record: Record) -> Record:

@@ -31,7 +31,7 @@ from pbio_spark.options.options import Options, machine_of, name_of, nulls_of
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.version_names import LATEST, is_end
 from pbio_spark.tables.query.request import options_to_catalogue, store_of
-from pbio_spark.tables.write.candidates import Candidates
+from pbio_spark.tables.write.candidates import Candidates, close_gaps
 from pbio_spark.tables.write.doubts import (
     check_read_back,
     check_stored,
@@ -42,7 +42,7 @@ from pbio_spark.tables.write.doubts import (
     find_stray,
 )
 from pbio_spark.tables.write.placement import Placement, is_same_type
-from pbio_spark.tables.write.steps import list_results, place_steps
+from pbio_spark.tables.write.steps import place_steps
 from pbio_spark.tables.write.target import WriteMode, WriteTarget, several_there
 from pbio_spark.tables.write.write_format import find_exact_format, find_label
 
@@ -64,7 +64,7 @@ def place_rows(
         return write.place_by_label(label)
     if options.write_format is not None:
         form = find_exact_format(options, target.path, target.described if target.mode is WriteMode.APPEND else ())
-        return Placement(schema, form.name, exact=form)
+        return Placement(close_gaps(schema, gaps, [form.record]), form.name, exact=form)
     if options.transforms:
         return write.place_by_steps(target.find_name(options, schema) or name_of(options))
     return write.place_by_columns()
@@ -123,7 +123,8 @@ class _Write:
             hint = "name the same version in readerFormat and writeFormat"
             raise PbioError("PBIO_CANNOT_MERGE", reason, field=path_to_text(dispute.path), hint=hint)
         for path in sorted(columns.paths - columns.list_paths(version))[:1]:
-            hint = f'drop it; or give transforms=[{{"to": "{label}", "changes": {{}}}}] in place of writeFormat'
+            step = f'transforms=[{{"to": "{label}", "changes": {{}}}}]'
+            hint = f"drop it; or give {step} in place of writeFormat, and let senders evolve from the new version"
             raise PbioError("PBIO_UNKNOWN_COLUMN", f"{label} has no such field", field=path_to_text(path), hint=hint)
         placement = columns.place_as(version)
         if options.nulls == "pointer" and placement.widen() is not placement:
@@ -156,6 +157,9 @@ class _Write:
             for version in known.history.fixed_numbers:
                 if known.history.label(version) == label:
                     return known.formats_of(version)[-1], ""
+        if not (every.formats or is_end(label)):
+            hint = f"give a file of {label} or its format as writeFormat, or a formatStore that has it"
+            raise PbioError("PBIO_UNKNOWN_FORMAT", f"neither the target nor the rows describe {label}", hint=hint)
         catalogue = Catalogue(form for form in lasting.formats if form.name == name or not is_end(label))
         return catalogue.find(label), "".join(catalogue.warnings.values())
 
@@ -174,10 +178,7 @@ class _Write:
         options, known, schema = self._options, self._given, self._schema
         if not any(form.name == name for form in known.formats):
             known = KnownVersions((*known.formats, *self._meet(name, ()).known.formats))
-        if self._gaps:
-            results = [version for text in options.transforms for version, _ in list_results(text, known)]
-            schema = Candidates(schema, name, known, {}).close_gaps(self._gaps, results)
-        placement = place_steps(options, Candidates(schema, name, known, {}), self._target.described)
+        placement = place_steps(options, Candidates(schema, name, known, {}), self._target.described, self._gaps)
         return replace(placement, warning=placement.warning or find_lost_end(self._to_format(placement), self._target))
 
     # The rows or the target say, or nobody

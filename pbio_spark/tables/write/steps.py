@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+
+import pyarrow as pa
 
 from ecode import Program
 from ecode.limits import Limits
@@ -29,19 +31,24 @@ from pbio_spark.options.options import Options, nulls_of
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.version_names import LATEST
 from pbio_spark.tables.write.candidates import Candidates
-from pbio_spark.tables.write.placement import Placement, extend, is_same_type
+from pbio_spark.tables.write.placement import Placement, extend, is_same_type, with_units
 
 log = logging.getLogger("pbio_spark.source")
 
 
-def place_steps(options: Options, columns: Candidates, held: Sequence[Format]) -> Placement:
+def place_steps(
+    options: Options, columns: Candidates, held: Sequence[Format], gaps: Mapping[str, pa.Array]
+) -> Placement:
     """The rows as the result of their steps. Raises what `find_parent` raises, and MORPH_BAD_CHANGES.
 
     Args:
         held: the formats that the target describes.
+        gaps: see `place_rows`.
     """
     known, name = columns.known, columns.record.name
-    record = columns_to_record(columns.schema, name, nulls_of(options))
+    results = [version for text in options.transforms if gaps for version, _ in list_results(text, known)]
+    schema = columns.close_gaps(gaps, results)
+    record = columns_to_record(schema, name, nulls_of(options))
     read = [form for form in held or known.formats if form.name == name] or held
     try:
         steps = tuple((find_parent(text, record, known, read), text) for text in options.transforms)
@@ -50,7 +57,7 @@ def place_steps(options: Options, columns: Candidates, held: Sequence[Format]) -
             error.hint = 'in the option transforms, let "to" be the number, the ID or the record type of the parent'
         raise
     known = KnownVersions((*known.formats, *(parent for parent, _ in steps)))
-    columns = Candidates(columns.schema, name, known, {})
+    columns = Candidates(schema, name, known, {})
     for parent, text in steps:
         is_own_type = text.target.lower() == LATEST and is_same_type(parent.record, record)
         if is_own_type and not any(find_taken(text, record, known)):
@@ -58,23 +65,24 @@ def place_steps(options: Options, columns: Candidates, held: Sequence[Format]) -
             if len(steps) == 1 and text.is_idle:
                 return columns.place_as(version)
             raise _has_other_changes(version, known.history)
-    return _place_step(*steps[0], columns) if len(steps) == 1 else Placement(columns.schema, name, steps=steps)
+    return _place_step(*steps[0], columns, gaps) if len(steps) == 1 else Placement(schema, name, steps=steps)
 
 
-def _place_step(parent: Format, text: TransformText, columns: Candidates) -> Placement:
+def _place_step(parent: Format, text: TransformText, columns: Candidates, gaps: Mapping[str, pa.Array]) -> Placement:
     """Columns that add to the result of an existing step extend it, and make no branch."""
     known, history, record = columns.known, columns.known.history, columns.record
-    version, units = history.version_of(parent.id.hex()), {*NO_UNITS.stated_by(record).wanted}
-
-    def is_extended(other: Version) -> bool:
-        return {*NO_UNITS.stated_by(other.shape).wanted} <= units and extends(record, history.graph.known(other.key))
+    version = history.version_of(parent.id.hex())
+    children = _list_children(version, text, record, known)
+    if text.is_idle and text.target.lower() != LATEST and not children:
+        # The writer says that the columns mean what the parent's fields do, so they regain what a frame has dropped.
+        columns = Candidates(columns.close_gaps(gaps, [version]), record.name, known, {})
+        record = with_units(columns.record, parent.record)
+        children = _list_children(version, text, record, known)
 
     def take(start: Format, base: Version | None) -> Placement:
         model = _choose_twin(base, known) if base else None
-        return Placement(columns.schema, record.name, None, model, known.formats if base else (), ((start, text),))
+        return Placement(columns.schema, record.name, record, model, known.formats if base else (), ((start, text),))
 
-    results = list(list_results(text, known, is_extended))
-    children = [result for result, prior in results if known.version_of(prior) is version]
     if same := [child for child in children if child.shape == record_to_shape(record)]:
         return take(parent, min(same, key=lambda child: child.base is not None).base)
     if children:
@@ -82,7 +90,7 @@ def _place_step(parent: Format, text: TransformText, columns: Candidates) -> Pla
     if text.is_idle:
         is_passed = version.stem in history.superseded and extends(record, parent.record)
         return (columns.place_in([version]) if is_passed else None) or take(parent, None)
-    if text.target.lower() != LATEST or not results:
+    if text.target.lower() != LATEST or not (results := _list_extended(text, record, known)):
         return take(parent, None)
     result, prior = results[0]
     try:
@@ -96,6 +104,20 @@ def _place_step(parent: Format, text: TransformText, columns: Candidates) -> Pla
         "confirm this"
     )
     return replace(take(parent, None), warning=warning)
+
+
+def _list_extended(text: TransformText, record: Record, known: KnownVersions) -> list[tuple[Version, Format]]:
+    """Those of `list_results` whose fields and units a record type all has."""
+    graph, units = known.history.graph, {*NO_UNITS.stated_by(record).wanted}
+
+    def is_extended(result: Version) -> bool:
+        return {*NO_UNITS.stated_by(result.shape).wanted} <= units and extends(record, graph.known(result.key))
+
+    return list(list_results(text, known, is_extended))
+
+
+def _list_children(parent: Version, text: TransformText, record: Record, known: KnownVersions) -> list[Version]:
+    return [result for result, prior in _list_extended(text, record, known) if known.version_of(prior) is parent]
 
 
 def _has_other_changes(latest: Version, history: History) -> MorphError:

@@ -111,7 +111,9 @@ def _frame_columns(frame: Any, form: Format | None, target: str) -> Iterator[_Co
         elif label is None or label in frame.columns:
             warn_of_index(frame, level, target)
     named = [name for name in frame.index.names if name is not None and name not in frame.columns]
-    for name, column in (frame.reset_index(named) if named else frame).items():
+    for name, series in (frame.reset_index(named) if named else frame).items():
+        categories = getattr(series.dtype, "categories", None)  # whose zone pyarrow 20 would drop
+        column = series.astype(series.cat.categories.dtype) if getattr(categories, "tz", None) else series
         field = None if form is None else form.record.structs[0].find(str(name))
         if field is None or field.name not in wanted:
             yield str(name), column, pa.array

@@ -2,6 +2,7 @@ import tarfile
 from pathlib import Path
 
 import pytest
+from packaging.version import Version
 
 from tests.releases.store import ROOT
 
@@ -9,9 +10,9 @@ ARCHIVES = {path.parent.name: path for path in sorted(Path(__file__).parent.glob
 after_the_first = pytest.mark.parametrize("release", [name for name in ARCHIVES if name != "0.1.0"])
 
 
-def since_1_0(store):
+def since(first, store):
     """For formats that no earlier release has. The data of this checkout is tested too, before it becomes a fixture."""
-    return pytest.mark.parametrize("release", [*(name for name in ARCHIVES if not name.startswith("0.")), store])
+    return pytest.mark.parametrize("release", [*(name for name in ARCHIVES if Version(name) >= Version(first)), store])
 
 
 @pytest.fixture(params=ARCHIVES)

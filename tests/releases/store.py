@@ -179,6 +179,14 @@ def store_swap(root):
         writer.write({"lat": 47.0, "lon": 8.0})
 
 
+def store_finite(root):
+    """Since 1.3: notes of version 3, for a step that earlier releases cannot run."""
+    old, new = {"probe": {"level": "float64"}}, {"probe": {"depth": "float64"}}
+    step = evolve(old, new, "#include <math.h>\n{ old.level = isnan(new.depth) ? -1 : new.depth; }")
+    with pbio_spark.open_writer(str(root / "finite.ffs"), step) as writer:
+        writer.write({"depth": float("nan")})
+
+
 def store_schema(root):
     """Since 1.3: the stored schema of a stream, whose file is gone."""
     from pbio_spark.spark.datasource import PbioDataSource
@@ -237,6 +245,7 @@ if __name__ == "__main__":
     if IS_SINCE_1_2:
         store_swap(Path(sys.argv[1]))
     if IS_SINCE_1_3:
+        store_finite(Path(sys.argv[1]))
         store_schema(Path(sys.argv[1]))
         store_skipped(Path(sys.argv[1]))
     if not IS_FIRST_RELEASE:

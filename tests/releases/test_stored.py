@@ -14,7 +14,7 @@ from pbio_spark.versions import UPGRADE
 from pbio_spark.wire.hints.summary import bytes_to_segment
 from tests.kafka.test_relay import messages
 from tests.kafka.test_store import make, say
-from tests.releases.conftest import ARCHIVES, after_the_first, since_1_0
+from tests.releases.conftest import after_the_first, since
 from tests.releases.reading import numbers
 from tests.releases.store import (
     LATER,
@@ -29,6 +29,7 @@ from tests.releases.store import (
     feed,
     meters,
     store_evolution,
+    store_finite,
     store_skipped,
     store_swap,
 )
@@ -42,14 +43,18 @@ def test_files_keep_their_values_and_format_ids(root, release):
     assert list(pbio.read(root / "indexed.ffs")) == meters(0, 1, 2)
 
 
-@pytest.mark.parametrize("release", [*(n for n in ARCHIVES if not n.startswith(("0.", "1.0.", "1.1."))), store_swap])
+@since("1.2", store_swap)
 def test_a_type_that_returned_with_another_meaning_keeps_it(root):
     assert list(pbio.read(root / "swapped.ffs", readerFormat="oldest")) == [{"lat": 8.0, "lon": 47.0}]
 
 
-@pytest.mark.parametrize(
-    "release", [*(n for n in ARCHIVES if not n.startswith(("0.", "1.0.", "1.1.", "1.2."))), store_skipped]
-)
+@since("1.3", store_finite)
+def test_a_step_with_later_words_of_ecode_runs(root):
+    assert b'{"version":3' in (root / "finite.ffs").read_bytes()
+    assert list(pbio.read(root / "finite.ffs", readerFormat="oldest")) == [{"level": -1.0}]
+
+
+@since("1.3", store_skipped)
 def test_code_goes_on_seeing_a_version_that_its_channel_had_skipped(root):
     pbio.ChannelSpace.open(root / "skipped").channel("sales").submit([{"cents": 100.0}, {"cents": 400.0}])
     assert pbio.read_arrow(root / "skipped", channel="large")["euros"].to_pylist() == [3, 4]
@@ -141,7 +146,7 @@ def test_states_continue_and_footers_are_used(root):
     assert numbers(root / "wide", "meters", filter="{ return input.n < 0; }") == [-1, -2]
 
 
-@since_1_0(store_evolution)
+@since("1.0", store_evolution)
 def test_compressed_versions_keep_their_upgrade_and_their_summary(root):
     rows = pbio.read_arrow(root / "sensors", readerFormat="latest").sort_by("n").to_pylist()
     assert rows == [{"n": 0, "humidity": 0.25, "site": "roof"}, {"n": 1, "humidity": 0.5, "site": "hall"}]
@@ -151,7 +156,7 @@ def test_compressed_versions_keep_their_upgrade_and_their_summary(root):
     assert counts == {"old.ffs.zst": 1, "new.ffs.gz": 1}
 
 
-@since_1_0(store_evolution)
+@since("1.0", store_evolution)
 @pytest.mark.parametrize("has_checkpoints", [True, False])
 def test_an_evolved_channel_and_a_writable_block_continue(root, has_checkpoints):
     for checkpoint in () if has_checkpoints else root.glob("evolved/_log/*.checkpoint"):

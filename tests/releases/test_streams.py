@@ -3,7 +3,7 @@
 import pytest
 
 import pbio_spark as pbio
-from tests.releases.conftest import ARCHIVES, since_1_0
+from tests.releases.conftest import since
 from tests.releases.reading import COLUMNS, numbers, offset
 from tests.releases.store import LATER, append, copy_stream, copy_to_folder, feed, store_receipt, store_schema
 from tests.spark.ingest.job import Job
@@ -30,7 +30,7 @@ def test_queries_that_died_in_a_batch_continue(root, spark):
         assert sorted(numbers(root / "sink", stream)) == [0, 1, 2, 3, 4, 5]
 
 
-@since_1_0(store_receipt)
+@since("1.0", store_receipt)
 def test_the_receipt_keeps_a_repeated_batch_out_of_its_folder(spark, root):
     (root / "sinking/checkpoint/commits/1").unlink()
     (root / "sinking/checkpoint/commits/.1.crc").unlink(missing_ok=True)
@@ -83,9 +83,7 @@ def test_a_checkpoint_is_not_migrated_without_its_folder(root):
         batch(root, offset(root, 1), ignoreMissingFiles=True)
 
 
-@pytest.mark.parametrize(
-    "release", [*(n for n in ARCHIVES if not n.startswith(("0.", "1.0.", "1.1.", "1.2."))), store_schema]
-)
+@since("1.3", store_schema)
 def test_a_stored_schema_keeps_its_columns(root):
     job = Job(root / "landing", schemaLocation=root / "schema")
     job.land(LATER, {"tenths": 21, "site": "roof"})

@@ -71,8 +71,11 @@ def warnings_of(request, tmp_path, caplog):
     """Writes a frame twice through one entry."""
 
     def write(frame):
-        is_pandas = isinstance(frame, pd.DataFrame)
-        schema = pa.table(frame.reset_index(drop=True) if is_pandas else frame).schema
+        plain = frame
+        if isinstance(frame, pd.DataFrame):  # pyarrow 20 would drop the zone of categories from the schema
+            dtypes = {name: column.cat.categories.dtype for name, column in frame.select_dtypes("category").items()}
+            plain = frame.reset_index(drop=True).astype(dtypes)
+        schema = pa.table(plain).schema
         if request.param in ("submit", "publish"):
             space = pbio.ChannelSpace.create(tmp_path / "space")
             channel = space.create_channel(tmp_path.name, schema)

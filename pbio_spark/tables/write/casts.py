@@ -61,7 +61,9 @@ def _cast(values: pa.Array, type_: pa.DataType) -> pa.Array:
         return pa.nulls(len(values), type_)
     if pa.types.is_struct(type_):
         parts = [_cast(part, field.type) for part, field in zip(values.flatten(), type_, strict=True)]
-        return pa.StructArray.from_arrays(parts, fields=list(type_), mask=values.is_null())
+        return pa.StructArray.from_arrays(
+            parts, fields=list(type_), mask=values.is_null() if values.null_count else None
+        )
     if pa.types.is_nested(type_):
         values = pa.concat_arrays([values])  # without the elements around a slice
         elements = _cast(values.values, type_.field(0).type)

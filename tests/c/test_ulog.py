@@ -215,6 +215,7 @@ def test_a_stream_reads_each_row_of_two_uploads_once(tmp_path, topic, restarts):
     assert sorted(rows, key=str) == sorted(pb.read(tmp_path, formatName=topic, columns=schema.names), key=str)
 
 
+@pytest.mark.triggers
 def test_a_stored_schema_grows_with_a_firmware(flights, tmp_path):
     options = {"formatName": GPS, "schemaLocation": str(tmp_path / "schema"), "maxBytesPerTrigger": 2000}
     query = Query(flights, **options)

@@ -61,9 +61,8 @@ def _cast(values: pa.Array, type_: pa.DataType) -> pa.Array:
         return pa.nulls(len(values), type_)
     if pa.types.is_struct(type_):
         parts = [_cast(part, field.type) for part, field in zip(values.flatten(), type_, strict=True)]
-        return pa.StructArray.from_arrays(
-            parts, fields=list(type_), mask=values.is_null() if values.null_count else None
-        )
+        mask = values.is_null() if values.null_count else None  # pyarrow 20 aborts if a map's entries have one
+        return pa.StructArray.from_arrays(parts, fields=list(type_), mask=mask)
     if pa.types.is_nested(type_):
         values = pa.concat_arrays([values])  # without the elements around a slice
         elements = _cast(values.values, type_.field(0).type)

@@ -72,12 +72,13 @@ def _place_step(parent: Format, text: TransformText, columns: Candidates, gaps: 
     """Columns that add to the result of an existing step extend it, and make no branch."""
     known, history, record = columns.known, columns.known.history, columns.record
     version = history.version_of(parent.id.hex())
-    children = _list_children(version, text, record, known)
-    if text.is_idle and text.target.lower() != LATEST and not children:
+    results = _list_extended(text, record, known)
+    if text.is_idle and text.target.lower() != LATEST and not _list_children(version, results, known):
         # The writer says that the columns mean what the parent's fields do, so they regain what a frame has dropped.
         columns = Candidates(columns.close_gaps(gaps, [version]), record.name, known, {})
         record = with_units(columns.record, parent.record)
-        children = _list_children(version, text, record, known)
+        results = _list_extended(text, record, known)
+    children = _list_children(version, results, known)
 
     def take(start: Format, base: Version | None) -> Placement:
         model = _choose_twin(base, known) if base else None
@@ -90,7 +91,7 @@ def _place_step(parent: Format, text: TransformText, columns: Candidates, gaps: 
     if text.is_idle:
         is_passed = version.stem in history.superseded and extends(record, parent.record)
         return (columns.place_in([version]) if is_passed else None) or take(parent, None)
-    if text.target.lower() != LATEST or not (results := _list_extended(text, record, known)):
+    if text.target.lower() != LATEST or not results:
         return take(parent, None)
     result, prior = results[0]
     try:
@@ -116,8 +117,8 @@ def _list_extended(text: TransformText, record: Record, known: KnownVersions) ->
     return list(list_results(text, known, is_extended))
 
 
-def _list_children(parent: Version, text: TransformText, record: Record, known: KnownVersions) -> list[Version]:
-    return [result for result, prior in _list_extended(text, record, known) if known.version_of(prior) is parent]
+def _list_children(parent: Version, results: list[tuple[Version, Format]], known: KnownVersions) -> list[Version]:
+    return [result for result, prior in results if known.version_of(prior) is parent]
 
 
 def _has_other_changes(latest: Version, history: History) -> MorphError:

@@ -216,12 +216,69 @@ def test_a_step_without_changes_keeps_units_and_integers(counted, warnings, mode
     assert not warnings()
 
 
-def test_a_job_keeps_its_stored_version_without_units(counted):
-    bare = pbio.evolve(COUNTED, {"s": {"id": "int64", "n": "float64", "t": "float64", "hot": "bool"}}, changes={})
+def list_units(folder):
+    return {
+        field.name: unit.decode() for field in read(folder).schema if (unit := (field.metadata or {}).get(b"units"))
+    }
+
+
+@pytest.mark.parametrize(
+    ("changes", "renames", "units"),
+    [
+        ({}, {}, {"t": "degC"}),
+        ({"id": "key"}, {"id": "key"}, {"t": "degC"}),
+        ({"id": "id - 100"}, {}, {"t": "degC"}),
+        ({"t": "temp"}, {"t": "temp"}, {"temp": "degC"}),
+        ({"t": "t - 273.15"}, {}, {}),
+        ({"t": None}, {}, {}),
+    ],
+)
+@pytest.mark.parametrize("to", ["s@1", "s"])
+def test_a_step_keeps_the_units_of_what_it_copies(counted, warnings, changes, renames, units, to):
+    cleaned = read(counted).to_pandas().rename(columns=renames).assign(hot=True)
+    for parent in (to, to, "latest" if changes else to):
+        append(counted, cleaned, transforms=step(parent, changes))
+        assert (labels(counted), list_units(counted)) == (["s@1", "s@2"], units)
+        assert read(counted).schema.field("n").type == pa.int32()
+    assert not warnings()
+
+
+@pytest.mark.parametrize("to", ["s@1", "latest"])
+def test_an_extension_of_a_step_keeps_its_units(counted, to):
+    cleaned = read(counted).to_pandas().rename(columns={"t": "temp"})
+    append(counted, cleaned, transforms=step("s@1", {"t": "temp"}))
+    for _ in range(2):
+        append(counted, cleaned.assign(hot=True), transforms=step(to, {"t": "temp"}))
+        assert (len(labels(counted)), list_units(counted)) == (3, {"temp": "degC"})
+    assert column(counted, "t") == [20] * 4 + [30] * 4
+
+
+def test_a_column_that_fills_two_units_gains_neither(tmp_path):
+    write(tmp_path / "1.ffs", {"s": {"id": "int64", "c": CELSIUS, "f": FAHRENHEIT}}, {"id": 1, "c": 1.0, "f": 2.0})
+    append(tmp_path, {"id": [2], "t": [5.0]}, transforms=step("s@1", {"c": "t", "f": "t"}))
+    assert (column(tmp_path, "c"), column(tmp_path, "f"), list_units(tmp_path)) == ([1, 5], [2, 5], {})
+
+
+def test_parts_of_columns_keep_their_units_through_a_rename(tmp_path):
+    celsius = {"units": "degC"}
+    probe = pa.struct([pa.field("t", pa.float64(), metadata=celsius)])
+    schema = pa.schema([("id", pa.int64()), ("probe", probe), pa.field("ts", pa.list_(pa.float64()), metadata=celsius)])
+    append(tmp_path, pa.table({"id": [1], "probe": [{"t": 1.0}], "ts": [[2.0]]}, schema), formatName="s")
+    rows = {"id": [2], "inlet": [{"t": 3.0}], "outlet": [{"t": 4.0}], "ts": [[5.0]]}
+    for _ in range(2):
+        append(tmp_path, rows, transforms=step("s@1", {"probe": "inlet"}))
+    latest = read(tmp_path).schema
+    units = [(latest.field(name).type["t"].metadata or {}).get(b"units") for name in ("inlet", "outlet")]
+    assert (labels(tmp_path), list_units(tmp_path), units) == (["s@1", "s@2"], {"ts": "degC"}, [b"degC", None])
+
+
+@pytest.mark.parametrize("changes", [{}, {"id": "id - 100"}])
+def test_a_job_keeps_its_stored_version_without_units(counted, changes):
+    bare = pbio.evolve(COUNTED, {"s": {"id": "int64", "n": "float64", "t": "float64", "hot": "bool"}}, changes=changes)
     cleaned = read(counted).to_pandas().assign(hot=True)
     write(counted / "2.ffs", bare, {"id": 3, "n": 1.0, "t": 40.0, "hot": True})
-    append(counted, cleaned, transforms=step("s@1", {}))
-    assert (labels(counted), column(counted, "t", "latest")) == (["s@1", "s@2"], [20, 20, 30, 30, 40])
+    append(counted, cleaned, transforms=step("s@1", changes))
+    assert (labels(counted), sorted(column(counted, "t", "latest"))) == (["s@1", "s@2"], [20, 20, 30, 30, 40])
 
 
 @pytest.mark.parametrize("at", [pa.array([2_000_000], pa.timestamp("us", "UTC")), ["2"]])

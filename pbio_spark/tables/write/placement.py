@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 import pyarrow as pa
@@ -13,7 +14,7 @@ from morph.evolution.complete import write_program
 from morph.planning.binding import field_to_kind
 from morph.shortform.numbers import is_moment_and_number
 from morph.twins import is_nullable, with_null_bit, with_null_elements
-from morph.units import field_at, record_to_fields, struct_at
+from morph.units import Path, field_at, record_to_fields, struct_at
 from morph.versions import record_to_shape
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import VOID
@@ -97,12 +98,12 @@ def is_same_type(record: Record, other: Record) -> bool:
     return record_to_shape(record) == record_to_shape(other)
 
 
-def with_units(record: Record, model: Record) -> Record:
-    """A record type of columns, in which fields without a unit have that of their namesake in another."""
+def with_units(record: Record, model: Record | Mapping[Path, Field]) -> Record:
+    """A record type of columns, in which fields without a unit have that of the model's field with their path."""
     own = record_to_fields(record)
     units = {
         (struct_at(record, path[:-1]).name, path[-1]): field.notes.units
-        for path, field in record_to_fields(model).items()
+        for path, field in (record_to_fields(model) if isinstance(model, Record) else model).items()
         if field.notes.units and path in own and _is_same_sort(own[path], field)
     }
 

@@ -12,13 +12,15 @@ import pyarrow as pa
 from ecode import Program
 from ecode.limits import Limits
 from ecode.syntax.lexer import Lexer
-from ecode.types import Record
+from ecode.types import Field, Record
 from morph import MorphError, compile_transform
 from morph.effects import Computed, Linear, programs_to_effects
 from morph.evolution.complete import complete_transform, write_program
 from morph.history import History
+from morph.shortform.fills import parse_fills
+from morph.shortform.writer import ProgramDraft
 from morph.twins import count_nullable
-from morph.units import NO_UNITS
+from morph.units import NO_UNITS, Path, record_to_fields
 from morph.versions import Version, record_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -69,23 +71,29 @@ def place_steps(
 
 
 def _place_step(parent: Format, text: TransformText, columns: Candidates, gaps: Mapping[str, pa.Array]) -> Placement:
-    """Columns that add to the result of an existing step extend it, and make no branch."""
+    """Columns that add to the result of an existing step extend it, and make no branch.
+
+    In a new step, copied columns regain what a frame has dropped, unless the parent is `latest`, which moves.
+    """
     known, history, record = columns.known, columns.known.history, columns.record
     version = history.version_of(parent.id.hex())
     results = _list_extended(text, record, known)
-    if text.is_idle and text.target.lower() != LATEST and not _list_children(version, results, known):
-        # The writer says that the columns mean what the parent's fields do, so they regain what a frame has dropped.
-        columns = Candidates(columns.close_gaps(gaps, [version]), record.name, known, {})
-        record = with_units(columns.record, parent.record)
+    if text.target.lower() != LATEST and not _list_children(version, results, known):
+        copies = _list_copies(text, record, parent.record)
+        unchanged = {name: gaps[name] for name in gaps if (name,) in copies and copies[name,].name == name}
+        columns = Candidates(columns.close_gaps(unchanged, [version]), record.name, known, {})
+        record = with_units(columns.record, copies)
         results = _list_extended(text, record, known)
     children = _list_children(version, results, known)
 
-    def take(start: Format, base: Version | None) -> Placement:
+    def take(start: Format, result: Version | None) -> Placement:
+        own = with_units(record, result.shape) if result else record
+        base = result.base if result and _is_type_of(result, record) else result
         model = _choose_twin(base, known) if base else None
-        return Placement(columns.schema, record.name, record, model, known.formats if base else (), ((start, text),))
+        return Placement(columns.schema, record.name, own, model, known.formats if base else (), ((start, text),))
 
-    if same := [child for child in children if child.shape == record_to_shape(record)]:
-        return take(parent, min(same, key=lambda child: child.base is not None).base)
+    if same := [child for child in children if _is_type_of(child, record)]:
+        return take(parent, min(same, key=lambda child: (_lacks_units(record, child), child.base is not None)))
     if children:
         return take(parent, children[0])
     if text.is_idle:
@@ -107,14 +115,47 @@ def _place_step(parent: Format, text: TransformText, columns: Candidates, gaps: 
     return replace(take(parent, None), warning=warning)
 
 
+def _list_copies(text: TransformText, record: Record, parent: Record) -> dict[Path, Field]:
+    """For each column that `changes` copies or renames, the parent's field; not if it fills several units."""
+    if text.ecode is not None:
+        return {}
+    try:
+        draft = ProgramDraft(record, parent, parse_fills(text.changes or {}, "changes", record, parent))
+    except MorphError:  # `evolve` will report it
+        return {}
+    fields = record_to_fields(parent)
+    pairs = [(column, fields[path]) for path, column in draft.copies.items() if path in fields]
+    copies = dict(pairs)
+    disputed = {column for column, field in pairs if field.notes.units != copies[column].notes.units}
+    return {column: field for column, field in copies.items() if column not in disputed}
+
+
+def _lacks_units(record: Record, version: Version) -> bool:
+    return not {*NO_UNITS.stated_by(version.shape).wanted} <= {*NO_UNITS.stated_by(record).wanted}
+
+
+def _is_type_of(version: Version, record: Record) -> bool:
+    return record_to_shape(with_units(record, version.shape)) == version.shape
+
+
+def _list_reached(
+    text: TransformText, record: Record, known: KnownVersions, is_wanted: Callable[[Version], bool]
+) -> Iterator[tuple[Version, Format]]:
+    """Those of `list_results` whose units a record type states, and then those whose units the step gives it."""
+    yield from list_results(text, known, lambda version: not _lacks_units(record, version) and is_wanted(version))
+    if text.is_idle and text.target.lower() == LATEST:  # neither the changes nor the parent identify a step
+        return
+    for result, prior in list_results(
+        text, known, lambda version: _lacks_units(record, version) and is_wanted(version)
+    ):
+        if not _lacks_units(with_units(record, _list_copies(text, record, prior.record)), result):
+            yield result, prior
+
+
 def _list_extended(text: TransformText, record: Record, known: KnownVersions) -> list[tuple[Version, Format]]:
-    """Those of `list_results` whose fields and units a record type all has."""
-    graph, units = known.history.graph, {*NO_UNITS.stated_by(record).wanted}
-
-    def is_extended(result: Version) -> bool:
-        return {*NO_UNITS.stated_by(result.shape).wanted} <= units and extends(record, graph.known(result.key))
-
-    return list(list_results(text, known, is_extended))
+    """Those of `_list_reached` whose fields a record type all has."""
+    graph = known.history.graph
+    return list(_list_reached(text, record, known, lambda result: extends(record, graph.known(result.key))))
 
 
 def _list_children(parent: Version, results: list[tuple[Version, Format]], known: KnownVersions) -> list[Version]:
@@ -168,8 +209,7 @@ def _link_latest(latest: Format, known: KnownVersions) -> Format:
 
 def find_taken(text: TransformText, record: Record, known: KnownVersions) -> Iterator[Format]:
     """The formats to which known ones of a type have a step with the same changes, the latest first."""
-    shape = record_to_shape(record)
-    return (prior for _, prior in list_results(text, known, lambda version: version.shape == shape))
+    return (prior for _, prior in _list_reached(text, record, known, lambda version: _is_type_of(version, record)))
 
 
 def list_results(

@@ -253,6 +253,44 @@ def test_an_extension_of_a_step_keeps_its_units(counted, to):
     assert column(counted, "t") == [20] * 4 + [30] * 4
 
 
+@pytest.mark.parametrize("to", ["record@1", "latest"])
+@pytest.mark.parametrize("days", [("n", "", "n"), ("age", "", "age"), ("", "n", "age", ""), ("n", "age", "", "n")])
+def test_gaps_that_come_and_go_make_no_further_version(tmp_path, warnings, to, days):
+    """pandas makes floats of integers with a gap, in structures too."""
+    tables = [
+        pa.table(
+            {
+                "id": [2 * day, 2 * day + 1],
+                "n": [1, None if gap == "n" else 2],
+                "fix": [{"age": 3}, {"age": None if gap == "age" else 4}],
+            }
+        )
+        for day, gap in enumerate(("", *days))
+    ]
+    append(tmp_path, tables[0])
+    for table in tables[1:]:
+        append(tmp_path, table.to_pandas().rename(columns={"n": "lag"}), transforms=step(to, {"n": "lag"}))
+    whole = pa.concat_tables(tables)
+    for version, name in (("record@1", "n"), ("record@2", "lag"), ("latest", "lag")):
+        assert read(tmp_path, version).sort_by("id").to_pylist() == whole.rename_columns({"n": name}).to_pylist()
+    assert not warnings()
+
+
+@pytest.mark.parametrize(("to", "count", "repeats"), [("s@1", 8, False), ("latest", 8.0, False), ("latest", 8, True)])
+def test_a_step_does_not_repeat_silently_after_a_gap(counted, warnings, to, count, repeats):
+    for day, counts in ((3, [7, None]), (4, [count])):
+        append(counted, pd.DataFrame({"id": day, "n": counts, "t": 2000.0}), transforms=step(to, {"t": "t / 1000"}))
+    assert column(counted, "t") == [20, 30, 2, 2, 0.002 if repeats else 2]
+    assert ['let "to" be s@1 to apply them once' in warning for warning in warnings()] == [True] * repeats
+
+
+def test_a_step_does_not_cast_cents_to_the_decimals_of_another_job(tmp_path):
+    write(tmp_path / "1.ffs", EUROS, {"id": 1, "price": 1.5})
+    for number, price in ((2, Decimal("2.50")), (3, 350)):
+        append(tmp_path, {"id": [number], "price": [price]}, transforms=step("order@1", TO_EUROS))
+    assert column(tmp_path, "price") == [1.5, 2.5, 3.5]
+
+
 def test_a_column_that_fills_two_units_gains_neither(tmp_path):
     write(tmp_path / "1.ffs", {"s": {"id": "int64", "c": CELSIUS, "f": FAHRENHEIT}}, {"id": 1, "c": 1.0, "f": 2.0})
     append(tmp_path, {"id": [2], "t": [5.0]}, transforms=step("s@1", {"c": "t", "f": "t"}))

@@ -18,7 +18,7 @@ from pbio_spark.columns import format_to_encode_plan
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.claims import list_claims
-from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.formats.arrow.schema import VOID, record_to_arrow
 from pbio_spark.formats.arrow.written import columns_to_record, plain_schema
 from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.layout import record_to_format
@@ -124,6 +124,22 @@ class Candidates:
 
     def close_gaps(self, gaps: Mapping[str, pa.Array], versions: Sequence[Version]) -> pa.Schema:
         return close_gaps(self.schema, gaps, map(self._record_of, reversed(versions)))
+
+    def widen_to(self, version: Version) -> Candidates | None:
+        """The columns with numbers at least as wide as a version's, if they then have all its fields.
+
+        Decimals must stay as they are, since expressions see their stored numbers.
+        """
+        record = self._record_of(version)
+        if extends(self.record, record):
+            return self
+        if self.list_paths(version) <= self.paths:
+            with suppress(PbioError):  # their types do not go together
+                columns = Candidates(self._cast(merge([record, self.record])), self.record.name, self.known, {})
+                own, wide = record_to_fields(self.record), record_to_fields(columns.record)
+                if all(own[path].notes.logical in (VOID, wide[path].notes.logical) for path in own.keys() & wide):
+                    return columns if extends(columns.record, record) else None
+        return None
 
     def place_as(self, version: Version) -> Placement:
         """The columns, cast to a version."""

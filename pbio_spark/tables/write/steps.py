@@ -71,26 +71,27 @@ def place_steps(
 
 
 def _place_step(parent: Format, text: TransformText, columns: Candidates, gaps: Mapping[str, pa.Array]) -> Placement:
-    """Columns that add to the result of an existing step extend it, and make no branch.
+    """Columns that fill the result of an existing step are that version or extend it, and make no branch.
 
     In a new step, copied columns regain what a frame has dropped, unless the parent is `latest`, which moves.
     """
     known, history, record = columns.known, columns.known.history, columns.record
     version = history.version_of(parent.id.hex())
-    results = _list_extended(text, record, known)
-    if text.target.lower() != LATEST and not _list_children(version, results, known):
+    results = list(_list_reached(text, record, known, lambda result: bool(columns.widen_to(result))))
+    children = [result for result, prior in results if known.version_of(prior) is version]
+    if not children and text.target.lower() != LATEST:
         copies = _list_copies(text, record, parent.record)
         unchanged = {name: gaps[name] for name in gaps if (name,) in copies and copies[name,].name == name}
         columns = Candidates(columns.close_gaps(unchanged, [version]), record.name, known, {})
         record = with_units(columns.record, copies)
-        results = _list_extended(text, record, known)
-    children = _list_children(version, results, known)
 
     def take(start: Format, result: Version | None) -> Placement:
-        own = with_units(record, result.shape) if result else record
-        base = result.base if result and _is_type_of(result, record) else result
-        model = _choose_twin(base, known) if base else None
-        return Placement(columns.schema, record.name, own, model, known.formats if base else (), ((start, text),))
+        steps = ((start, text),)
+        if result is None or (wide := columns.widen_to(result)) is None:
+            return Placement(columns.schema, record.name, record, steps=steps)
+        base = result.base if _is_type_of(result, wide.record) else result
+        model, relatives = (_choose_twin(base, known), known.formats) if base else (None, ())
+        return Placement(wide.schema, record.name, with_units(wide.record, result.shape), model, relatives, steps)
 
     if same := [child for child in children if _is_type_of(child, record)]:
         return take(parent, min(same, key=lambda child: (_lacks_units(record, child), child.base is not None)))
@@ -109,8 +110,8 @@ def _place_step(parent: Format, text: TransformText, columns: Candidates, gaps: 
     earlier, label = history.labels[prior.id.hex()], history.label(version)
     warning = (
         f"these changes already lead from {history.label(result.stem)} to {earlier}, and now apply once more, since "
-        f'the columns are new. In the option transforms, let "to" be {earlier} to apply them once, or {label} to '
-        "confirm this"
+        f'the columns or their types are new. In the option transforms, let "to" be {earlier} to apply them once, or '
+        f"{label} to confirm this"
     )
     return replace(take(parent, None), warning=warning)
 
@@ -150,16 +151,6 @@ def _list_reached(
     ):
         if not _lacks_units(with_units(record, _list_copies(text, record, prior.record)), result):
             yield result, prior
-
-
-def _list_extended(text: TransformText, record: Record, known: KnownVersions) -> list[tuple[Version, Format]]:
-    """Those of `_list_reached` whose fields a record type all has."""
-    graph = known.history.graph
-    return list(_list_reached(text, record, known, lambda result: extends(record, graph.known(result.key))))
-
-
-def _list_children(parent: Version, results: list[tuple[Version, Format]], known: KnownVersions) -> list[Version]:
-    return [result for result, prior in results if known.version_of(prior) is parent]
 
 
 def _has_other_changes(latest: Version, history: History) -> MorphError:

@@ -333,6 +333,6 @@ TIME = ValueSyntax(
     text_to_time,
     time_to_text,
     "r[:-6] + 'Z' if (r := x.isoformat())[-6:] == '+00:00' else TIME(x)",
-    "ISO(x) if x[4::3] == '--T::Z' else TIME_OF(x)",
+    "ISO(x) if x[4::3] == '--T::Z' and 'T24' not in x else TIME_OF(x)",
     names={"TIME": time_to_text, "TIME_OF": text_to_time, "ISO": datetime.fromisoformat},
 )

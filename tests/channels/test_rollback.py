@@ -1,0 +1,45 @@
+"""A channel returns to an earlier type, after evolutions that declared no step."""
+
+import pytest
+
+import pbio_spark as pbio
+
+
+def to_format(*names):
+    return pbio.Format.of({"reading": {"id": "int64", **dict.fromkeys(names, "float64")}})
+
+
+def read_column(handle, name):
+    return [event.values[name] for event in handle.subscribe(start="earliest", on_unfilled="ignore").events()]
+
+
+@pytest.mark.parametrize(("added", "kept"), [("b", 0), ("bc", 0), ("bc", 1), ("bcd", 1)])
+@pytest.mark.parametrize(("changes", "factor"), [({}, 1), ({"a": "a / 1000"}, 1000)])
+def test_an_earlier_type_becomes_a_new_version(tmp_path, added, kept, changes, factor):
+    versions = [to_format("a", *added[:count]) for count in range(len(added) + 1)]
+    last = pbio.evolve(versions[-1], versions[kept], changes=dict.fromkeys(added[kept:]) | changes)
+    space = pbio.ChannelSpace.create(tmp_path / "space")
+    space.create_channel("c", versions[0]).submit({"id": 1, "a": 1.0})
+    small = space.derive_channel("small", "c", filter="{ return input.a < 3.5; }")
+    for version in (*versions[1:], last, last):
+        space.evolve_channel("c", version)
+    assert pbio.ChannelSpace.open(space.root).channel("c").format == last
+    first, wide, new = (space.create_channel("c", form, exist_ok=True) for form in (versions[0], versions[-1], last))
+    wide.submit({"id": 2, "a": 2.0, **dict.fromkeys(added, 0.0)})
+    new.submit({"id": 3, "a": 3.0 * factor, **dict.fromkeys(added[:kept], 0.0)})
+    first.submit({"id": 4, "a": 4.0})
+    assert read_column(first, "a") == read_column(wide, "a") == [1, 2, 3, 4]
+    assert read_column(small, "id") == [2, 3]
+    table = pbio.read_arrow(space.root, channel="c")
+    assert read_column(new, "a") == table["a"].to_pylist() == [number * factor for number in (1, 2, 3, 4)]
+
+
+def test_a_field_that_was_dropped_and_added_again_survives_the_return(tmp_path):
+    first, again = to_format("a", "b"), to_format("a")
+    versions = pbio.evolve(first, to_format(), changes={"a": None, "b": None}), again
+    space = pbio.ChannelSpace.create(tmp_path / "space")
+    space.create_channel("c", first)
+    _, older, last = (space.evolve_channel("c", form) for form in (*versions, pbio.evolve(again, first, changes={})))
+    older.submit({"id": 1, "a": 1.0})
+    last.submit({"id": 2, "a": 2.0, "b": 0.0})
+    assert read_column(older, "a") == read_column(last, "a") == [1, 2]

@@ -149,8 +149,10 @@ class ChannelVersions:
 
     def _unroll(self, formats: Sequence[Format]) -> Iterable[Format]:
         """A return to the first type closes a circle of bare formats. An unbroken chain of twins shows its start."""
+        if not self._links:
+            return ()
         first, twins = record_to_shape(self.find_root(self.formats[0]).record), dict[bytes, Format]()
-        if self._links and any(record_to_shape(form.record) == first for form in filter(prior_ids, formats)):
+        if any(record_to_shape(form.record) == first for form in filter(prior_ids, formats)):
             for form in dict.fromkeys(formats):
                 twin = self._links.get(form, form)
                 steps = [replace(step, prior=twins[step.prior].id) for step in twin.transforms if step.prior in twins]

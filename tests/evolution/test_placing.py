@@ -310,13 +310,13 @@ def test_parts_of_columns_keep_their_units_through_a_rename(tmp_path):
     assert (labels(tmp_path), list_units(tmp_path), units) == (["s@1", "s@2"], {"ts": "degC"}, [b"degC", None])
 
 
-@pytest.mark.parametrize("changes", [{}, {"id": "id - 100"}])
+@pytest.mark.parametrize("changes", [{}, {"n": "n + 1"}])
 def test_a_job_keeps_its_stored_version_without_units(counted, changes):
     bare = pbio.evolve(COUNTED, {"s": {"id": "int64", "n": "float64", "t": "float64", "hot": "bool"}}, changes=changes)
     cleaned = read(counted).to_pandas().assign(hot=True)
     write(counted / "2.ffs", bare, {"id": 3, "n": 1.0, "t": 40.0, "hot": True})
     append(counted, cleaned, transforms=step("s@1", changes))
-    assert (labels(counted), sorted(column(counted, "t", "latest"))) == (["s@1", "s@2"], [20, 20, 30, 30, 40])
+    assert (labels(counted), column(counted, "t", "latest")) == (["s@1", "s@2"], [20, 20, 30, 30, 40])
 
 
 @pytest.mark.parametrize("at", [pa.array([2_000_000], pa.timestamp("us", "UTC")), ["2"]])

@@ -24,7 +24,7 @@ from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.merge import extends, find_wider, merge
 from pbio_spark.tables.write.casts import cast_column, cast_schema
-from pbio_spark.tables.write.placement import Placement, is_same_type, with_units
+from pbio_spark.tables.write.placement import Placement, has_type
 
 
 class Dispute(NamedTuple):
@@ -166,7 +166,7 @@ class Candidates:
         return version.base is None and version in self._history.linked
 
     def _rank(self, version: Version) -> tuple[int, ...]:
-        is_own_type, read = self._has_type(self._record_of(version)), read_as(self._record_of(version))
+        is_own_type, read = has_type(self.record, self._record_of(version)), read_as(self._record_of(version))
         return (
             len(self.list_paths(version)),
             is_own_type or (read is not None and extends(read, self.record)),
@@ -191,11 +191,8 @@ class Candidates:
             format_to_encode_plan(record_to_format(record), placement.schema)
         return placement
 
-    def _has_type(self, record: Record) -> bool:
-        return is_same_type(with_units(self.record, record), record)
-
     def _cast(self, record: Record) -> pa.Schema:
-        if self._has_type(record) or read_as(record) is None:
+        if has_type(self.record, record) or read_as(record) is None:
             return self.schema
         return cast_schema(plain_schema(self.schema), record_to_arrow(record))
 

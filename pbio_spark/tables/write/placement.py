@@ -98,6 +98,11 @@ def is_same_type(record: Record, other: Record) -> bool:
     return record_to_shape(record) == record_to_shape(other)
 
 
+def has_type(record: Record, model: Record) -> bool:
+    """Whether a record type of columns is another, apart from units that it does not state."""
+    return is_same_type(with_units(record, model), model)
+
+
 def with_units(record: Record, model: Record | Mapping[Path, Field]) -> Record:
     """A record type of columns, in which fields without a unit have that of the model's field with their path."""
     own = record_to_fields(record)

@@ -21,7 +21,7 @@ from morph.shortform.fills import parse_fills
 from morph.shortform.writer import ProgramDraft
 from morph.twins import count_nullable
 from morph.units import NO_UNITS, Path, record_to_fields
-from morph.versions import Version, record_to_shape
+from morph.versions import Version
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.written import columns_to_record
@@ -33,7 +33,7 @@ from pbio_spark.options.options import Options, nulls_of
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.version_names import LATEST
 from pbio_spark.tables.write.candidates import Candidates
-from pbio_spark.tables.write.placement import Placement, extend, is_same_type, with_units
+from pbio_spark.tables.write.placement import Placement, extend, has_type, is_same_type, with_units
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -89,11 +89,11 @@ def _place_step(parent: Format, text: TransformText, columns: Candidates, gaps: 
         steps = ((start, text),)
         if result is None or (wide := columns.widen_to(result)) is None:
             return Placement(columns.schema, record.name, record, steps=steps)
-        base = result.base if _is_type_of(result, wide.record) else result
+        base = result.base if has_type(wide.record, result.shape) else result
         model, relatives = (_choose_twin(base, known), known.formats) if base else (None, ())
         return Placement(wide.schema, record.name, with_units(wide.record, result.shape), model, relatives, steps)
 
-    if same := [child for child in children if _is_type_of(child, record)]:
+    if same := [child for child in children if has_type(record, child.shape)]:
         return take(parent, min(same, key=lambda child: (_lacks_units(record, child), child.base is not None)))
     if children:
         return take(parent, children[0])
@@ -133,10 +133,6 @@ def _list_copies(text: TransformText, record: Record, parent: Record) -> dict[Pa
 
 def _lacks_units(record: Record, version: Version) -> bool:
     return not {*NO_UNITS.stated_by(version.shape).wanted} <= {*NO_UNITS.stated_by(record).wanted}
-
-
-def _is_type_of(version: Version, record: Record) -> bool:
-    return record_to_shape(with_units(record, version.shape)) == version.shape
 
 
 def _list_reached(
@@ -200,7 +196,7 @@ def _link_latest(latest: Format, known: KnownVersions) -> Format:
 
 def find_taken(text: TransformText, record: Record, known: KnownVersions) -> Iterator[Format]:
     """The formats to which known ones of a type have a step with the same changes, the latest first."""
-    return (prior for _, prior in _list_reached(text, record, known, lambda version: _is_type_of(version, record)))
+    return (prior for _, prior in _list_reached(text, record, known, lambda version: has_type(record, version.shape)))
 
 
 def list_results(

@@ -18,6 +18,9 @@ from morph.transforms import (
     record_to_version,
 )
 
+IMPLIED = "\n/* implied by the order of the types */"
+"""The end of a program that stands for an undeclared step: the bare type of its source came after its target."""
+
 
 @dataclass(eq=False, slots=True)
 class Version:
@@ -150,8 +153,10 @@ class VersionFinder:
         waits.add_edges_from((key, other) for key in waiting for other in waiting[key] if other in waiting)
         circle = set[Key]().union(*nx.attracting_components(waits))
         bare = [key for key in waiting if key in circle and not self._parents[key]]
-        waits.remove_edges_from(list(waits.out_edges(bare)))
-        roots = (key for key in bare if not nx.ancestors(waits, key).isdisjoint(waiting[key]))
+        implied = {hop.source for hop in self._graph.transforms if hop.ecode.endswith(IMPLIED)}
+        starts = [key for key in bare if implied.isdisjoint(waiting[key])]
+        waits.remove_edges_from(list(waits.out_edges(starts)))
+        roots = (key for key in starts if not nx.ancestors(waits, key).isdisjoint(waiting[key]))
         if (root := next(roots, None)) is None:
             self.unordered |= circle
             root = next(key for key in (*bare, *waiting) if key in circle)

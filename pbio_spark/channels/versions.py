@@ -6,7 +6,7 @@ fills. Such a step is carried by a twin of the bare format, which readers get be
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache, cached_property, lru_cache
@@ -25,7 +25,7 @@ from pbio_spark.channels.types import WHOLE, AnyType, is_format_of, stored_forma
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.evolve import evolve, with_transforms
+from pbio_spark.formats.evolve import with_implied_step
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
 from pbio_spark.formats.history import prior_ids, with_history
 from pbio_spark.formats.spellings import DEFAULT_NAME
@@ -116,17 +116,13 @@ class ChannelVersions:
         return Matcher({version.id.hex(): version.record for version in self.formats}, WHOLE)
 
     @cached_property
-    def _stored(self) -> tuple[Format, ...]:
-        """The versions and what their transforms lead to, the oldest first."""
+    def _linked(self) -> tuple[Format, ...]:
+        """The versions, what their transforms lead to, and the steps of the evolutions that declare none."""
         stored = dict[Format, None]()
-        for version in reversed(self.formats):
-            stored |= {} if version in stored else dict.fromkeys(self._with_priors(version))
-        return tuple(replace(form, history=()) for form in reversed(stored))
-
-    @cached_property
-    def _links(self) -> dict[Format, Format]:
-        """For each bare format that an evolution brought, the twin with its step."""
-        history, links, ancestors = formats_to_history(self._stored), dict[Format, Format](), set[Version]()
+        for form in reversed(self.formats):
+            stored |= {} if form in stored else dict.fromkeys(self._with_priors(form))
+        formats = [replace(form, history=()) for form in reversed(stored)]
+        history, ancestors = formats_to_history(tuple(formats)), set[Version]()
         family = set(history.find_family([history.version_of(self.formats[0].id.hex())]))
         for number, (old, new) in enumerate(pairwise(self.formats), 1):
             ancestors |= history.version_of(old.id.hex()).ancestors
@@ -134,31 +130,12 @@ class ChannelVersions:
             # Without its link, a new type seems to be an ancestor if a later step returns from it.
             if version not in family or (version in ancestors and self._has_new_root(number)):
                 family.update(history.find_family([version]))
-                if twin := _link(old, root := self.find_root(new)):
-                    links[root] = twin
-        return links
+                formats += filter(None, [_link(old, self.find_root(new))])
+        return tuple(formats)
 
     def _has_new_root(self, place: int) -> bool:
         earlier = {record_to_shape(form.record) for older in self.formats[:place] for form in self._with_priors(older)}
         return record_to_shape(self.find_root(self.formats[place]).record) not in earlier
-
-    @cached_property
-    def _linked(self) -> tuple[Format, ...]:
-        """The stored formats, and the steps of the evolutions that declare none."""
-        return tuple(dict.fromkeys((*self._stored, *self._links.values(), *self._unroll(self._stored))))
-
-    def _unroll(self, formats: Sequence[Format]) -> Iterable[Format]:
-        """A return to the first type closes a circle of bare formats. An unbroken chain of twins shows its start."""
-        if not self._links:
-            return ()
-        first, twins = record_to_shape(self.find_root(self.formats[0]).record), dict[bytes, Format]()
-        if any(record_to_shape(form.record) == first for form in filter(prior_ids, formats)):
-            for form in dict.fromkeys(formats):
-                twin = self._links.get(form, form)
-                steps = [replace(step, prior=twins[step.prior].id) for step in twin.transforms if step.prior in twins]
-                if steps or twin is not form:
-                    twins[form.id] = with_transforms(twin, steps, ())
-        return twins.values()
 
     def find_root(self, form: Format) -> Format:
         """The bare format at which the transforms of one end."""
@@ -172,9 +149,7 @@ class ChannelVersions:
         return _link(max(alike, key=lambda version: len(record_to_leaves(version.record))), root)
 
     def _find_routes(self, form: Format) -> dict[Format, Route]:
-        brought = self._with_priors(form)
-        twins = self._unroll((*self._stored, *reversed(brought)))
-        history = formats_to_history(tuple(dict.fromkeys((*self._linked, *brought, *twins))))
+        history = formats_to_history(tuple(dict.fromkeys((*self._linked, *self._with_priors(form)))))
         routes = history.find_routes(form.id.hex())
         places = {version: history.version_of(version.id.hex()) for version in self.formats}
         return {version: routes[place] for version, place in places.items() if place in routes}
@@ -255,7 +230,7 @@ def needs_step(old: Format, new: Format, store: FormatStore) -> bool:
 def _link(old: Format, bare: Format) -> Format | None:
     """The twin of a format that takes its fields to another by name; None if no program can."""
     with suppress(PbioError, MorphError):
-        return replace(evolve(replace(old, history=()), bare, changes={}), history=())
+        return replace(with_implied_step(bare, replace(old, history=())), history=())
     return None
 
 

@@ -31,7 +31,7 @@ from morph.shortform.fills import Changes, parse_fills
 from morph.shortform.inverse import draft_upgrade, find_field
 from morph.shortform.numbers import is_date_and_moment
 from morph.shortform.writer import hidden_structs
-from morph.versions import record_to_shape
+from morph.versions import IMPLIED, record_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import layouts_to_body
 from pbio_spark.formats.body.opt_info import (
@@ -107,6 +107,12 @@ def evolve(
     )
     compile_transform(transform.ecode, new.record, old.record)
     return with_transforms(new, [transform], history)
+
+
+def with_implied_step(bare: Format, old: Format) -> Format:
+    """The twin of a format that came after another without a transform. Its step copies fields by name."""
+    step = evolve(old, bare, changes={}).transforms[-1]
+    return with_transforms(_rename_structs(bare, old), [replace(step, ecode=step.ecode + IMPLIED)], (old,))
 
 
 def with_transforms(form: Format, transforms: Sequence[FormatTransform], history: tuple[Format, ...]) -> Format:

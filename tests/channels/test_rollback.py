@@ -43,3 +43,20 @@ def test_a_field_that_was_dropped_and_added_again_survives_the_return(tmp_path):
     older.submit({"id": 1, "a": 1.0})
     last.submit({"id": 2, "a": 2.0, "b": 0.0})
     assert read_column(older, "a") == read_column(last, "a") == [1, 2]
+
+
+@pytest.mark.parametrize("added", ["b", "bc"])
+def test_programs_of_the_returning_version_can_start_before_the_evolution(tmp_path, caplog, added):
+    versions = [to_format("a", *added[:count]) for count in range(len(added) + 1)]
+    last = pbio.evolve(versions[-1], versions[0], changes=dict.fromkeys(added) | {"a": "a / 1000"})
+    space = pbio.ChannelSpace.create(tmp_path / "space")
+    first = space.create_channel("c", versions[0])
+    first.submit({"id": 1, "a": 1.0})
+    *_, wide = (space.evolve_channel("c", version) for version in versions[1:])
+    wide.submit({"id": 2, "a": 2.0, **dict.fromkeys(added, 0.0)})
+    assert pbio.read_arrow(space.root, channel="c", readerFormat=last)["a"].to_pylist() == [1000, 2000]
+    wide.submit({"id": 3, "a": 3000.0}, format=last)
+    events = wide.subscribe({last: print}, start="earliest").events()
+    assert [event.values["a"] for event in events] == [1000, 2000, 3000]
+    assert read_column(first, "a") == read_column(wide, "a") == [1, 2, 3]
+    assert "MORPH_TRANSFORMS_DISAGREE" not in caplog.text

@@ -9,6 +9,7 @@ from pyspark.sql.types import StructType
 import pbio_spark as pbio
 from tests.channels.sensors import PLAIN_V2, V1, V2, C, row
 from tests.channels.spaces import values
+from tests.channels.test_rollback import to_format
 from tests.spark.by_hand import run_task, write, writer
 from tests.spark.channels.query import Query
 from tests.spark.channels.streams.published import EARLIEST
@@ -97,3 +98,22 @@ def test_a_query_from_channel_to_channel_runs_while_both_evolve(spark, space, se
     sensors.submit(row(2, 3))
     query.trigger(availableNow=True).start(space.root).awaitTermination()
     assert values(copies) == [row(2, n, None) for n in (1, 2, 3)]
+
+
+def test_a_return_to_the_first_type_holds_after_a_restart_and_a_cut(space):
+    first, wide = to_format("a"), to_format("a", "b")
+    last = pbio.evolve(wide, first, changes={"b": None, "a": "a / 1000"})
+    old_writer = pbio.ChannelSpace.open(space.root).create_channel("c", first, keep="subscribed")
+    running = Query(space, channel="c", **EARLIEST)
+    old_writer.submit({"id": 1, "a": 1.0})
+    space.evolve_channel("c", wide).submit({"id": 2, "a": 2.0, "b": 0.0})
+    new_writer = space.evolve_channel("c", last)
+    assert [event["a"] for event in running.batch()] == [1, 2]
+    offset = running.offset
+    new_writer.subscribe(name="late").close()
+    space.vacuum(grace=0, linger=0, cut=True)
+    old_writer.submit({"id": 3, "a": 3.0})
+    new_writer.submit({"id": 4, "a": 4000.0})
+    restarted = Query(space, offset, channel="c", readerFormat=first.id.hex())
+    assert running.batch() == restarted.batch() == [{"id": 3, "a": 3}, {"id": 4, "a": 4}]
+    assert load(space.root, channel="c") == [{"id": 3, "a": 3000}, {"id": 4, "a": 4000}]

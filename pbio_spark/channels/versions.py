@@ -21,7 +21,7 @@ from morph.shortform.writer import ProgramDraft
 from morph.units import NO_UNITS, Path, record_to_leaves
 from morph.versions import Version, record_to_shape
 from pbio_spark.channels.log.state import ChannelInfo
-from pbio_spark.channels.types import WHOLE, AnyType, is_format_of, stored_format, successor_format
+from pbio_spark.channels.types import WHOLE, AnyType, event_format, is_format_of, stored_format, successor_format
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
@@ -74,7 +74,8 @@ class ChannelVersions:
         """The version that a format is; for a bare type, the earliest that has it."""
         if form in self.formats:
             return form
-        if not (equals := [version for version in self.formats if version.record == form.record]):
+        later = self.formats[self._number_root(form) if carries_transforms(form) else 0 :]
+        if not (equals := [version for version in later if version.record == form.record]):
             return None
         routes = self._find_routes(form) if carries_transforms(form) else dict.fromkeys(equals, ())
         return next((version for version in equals if routes.get(version) == ()), None)
@@ -127,11 +128,17 @@ class ChannelVersions:
         for number, (old, new) in enumerate(pairwise(self.formats), 1):
             ancestors |= history.version_of(old.id.hex()).ancestors
             version = history.version_of(new.id.hex())
-            # Without its link, a new type seems to be an ancestor if a later step returns from it.
-            if version not in family or (version in ancestors and self._has_new_root(number)):
+            # Without its link, a new root seems to be an ancestor if a step returns from it to the first type.
+            is_misplaced = version in ancestors or _has_type(self.find_root(new), old)
+            if version not in family or (is_misplaced and self._has_new_root(number)):
                 family.update(history.find_family([version]))
                 formats += filter(None, [_link(old, self.find_root(new))])
         return tuple(formats)
+
+    def _number_root(self, form: Format) -> int:
+        """Of the earliest version that has the type at which the transforms of a format end; or 0."""
+        root = self.find_root(form)
+        return next((self.number(version) for version in self.formats if _has_type(root, version)), 0)
 
     def _has_new_root(self, place: int) -> bool:
         earlier = {record_to_shape(form.record) for older in self.formats[:place] for form in self._with_priors(older)}
@@ -174,8 +181,9 @@ def find_version(
     for number, version in enumerate(versions.formats):
         if is_format_of(type_, version, is_of_first_release=is_of_first_release and not number):
             return version
-    if form in versions.ancestors:
-        return form
+    for skipped in (form, event_format(type_)):
+        if skipped in versions.ancestors:
+            return skipped
     bare = (older for older in versions.ancestors if not carries_transforms(form) and _has_type(older, form))
     return versions.find(form) or next(bare, None)
 

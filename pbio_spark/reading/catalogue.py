@@ -174,9 +174,12 @@ class Catalogue:
             return record
         known, own = [*self.with_stored(), *wanted], record.name.removesuffix(ANY_NAME)
         read_names = list({form.name for form in read})
+        fitting = [form.name for form in known if _seen(with_name(record, form.name)) == _seen(form.record)]
+        is_nameless = own == DEFAULT_NAME and own not in read_names
         names = [
+            *(name for name in fitting if is_nameless and name in read_names),
             *(form.name for name in (record.name, own) for form in known if form.name == name),
-            *(form.name for form in known if _seen(with_name(record, form.name)) == _seen(form.record)),
+            *fitting,
             *(read_names if len(read_names) == 1 else ()),
             own or DEFAULT_NAME,
         ]

@@ -1,5 +1,8 @@
 """A channel returns to an earlier type, after evolutions that declared no step."""
 
+from itertools import permutations
+
+import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
@@ -60,3 +63,53 @@ def test_programs_of_the_returning_version_can_start_before_the_evolution(tmp_pa
     assert [event.values["a"] for event in events] == [1000, 2000, 3000]
     assert read_column(first, "a") == read_column(wide, "a") == [1, 2, 3]
     assert "MORPH_TRANSFORMS_DISAGREE" not in caplog.text
+
+
+def to_schema(*names):
+    return pa.schema([("id", pa.int64()), *((name, pa.float64()) for name in names)])
+
+
+def to_dict(*names):
+    return {"reading": {"id": "int64", **dict.fromkeys(names, "float64")}}
+
+
+def check_scales(space, factors):
+    """A program of each type publishes its number, and reads those of all in its own scale."""
+    for number, (type_, factor) in enumerate(factors, 1):
+        handle = pbio.ChannelSpace.open(space.root).create_channel("c", type_, exist_ok=True)
+        handle.submit({"id": number, "a": number * factor})
+    for type_, factor in factors:
+        expected = [number * factor for number in range(1, len(factors) + 1)]
+        handle = pbio.ChannelSpace.open(space.root).create_channel("c", type_, exist_ok=True)
+        assert read_column(handle, "a") == expected
+        assert pbio.read_arrow(space.root, channel="c", readerFormat=type_)["a"].to_pylist() == expected
+    assert pbio.read_arrow(space.root, channel="c")["a"][0].as_py() == max(factor for _, factor in factors)
+
+
+@pytest.mark.parametrize("spell", [to_schema, to_dict])
+@pytest.mark.parametrize("order", list(permutations(range(3))), ids=str)
+def test_programs_that_differ_only_in_scale_start_in_any_order(tmp_path, spell, order):
+    second = pbio.evolve(spell("a"), spell("a"), changes={"a": "a / 4"})
+    third = pbio.evolve(second, spell("a"), changes={"a": "a / 8"})
+    factors = (spell("a"), 1.0), (second, 4.0), (third, 32.0)
+    check_scales(pbio.ChannelSpace.create(tmp_path / "space"), [factors[place] for place in order])
+
+
+@pytest.mark.parametrize(("spell", "is_declared"), [(to_schema, False), (to_dict, False), (to_dict, True)])
+def test_a_plain_type_means_the_first_version_after_a_return(tmp_path, spell, is_declared):
+    wide = pbio.evolve(spell("a"), spell("a", "b"), changes={}) if is_declared else spell("a", "b")
+    last = pbio.evolve(wide, spell("a"), changes={"a": "a / 4", "b": None})
+    space = pbio.ChannelSpace.create(tmp_path / "space")
+    space.create_channel("c", spell("a"))
+    space.evolve_channel("c", wide)
+    check_scales(space, [(spell("a"), 1.0), (last, 4.0)])
+
+
+def test_a_chain_of_schemas_drops_a_field_from_the_format_of_its_channel(tmp_path):
+    wide, changes = pbio.evolve(to_schema("a"), to_schema("a", "b"), changes={}), {"a": "a / 4", "b": None}
+    space = pbio.ChannelSpace.create(tmp_path / "space")
+    space.create_channel("c", to_schema("a"))
+    channel = space.evolve_channel("c", wide)
+    with pytest.raises(pbio.PbioError, match="PBIO_CANNOT_EVOLVE"):
+        space.evolve_channel("c", pbio.evolve(wide, to_schema("a"), changes=changes))
+    check_scales(space, [(to_schema("a"), 1.0), (pbio.evolve(channel.format, to_schema("a"), changes=changes), 4.0)])

@@ -108,10 +108,9 @@ def _find_wanted(
     if channel is None or request.pins:
         return find_reader_types(request, catalogue, formats)
     wanted = catalogue.find_types(request.reader_types, formats)
-    own = ReaderType(channel.record, channel, is_exact=True)
     if not wanted and (not request.is_projection or request.filter is not None or request.transform is not None):
-        return [own]
-    return [own if type_ == ReaderType(channel.record) else type_ for type_ in wanted]
+        return [ReaderType(channel.record, channel, is_exact=True)]
+    return wanted
 
 
 def _columns_to_type(columns: pa.Schema, request: ReadRequest) -> Record:

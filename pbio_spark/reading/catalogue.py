@@ -16,7 +16,7 @@ from typing import NamedTuple, TypeVar
 from ecode.types import NO_NOTES, Record, Struct
 from morph import Transform
 from morph.history import History
-from morph.transforms import record_to_meaning
+from morph.transforms import record_to_meaning, record_to_version
 from morph.twins import count_nullable, has_null_elements, with_null_elements, without_nulls
 from morph.units import record_to_fields
 from pbio_spark.errors import PbioError
@@ -174,7 +174,8 @@ class Catalogue:
             return record
         known, own = [*self.with_stored(), *wanted], record.name.removesuffix(ANY_NAME)
         read_names = list({form.name for form in read})
-        fitting = [form.name for form in known if _seen(with_name(record, form.name)) == _seen(form.record)]
+        named = {name: _seen(record_to_version(with_name(record, name))) for name in {form.name for form in known}}
+        fitting = [form.name for form in known if named[form.name] == _seen(record_to_version(form.record))]
         is_nameless = own == DEFAULT_NAME and own not in read_names
         names = [
             *(name for name in fitting if is_nameless and name in read_names),

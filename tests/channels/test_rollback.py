@@ -66,7 +66,9 @@ def test_programs_of_the_returning_version_can_start_before_the_evolution(tmp_pa
 
 
 def to_schema(*names):
-    return pa.schema([("id", pa.int64()), *((name, pa.float64()) for name in names)])
+    return pa.schema(
+        [("id", pa.int64()), ("place", pa.struct({"x": pa.int32()})), *((name, pa.float64()) for name in names)]
+    )
 
 
 def to_dict(*names):
@@ -113,3 +115,11 @@ def test_a_chain_of_schemas_drops_a_field_from_the_format_of_its_channel(tmp_pat
     with pytest.raises(pbio.PbioError, match="PBIO_CANNOT_EVOLVE"):
         space.evolve_channel("c", pbio.evolve(wide, to_schema("a"), changes=changes))
     check_scales(space, [(to_schema("a"), 1.0), (pbio.evolve(channel.format, to_schema("a"), changes=changes), 4.0)])
+
+
+def test_a_step_from_the_format_of_a_channel_applies_before_the_evolution(tmp_path):
+    space = pbio.ChannelSpace.create(tmp_path / "space")
+    channel = space.create_channel("c", to_schema("a"))
+    channel.submit({"id": 1, "a": 1.0})
+    scaled = pbio.evolve(channel.format, to_schema("a"), changes={"a": "a / 4"})
+    assert pbio.read_arrow(space.root, channel="c", readerFormat=scaled)["a"].to_pylist() == [4]

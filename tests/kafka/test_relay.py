@@ -357,7 +357,7 @@ def test_the_examples_of_the_help_run(
         one.create_channel("readings", OLD)
     space.channel("readings").submit([old(1), old(2)])
     told = f"{relay.__doc__}{back.__doc__}".splitlines()
-    examples = [line.split() for line in told if line.startswith("      pbio ")]
+    examples = [line.split() for line in told if line.lstrip().startswith("pbio ")]
     assert len(examples) == 2
     for words in examples:
         words[-1] = f"kafka://{broker}/{topic}"

@@ -9,7 +9,7 @@ import pbio_spark as pbio
 
 
 def to_format(*names):
-    return pbio.Format.of({"reading": {"id": "int64", **dict.fromkeys(names, "float64")}})
+    return pbio.Format.of(to_dict(*names))
 
 
 def read_column(handle, name):

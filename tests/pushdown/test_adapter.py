@@ -24,6 +24,7 @@ from tests.pages import manual
 from tests.pushdown.table import ROWS, predicate
 from tests.pushdown.test_scan import save
 from tests.selection import LONG
+from tests.spark.test_session import on_free_port
 
 
 def load(spark, path, source="pbio", **options):
@@ -231,7 +232,7 @@ def test_through_connect(table, tmp_path):
     known = {name: value for name, value in os.environ.items() if not name.startswith(("PYSPARK_", "SPARK_CONF"))}
     paths = os.pathsep.join(filter(None, (str(ROOT), os.environ.get("PYTHONPATH"))))
     more = {"PYTHONPATH": paths, "PYSPARK_PYTHON": sys.executable, "SPARK_LOCAL_IP": "127.0.0.1"}
-    command = [sys.executable, "-c", CONNECT, table]
+    command = [sys.executable, "-c", on_free_port(CONNECT), table]
     ran = subprocess.run(command, env=known | more, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert ran.returncode == 0, ran.stderr
     assert all(part in ran.stdout for part in ("ColumnarToRow", "seq < 3"))

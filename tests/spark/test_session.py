@@ -12,6 +12,7 @@ from pyspark import SparkContext
 
 from pbio_spark import spark_session
 from pbio_spark.errors import PbioError
+from tests.kafka.broker import free_ports
 from tests.pages.manual import DOCS, blocks
 from tests.test_layers import ROOT
 
@@ -56,6 +57,18 @@ assert spark.read.format("pbio").load("relative/files").count() == 3
 """
 
 
+def on_free_port(script: str) -> str:
+    """`remote("local[1]")` always takes port 15002, which another test or a server of the machine may hold."""
+    (port,) = free_ports(1)
+    binding = "--conf spark.connect.grpc.binding"
+    return f"""
+import os
+from pyspark.sql.connect.client import DefaultChannelBuilder
+DefaultChannelBuilder.default_port = staticmethod(lambda: {port})
+os.environ["PYSPARK_SUBMIT_ARGS"] = "{binding}.address=127.0.0.1 {binding}.port={port} pyspark-shell"
+{script}"""
+
+
 def run(script: str, folder: Path, **environment: str) -> None:
     inherited = {name: value for name, value in os.environ.items() if not name.startswith("PYSPARK_")}
     command = [sys.executable, "-c", script, str(folder)]
@@ -77,7 +90,8 @@ def test_an_environment_need_not_be_active(tmp_path: Path) -> None:
 @pytest.mark.spark
 def test_spark_connect(tmp_path: Path) -> None:
     [(_, block)] = blocks(DOCS / "operating.md", "Spark Connect")
-    run(CONNECT + block.replace("sc://host:15002", "local[1]").replace("/data/", f"{tmp_path}/"), tmp_path)
+    example = block.replace("sc://host:15002", "local[1]").replace("/data/", f"{tmp_path}/")
+    run(on_free_port(CONNECT + example), tmp_path)
 
 
 def test_a_spark_that_runs_another_python_is_reported(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

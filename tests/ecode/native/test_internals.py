@@ -1,5 +1,6 @@
 """The internals of numba that kernels need, in the installed version; `pyproject.toml` allows only tested ones."""
 
+import itertools
 import os
 import re
 import subprocess
@@ -63,16 +64,18 @@ def test_the_short_pipeline_and_remembered_types_make_the_machine_code_of_numbas
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     from numba.core import typing
+    from numba.core.bytecode import FunctionIdentity
     from numba.core.compiler import Compiler
 
     def code(**pipeline: type) -> bytes:
+        # numba numbers the functions of a process, and puts the number into the symbol.
+        monkeypatch.setattr(FunctionIdentity, "_unique_ids", itertools.count(10**9))
         namespace = dict(memory.EXPORTS)
         exec(LOOPS, namespace)
         kernel = internals.kernel_dispatcher(without_promises)(namespace["kernel"], targetoptions=OPTIONS, **pipeline)
         kernel.compile((numba.int64, numba.int64))
         (result,) = kernel.overloads.values()
-        # The symbol has a number in it, which is one more for each function.
-        return re.sub(rb"B\d+v\d+", b"", internals.object_file(result))
+        return internals.object_file(result)
 
     ours = code()
     monkeypatch.setattr(internals, "_typing_context", typing.Context)

@@ -26,7 +26,7 @@ from pbio_spark.channels.layout import LIVE
 from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.channels.live.tcp import LiveTcp
 from pbio_spark.channels.log.files import Folder, Path
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.log.root import look, make_root, no_space_to_error, read_id
 from pbio_spark.channels.log.state import ChannelInfo, State
@@ -92,7 +92,7 @@ class ChannelSpace:
         self.id = space
         self.formats = formats
         self.folder = folder
-        self.history = History(FolderLog(folder), space)
+        self.history = CommitHistory(FolderLog(folder), space)
         self.preparer = Preparer(formats)
         self.source = source or Source()
         self._deriver = Deriver(formats, self.source)

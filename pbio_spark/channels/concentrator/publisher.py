@@ -25,7 +25,7 @@ from pbio_spark.channels.concentrator.address import CODE, place_of
 from pbio_spark.channels.concentrator.client import TIMEOUT, Attempt, ConcentratorClient, ConcentratorConnection
 from pbio_spark.channels.concentrator.serialize import size_of
 from pbio_spark.channels.datafiles.prepared import Prepared, channels_of
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.log import SAFE_TO_RETRY
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.publish.grouping import Find
@@ -60,7 +60,7 @@ class ConcentratorPublisher:
         seconds = to_seconds(timeout, "concentrator_timeout", is_positive=True)
         self._publisher = publisher
         self._preparer = preparer
-        self._history: History = publisher.history
+        self._history: CommitHistory = publisher.history
         self._use = use
         place = None if use == "off" else place_of(publisher.folder, space)
         if use == "required" and place is None:

@@ -20,7 +20,7 @@ from pbio_spark.channels.derive.modulator import Modulator, changed_block, value
 from pbio_spark.channels.derive.writes import has_lengths
 from pbio_spark.channels.log.derived import SharedBlock
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, State, dropped_to_error
 from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.presence import subscribers
@@ -43,7 +43,7 @@ log = logging.getLogger("pbio_spark.channels")
 class Control:
     """What changes derivations in one space."""
 
-    history: History
+    history: CommitHistory
     formats: FormatStore
     deriver: Deriver
     named: Callable[[AnyChannel, State], ChannelInfo]

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 from pbio_spark.channels.commits.commit import Change, Create, Data, Replace
 from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.log.derived import Report
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.times import to_datetime
 
@@ -87,7 +87,7 @@ class DerivationVersion:
     events: int
 
 
-def versions_of(history: History, info: ChannelInfo) -> list[DerivationVersion]:
+def versions_of(history: CommitHistory, info: ChannelInfo) -> list[DerivationVersion]:
     """The versions of a channel's derivation since its creation. Reads the log from there."""
     made: list[DerivationVersion] = []
     events: Counter[int] = Counter()

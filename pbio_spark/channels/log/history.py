@@ -63,7 +63,7 @@ def pause(lost: int, took: float) -> None:
     Backoff(took * 2 ** min(lost, _DOUBLINGS), _LONGEST_PAUSE, jitter=True).sleep()
 
 
-class History(LogReader):
+class CommitHistory(LogReader):
     """The commits of one space, and the state that the known ones add up to.
 
     Attributes:
@@ -404,7 +404,7 @@ class History(LogReader):
         return state
 
 
-def has_events(history: History, channel: int, position: Position, end: int) -> bool:
+def has_events(history: CommitHistory, channel: int, position: Position, end: int) -> bool:
     """Whether commits from a position up to a version have events of a channel, or may have had before a cut."""
     groups = history.groups_of(channel, range(position.version, end))
     if any(group.end_in(version) > position for version, group in groups):

@@ -10,7 +10,7 @@ from pbio_spark import versions
 from pbio_spark.channels.commits.checked import parse, typed
 from pbio_spark.channels.layout import FOLDERS, SPACE
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import State
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.locations import from_where
@@ -73,7 +73,7 @@ def mark_cut(folder: Folder) -> None:
     folder.replace(SPACE, json.dumps(parse(folder.read(SPACE) or b"") | {"version": 2}).encode())
 
 
-def look(history: History, folder: Folder, space: str) -> State:
+def look(history: CommitHistory, folder: Folder, space: str) -> State:
     """The current state of a space. Raises PBIO_BAD_LOG, and PBIO_NO_SPACE if it is gone or was replaced."""
     before = history.state.version
     state = history.catch_up()

@@ -7,7 +7,7 @@ from datetime import datetime
 
 from pbio_spark.channels import times
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.expiry import expired
@@ -36,7 +36,7 @@ class SubscriberHealth:
     modulator: str | None
 
 
-def list_health(folder: Folder, history: History, info: ChannelInfo) -> list[SubscriberHealth]:
+def list_health(folder: Folder, history: CommitHistory, info: ChannelInfo) -> list[SubscriberHealth]:
     """By name. It reads every commit after a subscriber's position, and writes nothing."""
     hidden = (child for child in history.children(info.id) if child.derivation and child.derivation.is_temporary)
     channels, now = {channel.id: channel for channel in (info, *hidden)}, times.now()

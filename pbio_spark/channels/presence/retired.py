@@ -7,14 +7,14 @@ from collections.abc import Container, Iterator
 
 from pbio_spark.channels.layout import SUBSCRIBERS, name_to_retired, retired_path, subscriber_path
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import Subscriber
 
 log = logging.getLogger("pbio_spark.channels")
 
 
-def retire(folder: Folder, history: History, subscriber: Subscriber) -> None:
+def retire(folder: Folder, history: CommitHistory, subscriber: Subscriber) -> None:
     """Remove a subscriber, and keep its file under the channel that it subscribed to."""
     info = history.channel(subscriber.channel)
     stored = folder.read(subscriber_path(subscriber.channel, subscriber.name))
@@ -25,7 +25,7 @@ def retire(folder: Folder, history: History, subscriber: Subscriber) -> None:
     subscribers.forget(folder, subscriber.channel, subscriber.name)
 
 
-def reinstate(folder: Folder, history: History, channels: Container[int], name: str) -> None:
+def reinstate(folder: Folder, history: CommitHistory, channels: Container[int], name: str) -> None:
     """Bring back an expired subscriber of some channels, at its first unread event that is kept; warn of the others."""
     for path, channel in _find(folder, channels, name):
         info, stored = history.channel(channel), folder.read(path)
@@ -48,7 +48,7 @@ def forget_retired(folder: Folder, channel: int, name: str) -> None:
         folder.remove(path)
 
 
-def orphaned_files(folder: Folder, history: History) -> list[str]:
+def orphaned_files(folder: Folder, history: CommitHistory) -> list[str]:
     """The files of the expired subscribers of dropped channels."""
     files, channels = list(_list(folder)), history.snapshot().channels
     return [path for path, subscribed, _ in files if subscribed not in channels]

@@ -27,7 +27,7 @@ from pbio_spark.channels.commits.checked import (
 )
 from pbio_spark.channels.layout import SUBSCRIBERS, is_subscriber_named, missing_path, name_to_channel, subscriber_path
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.position import Position
 from pbio_spark.errors import PbioError
 from pbio_spark.quantities import Duration, span_to_microseconds
@@ -183,7 +183,7 @@ def _path(channel: int, name: str) -> str:
     return subscriber_path(channel, name)
 
 
-def backlog(history: History, subscriber: Subscriber) -> tuple[int, int]:
+def backlog(history: CommitHistory, subscriber: Subscriber) -> tuple[int, int]:
     """The numbers of commits and events that a subscriber has not acknowledged.
 
     It reads every commit after the subscriber's position.
@@ -193,7 +193,7 @@ def backlog(history: History, subscriber: Subscriber) -> tuple[int, int]:
     return len(left), left.total()
 
 
-def count_unread(history: History, subscriber: Subscriber, first: int, end: int) -> Counter[int]:
+def count_unread(history: CommitHistory, subscriber: Subscriber, first: int, end: int) -> Counter[int]:
     """By version, the events after a subscriber's position in the commits from `first` to before `end`."""
     left: Counter[int] = Counter()
     for version, group in history.groups_of(subscriber.channel, range(max(first, subscriber.position.version), end)):

@@ -7,7 +7,7 @@ from datetime import timedelta
 
 from pbio_spark.channels.commits.commit import Drop, Watch
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
@@ -17,7 +17,7 @@ PRESENCE = timedelta(hours=1)
 """How long an idle subscriber without a name counts as present."""
 
 
-def watch(history: History, folder: Folder, info: ChannelInfo, name: str, expire_after: Duration = PRESENCE) -> bool:
+def watch(history: CommitHistory, folder: Folder, info: ChannelInfo, name: str, expire_after: Duration = PRESENCE) -> bool:
     """Note that a subscriber is present; False if the channel was dropped meanwhile."""
     known = subscribers.read(folder, info.id, name)
     if known is not None and not subscribers.is_due(known, time.time_ns() // 1000):
@@ -34,7 +34,7 @@ def watch(history: History, folder: Folder, info: ChannelInfo, name: str, expire
     return is_there
 
 
-def release(history: History, folder: Folder, channel: int) -> None:
+def release(history: CommitHistory, folder: Folder, channel: int) -> None:
     """Once the last subscriber has left, drop a channel that was derived for subscribers, or stop deriving it."""
 
     def change(state: State) -> Drop | Watch | None:

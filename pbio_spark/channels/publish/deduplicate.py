@@ -12,7 +12,7 @@ from pbio_spark.channels.commits.checked import bad
 from pbio_spark.channels.commits.commit import Data, Transaction
 from pbio_spark.channels.commits.contents import Contents
 from pbio_spark.channels.commits.groups import Groups
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import State
 from pbio_spark.errors import PbioError
 
@@ -63,7 +63,7 @@ def known_of(parts: Sequence[Groups], state: State, sequences: Mapping[tuple[int
 
 
 def next_transaction(
-    history: History,
+    history: CommitHistory,
     batch: Transaction,
     recount: Callable[[Groups], Contents],
     *,
@@ -102,7 +102,7 @@ def next_transaction(
     raise _other_batch(application, number, contents, published, last, history.cut > 0)
 
 
-def application_for_channel(history: History, application: str, number: int, channel: int) -> str:
+def application_for_channel(history: CommitHistory, application: str, number: int, channel: int) -> str:
     """The name under which a batch goes to one channel, of several that an application publishes it to.
 
     The first channel to get a batch has the application's own name, and each further one a name of its own.
@@ -119,7 +119,7 @@ def application_for_channel(history: History, application: str, number: int, cha
 
 
 def _find_transaction(
-    history: History, application: str, number: int, version: int
+    history: CommitHistory, application: str, number: int, version: int
 ) -> tuple[Transaction | None, Data | None]:
     """The published batch of a number and its commit, searched from an application's last commit, as far as known."""
     while version:

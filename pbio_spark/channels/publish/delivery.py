@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 from pbio_spark.channels.commits.checked import bad, check_word
 from pbio_spark.channels.commits.commit import Data
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.expiry import expired
@@ -50,7 +50,7 @@ def seconds_to_wait(delivery: str, timeout: Duration) -> float | None:
 
 
 def wait_for_subscribers(
-    folder: Folder, history: History, channels: Iterable[int], version: int | None, seconds: float
+    folder: Folder, history: CommitHistory, channels: Iterable[int], version: int | None, seconds: float
 ) -> None:
     """Wait until every named subscriber that has not expired has acknowledged a publication.
 
@@ -90,7 +90,7 @@ def _late(folder: Folder, paths: Iterable[str], ends: Mapping[int, Position]) ->
     return late
 
 
-def _ends(history: History, channels: Iterable[int], version: int | None) -> dict[int, Position]:
+def _ends(history: CommitHistory, channels: Iterable[int], version: int | None) -> dict[int, Position]:
     """The position that a channel's subscribers must have reached, by channel."""
     ends = {} if version is None else _ends_of(history, version)
     known = set(channels) - ends.keys()
@@ -106,7 +106,7 @@ def _ends(history: History, channels: Iterable[int], version: int | None) -> dic
     return ends
 
 
-def _ends_of(history: History, version: int) -> dict[int, Position]:
+def _ends_of(history: CommitHistory, version: int) -> dict[int, Position]:
     """The position after the last event of each channel in a commit; none if the commit has been cut."""
     entry = history.entry(version)
     if entry is None and version < history.cut:
@@ -117,7 +117,7 @@ def _ends_of(history: History, version: int) -> dict[int, Position]:
 
 
 def _not_delivered(
-    history: History, version: int | None, seconds: float, late: Mapping[str, Subscriber | PbioError]
+    history: CommitHistory, version: int | None, seconds: float, late: Mapping[str, Subscriber | PbioError]
 ) -> NotDeliveredError:
     shown = []
     for path, one in sorted(late.items()):

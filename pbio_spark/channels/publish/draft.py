@@ -17,7 +17,7 @@ from pbio_spark.channels.derive.ordered import Arrived, derive_in_order
 from pbio_spark.channels.derive.services import ServiceCalls
 from pbio_spark.channels.derive.timer import Period, PeriodTimer
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.deduplicate import known_of
@@ -54,7 +54,7 @@ class Draft:
     def __init__(
         self,
         folder: Folder,
-        history: History,
+        history: CommitHistory,
         admission: Admission,
         deriver: Deriver,
         events: Iterable[Sequence[Prepared] | Packed],

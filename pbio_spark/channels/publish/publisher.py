@@ -27,7 +27,7 @@ from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.derive.timer import Period, PeriodTimer
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History, pause
+from pbio_spark.channels.log.history import CommitHistory, pause
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.deduplicate import next_transaction
@@ -73,7 +73,7 @@ class Publisher:
     """
 
     folder: Folder
-    history: History
+    history: CommitHistory
     formats: FormatStore
     deriver: Deriver
     has_timer: bool = True

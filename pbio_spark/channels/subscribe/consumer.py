@@ -11,7 +11,7 @@ from typing import Any, NamedTuple, TypeAlias
 from ecode.types import Record
 from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
@@ -63,7 +63,7 @@ class Consumer:
     def __init__(
         self,
         folder: Folder,
-        history: History,
+        history: CommitHistory,
         formats: FormatStore,
         info: ChannelInfo,
         handlers: Handlers | None,

@@ -18,7 +18,7 @@ import pyarrow as pa
 from pbio_spark.channels.commits.checked import PUT_BACK
 from pbio_spark.channels.commits.commit import Data
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.log.root import no_space_to_error, read_id
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
@@ -38,7 +38,7 @@ class DataFiles:
     in the log. A file that should exist is PBIO_BAD_LOG in either case.
     """
 
-    def __init__(self, root: Folder | str, history: History | None = None, *, fail_on_loss: bool) -> None:
+    def __init__(self, root: Folder | str, history: CommitHistory | None = None, *, fail_on_loss: bool) -> None:
         """
         Args:
             history: the log of the space; by default it is opened when a file is not found.
@@ -87,7 +87,7 @@ class DataFiles:
         if skipped is not None:
             log.warning("%s", skipped)
 
-    def _open_moved(self, history: History, part: FileRange) -> tuple[Any, str, int] | None:
+    def _open_moved(self, history: CommitHistory, part: FileRange) -> tuple[Any, str, int] | None:
         """Follow the events of one committed file through compactions; None if they are lost."""
         entry, missing = history.entry(part.version), part.path
         while entry is not None and isinstance(entry.change, Data):
@@ -110,14 +110,14 @@ def _split_by_file(stretch: FileRange) -> Iterator[FileRange]:
         yield replace(stretch, runs=runs[start:end], own=own)
 
 
-def _open_history(folder: Folder) -> History:
+def _open_history(folder: Folder) -> CommitHistory:
     space = read_id(folder)
     if space is None:
         raise no_space_to_error(folder)
-    return History(FolderLog(folder), space)
+    return CommitHistory(FolderLog(folder), space)
 
 
-def loss_to_error(history: History, channel: int, name: str, version: int, path: str) -> PbioError:
+def loss_to_error(history: CommitHistory, channel: int, name: str, version: int, path: str) -> PbioError:
     """Why a data file of a channel is lost: PBIO_EVENTS_GONE, PBIO_UNKNOWN_CHANNEL or PBIO_BAD_LOG."""
     info = history.channel(channel)
     if info is None:

@@ -17,7 +17,7 @@ from pbio_spark.channels.commits.commit import Commit, Create, Data, Drop
 from pbio_spark.channels.derive.losses import LOSS
 from pbio_spark.channels.log.blocks import FoldBlock, Placed
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.subscribe.data_files import gone_to_error, loss_to_error
@@ -58,7 +58,7 @@ class LogFollower:
     def __init__(
         self,
         folder: Folder,
-        history: History,
+        history: CommitHistory,
         infos: Iterable[ChannelInfo],
         *,
         pattern: str | None = None,

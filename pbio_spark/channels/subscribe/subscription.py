@@ -10,7 +10,7 @@ from typing import Protocol, Self, TypeVar
 
 from pbio_spark.channels.lifetime import is_interrupting
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.subscribe.consumer import Consumer, Handlers
@@ -59,7 +59,7 @@ class Subscription:
     def __init__(
         self,
         folder: Folder,
-        history: History,
+        history: CommitHistory,
         formats: FormatStore,
         info: ChannelInfo,
         handlers: Handlers | None,

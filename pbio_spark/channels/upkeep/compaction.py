@@ -12,7 +12,7 @@ from pbio_spark.channels.commits.commit import Compact, DataFile
 from pbio_spark.channels.datafiles.footer_builder import merged_footer, points_in
 from pbio_spark.channels.layout import new_data_path
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.upkeep.folding import make_folds
 from pbio_spark.channels.upkeep.usage import Committed, FileUsage, is_alive
@@ -20,7 +20,7 @@ from pbio_spark.quantities import Size, to_bytes
 from pbio_spark.wire import MAGIC
 
 
-def compact(history: History, folder: Folder, small: Size, target: Size) -> int:
+def compact(history: CommitHistory, folder: Folder, small: Size, target: Size) -> int:
     """Merge data files of less than `small` bytes into files of about `target` bytes; returns how many.
 
     The old files stay until the next vacuum. Merged files are not merged again. Old commits are folded as well, so that
@@ -34,7 +34,7 @@ def compact(history: History, folder: Folder, small: Size, target: Size) -> int:
     return count
 
 
-def shed_expired(history: History, folder: Folder, usage: FileUsage) -> None:
+def shed_expired(history: CommitHistory, folder: Folder, usage: FileUsage) -> None:
     """Move the kept parts out of each merged file whose other parts are half of it, or would stay for ever."""
     for compaction in usage.compactions.values():
         parts = [usage.data[path] for path, _ in compaction.parts if path in usage.data]
@@ -60,7 +60,7 @@ def _in_batches(usage: FileUsage, files: Iterable[Committed], target: int) -> li
     return batches
 
 
-def _merge(history: History, folder: Folder, files: Sequence[Committed]) -> int:
+def _merge(history: CommitHistory, folder: Folder, files: Sequence[Committed]) -> int:
     """Commit one file in the place of some; returns how many, or 0 if another compaction or a vacuum was faster."""
 
     def is_outdated(state: State) -> bool:

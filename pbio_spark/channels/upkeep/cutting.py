@@ -16,7 +16,7 @@ from pbio_spark.channels.layout import LAST_GUARD, LOG, fold_path, name_to_versi
 from pbio_spark.channels.log import folds
 from pbio_spark.channels.log.base import write_base
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.root import is_marked_cut, mark_cut
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.log.state_json import json_to_state, state_to_json
@@ -24,7 +24,7 @@ from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.upkeep.usage import FileUsage, is_alive
 
 
-def commit_cut(history: History, usage: FileUsage, until: int) -> None:
+def commit_cut(history: CommitHistory, usage: FileUsage, until: int) -> None:
     """Ask for a cut after the last commit; it also forgets the compactions that were unneeded at a time."""
     since = usage.unneeded_since()
     ended = {version for version, compaction in usage.compactions.items() if since[compaction.file.path] <= until}
@@ -36,7 +36,7 @@ def commit_cut(history: History, usage: FileUsage, until: int) -> None:
     history.commit(cut)
 
 
-def make_base(history: History, folder: Folder, usage: FileUsage, until: int) -> None:
+def make_base(history: CommitHistory, folder: Folder, usage: FileUsage, until: int) -> None:
     """Write the base of the last cut that was asked for up to a time, if the log does not have it or a later one."""
     cut = max((version for version, time in usage.cuts.items() if time <= until), default=0)
 
@@ -61,7 +61,7 @@ def make_base(history: History, folder: Folder, usage: FileUsage, until: int) ->
     history.across_cuts(write)
 
 
-def _find_needed(history: History, state: State, subscribed: Container[int]) -> list[int]:
+def _find_needed(history: CommitHistory, state: State, subscribed: Container[int]) -> list[int]:
     """The commits before a state that have or lack kept events, say where they are or how they were made, or that the
     state names.
 
@@ -90,7 +90,7 @@ def _find_needed(history: History, state: State, subscribed: Container[int]) -> 
     return sorted(needed.union(wanted, lasts.values()).intersection(versions))
 
 
-def lock_out(history: History, folder: Folder) -> set[str]:
+def lock_out(history: CommitHistory, folder: Folder) -> set[str]:
     """Keep releases up to 1.1.0 away from a log that has a base; returns the paths of the guards.
 
     A writer of theirs that has slept may create a commit in the place of one that was cut. It takes that for a success
@@ -107,7 +107,7 @@ def lock_out(history: History, folder: Folder) -> set[str]:
     return set(guards)
 
 
-def cut_files(history: History, folder: Folder, usage: FileUsage, cut: int) -> list[str]:
+def cut_files(history: CommitHistory, folder: Folder, usage: FileUsage, cut: int) -> list[str]:
     """The files that the base of a cut replaces, guards included, in the order in which they may be removed."""
     paths = [f"{LOG}/{name}" for name in folder.names(LOG) if (name_to_version(name) or cut) < cut]
     return paths + [path for path, version in usage.attachments.items() if history.next_kept(version) != version]

@@ -15,7 +15,7 @@ from pbio_spark.channels.commits.checked import Keep
 from pbio_spark.channels.commits.commit import Evolve
 from pbio_spark.channels.derive.check import check_derivation
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.publish.admission import plan_as, some
@@ -48,7 +48,7 @@ class Evolution:
     """
 
     def __init__(
-        self, folder: Folder, history: History, formats: FormatStore, info: ChannelInfo, type_: AnyType | None
+        self, folder: Folder, history: CommitHistory, formats: FormatStore, info: ChannelInfo, type_: AnyType | None
     ) -> None:
         """`type_` is None if only `keep` changes."""
         self._type, form = type_, None if type_ is None else successor_format(type_, info.types, formats)

@@ -11,13 +11,13 @@ from pbio_spark.channels.layout import LOG, commit_path, fold_path, name_to_comm
 from pbio_spark.channels.log import folds
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.folds import Fold, Folds, fold_to_bytes, names_to_spans
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 
 KEPT = 100
 """How many of the last commits are never folded: those after the newest checkpoint, and in particular the last one."""
 
 
-def make_folds(history: History, folder: Folder) -> int:
+def make_folds(history: CommitHistory, folder: Folder) -> int:
     """Write all missing folds; returns how many. Removes nothing.
 
     Raises PBIO_BAD_LOG if a commit is missing or contradicts its neighbours.
@@ -26,7 +26,7 @@ def make_folds(history: History, folder: Folder) -> int:
     return history.across_cuts(lambda: _make_folds(history, folder))
 
 
-def _make_folds(history: History, folder: Folder) -> int:
+def _make_folds(history: CommitHistory, folder: Folder) -> int:
     with history.lock:
         state = history.catch_up()
         end, asked = state.version - KEPT, state.cut
@@ -38,7 +38,7 @@ def _make_folds(history: History, folder: Folder) -> int:
         written = [history.text(version) or bad(f"commit {version} is missing") for version in range(first, last + 1)]
         if sum(map(len, written)) > folds.LONGEST_FOLD:
             if len(written) <= folds.SIZES[0]:
-                break  # commits are folded without gaps: see `History._anchor`
+                break  # commits are folded without gaps: see `CommitHistory._anchor`
             continue
         fold = Fold(first, written)
         fold.check()
@@ -61,7 +61,7 @@ def _blocks(cut: int, asked: int, end: int) -> Iterator[tuple[int, int]]:
         yield max(first, cut), first + small - 1
 
 
-def folded_files(history: History, folder: Folder, until: int) -> list[str]:
+def folded_files(history: CommitHistory, folder: Folder, until: int) -> list[str]:
     """The files of folded commits that were published up to a time, and of folds inside larger folds, in the order in
     which they may be removed.
 

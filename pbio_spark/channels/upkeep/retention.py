@@ -14,7 +14,7 @@ from pbio_spark.channels import times
 from pbio_spark.channels.commits.commit import Trim, Trims
 from pbio_spark.channels.layout import DATA, FOLDERS, LOG, is_checkpoint_path, is_named_by_commits
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
@@ -53,7 +53,7 @@ class Removed:
     subscribers: tuple[Subscriber, ...] = ()
 
 
-def vacuum(history: History, folder: Folder, grace: Duration, linger: Duration, *, cut: bool = False) -> Removed:
+def vacuum(history: CommitHistory, folder: Folder, grace: Duration, linger: Duration, *, cut: bool = False) -> Removed:
     """See `ChannelSpace.vacuum`."""
     for_writers, for_readers = span_to_microseconds(grace, "grace"), span_to_microseconds(linger, "linger")
     if not isinstance(cut, bool):
@@ -105,14 +105,14 @@ def _unneeded(folder: Folder, usage: FileUsage, grace: int, until: int) -> list[
     return old + [path for path in unnamed if _age(folder, path, store_time) >= grace / 1e6]
 
 
-def _replaced(history: History, folder: Folder, usage: FileUsage, until: int) -> list[str]:
+def _replaced(history: CommitHistory, folder: Folder, usage: FileUsage, until: int) -> list[str]:
     """The files of the log that the base and folds replace, in the order in which they may be removed."""
     folded = history.across_cuts(lambda: folded_files(history, folder, until))
     cut, guards = history.cut, lock_out(history, folder)
     return [path for path in dict.fromkeys([*cut_files(history, folder, usage, cut), *folded]) if path not in guards]
 
 
-def _trim(history: History, everyone: Sequence[Subscriber], gone: Sequence[Subscriber]) -> tuple[str, ...]:
+def _trim(history: CommitHistory, everyone: Sequence[Subscriber], gone: Sequence[Subscriber]) -> tuple[str, ...]:
     """Commit the end of the events that are beyond their retention; returns the names of their channels."""
     known = history.snapshot()
     # A fast clock would expire young events.
@@ -154,7 +154,7 @@ def _first_unread(info: ChannelInfo, family: Sequence[Subscriber], gone: Sequenc
     return min(subscriber.position.version for subscriber in present)
 
 
-def _last_end(history: History, info: ChannelInfo, before: int) -> Position | None:
+def _last_end(history: CommitHistory, info: ChannelInfo, before: int) -> Position | None:
     """The position after a channel's last kept event before a version; None if there is none."""
     stop, step = min(before, info.last + 1), 1
     while stop > info.first:

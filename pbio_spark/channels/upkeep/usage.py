@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from pbio_spark.channels.commits.checked import Keep
 from pbio_spark.channels.commits.commit import Commit, Compact, Cut, Data, DataFile, Drop, Trim, Trims
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import State
 
 
@@ -39,7 +39,7 @@ class Committed:
 
     @property
     def place(self) -> tuple[str, int] | None:
-        """As `History.located` says it."""
+        """As `CommitHistory.located` says it."""
         return self.moves[-1][:2] if self.moves else None
 
 
@@ -54,7 +54,7 @@ class FileUsage:
         cuts: the time of each commit `cut`, by version.
     """
 
-    def __init__(self, history: History) -> None:
+    def __init__(self, history: CommitHistory) -> None:
         self._history = history
         self.state = State("")
         self.data: dict[str, Committed] = {}

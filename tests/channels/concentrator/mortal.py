@@ -17,7 +17,7 @@ from pbio_spark.channels import ChannelSpace, Concentrator
 from pbio_spark.channels.concentrator import server
 from pbio_spark.channels.concentrator.connection import ClientConnection
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 
 
 def main(root: str, moment: str, by: int = signal.SIGKILL) -> None:
@@ -49,7 +49,7 @@ def main(root: str, moment: str, by: int = signal.SIGKILL) -> None:
     space = ChannelSpace.open(root, concentrator="off")
     space.history.catch_up()
     server.publish_each = at("taken", server.publish_each)
-    History.append = at("trying", History.append)  # type: ignore[method-assign]
+    CommitHistory.append = at("trying", CommitHistory.append)  # type: ignore[method-assign]
     Folder.create = at("linking", Folder.create)  # type: ignore[method-assign]
     ClientConnection.tell = tell_at  # type: ignore[method-assign]
     with Concentrator(space):

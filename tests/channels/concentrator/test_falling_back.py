@@ -20,7 +20,7 @@ import pbio_spark.channels.concentrator.client as client_module
 from pbio_spark.channels import Channel, ChannelSpace, Concentrator, Published
 from pbio_spark.channels.concentrator.publisher import Use
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.errors import PbioError
 from tests.channels.concentrator import mortal as mortal_module
 from tests.channels.spaces import COUNT, again, values
@@ -332,8 +332,8 @@ def test_a_writer_that_did_not_read_the_log_for_long_starts_from_a_checkpoint(
 ) -> None:
     writer = again(counts.space).channel("counts")
     read: list[int] = []
-    entry = History.entry
-    monkeypatch.setattr(History, "entry", lambda self, version: read.append(version) or entry(self, version))
+    entry = CommitHistory.entry
+    monkeypatch.setattr(CommitHistory, "entry", lambda self, version: read.append(version) or entry(self, version))
     with Concentrator(again(counts.space)):
         for n in range(320):
             assert writer.submit([{"n": n}], producer="p", sequence=n).version == n + 2

@@ -11,7 +11,7 @@ import pytest
 from ecode.types import FLOAT64, Field, record
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.channels.commits.commit import Turn
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.publish import draft
 from pbio_spark.channels.publish import publisher as publishing
 from tests.channels.spaces import again, values
@@ -56,7 +56,7 @@ def test_changes_at_every_attempt_do_not_keep_a_writer_out(
     assert space.channel("kept").info.derivation == again(space).channel("kept").info.derivation
 
 
-def changed(history: History, version: int) -> bool:
+def changed(history: CommitHistory, version: int) -> bool:
     entry = history.entry(version)
     return entry is not None and type(entry.change).__name__ == "Change"
 

@@ -15,7 +15,7 @@ from pbio_spark.channels import ChannelSpace, Event, Position, Submission
 from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.log import folds
 from pbio_spark.channels.log.blocks import FoldBlock, fold_to_block
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.subscribe import log_feed
 from pbio_spark.channels.upkeep import folding
 from pbio_spark.errors import PbioError
@@ -71,7 +71,7 @@ def seen_lazily(space: ChannelSpace) -> Iterator[Event]:
 
 def one_by_one(space: ChannelSpace, name: str, **more: Any) -> list[Event]:
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(History, "block", lambda self, version: None)
+        patch.setattr(CommitHistory, "block", lambda self, version: None)
         return seen(again(space), name, **more)
 
 
@@ -135,7 +135,7 @@ def test_where_something_is_wrong_all_before_it_is_delivered(space: ChannelSpace
     for is_ahead in (False, True):
         with pytest.MonkeyPatch.context() as patch:
             if not is_ahead:
-                patch.setattr(History, "block", lambda self, version: None)
+                patch.setattr(CommitHistory, "block", lambda self, version: None)
             found: list[int] = []
             with pytest.raises(PbioError) as caught:
                 found.extend(event.values["n"] for event in seen_lazily(again(space)))

@@ -17,7 +17,7 @@ from pbio_spark.channels import ChannelSpace, Columns, Modulator, Submission
 from pbio_spark.channels.commits.commit import Compact, Data
 from pbio_spark.channels.log import history
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.channels.log.history import History
+from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.upkeep.check import problems
 from pbio_spark.errors import PbioError
@@ -114,15 +114,15 @@ def test_a_compaction_that_fails_anywhere_does_no_harm(tmp_path_factory: pytest.
 def test_of_two_compactions_at_once_one_is_made(full: ChannelSpace, monkeypatch: pytest.MonkeyPatch) -> None:
     """A reader that has planned to read the file of the first one finds it, however much is removed later."""
     rival, known, turns = again(full), all_events(full), [1]
-    original = History.append
+    original = CommitHistory.append
 
-    def append(self: History, change: Any, holder: str = "") -> int | None:
+    def append(self: CommitHistory, change: Any, holder: str = "") -> int | None:
         if isinstance(change, Compact) and turns:
             turns.pop()
             assert rival.compact() == 10
         return original(self, change, holder)
 
-    monkeypatch.setattr(History, "append", append)
+    monkeypatch.setattr(CommitHistory, "append", append)
     assert full.compact() == 0
     assert full.history.catch_up().compactions == rival.history.catch_up().compactions
     assert len(full.history.state.compactions) == 1

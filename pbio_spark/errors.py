@@ -40,6 +40,13 @@ CODES: dict[str, str] = {
     "PBIO_VALUE_BEYOND_TYPE": "A value of a record does not fit the type of its column.",
     "PBIO_INCOMPATIBLE_TYPE": "No conversion between the types of a column and its field keeps every value.",
     "PBIO_UNKNOWN_COLUMN": "A column is missing, or the format to write has no field for it.",
+    # doubts: warnings, and errors under `strict`
+    "PBIO_AMBIGUOUS_VERSION": "Written rows fit two versions, in which a column has different meanings.",
+    "PBIO_TAG_CONFLICT": "Written columns were read as a version in which they mean something else than in the target.",
+    "PBIO_HISTORY_LOST": "Rows are written without a history or a unit that they, or the rows that they replace, had.",
+    "PBIO_HISTORY_CHANGED": "A write changes what stored rows, `latest`, `oldest` or a number mean in its target.",
+    "PBIO_UNSTABLE_NUMBER": "A number such as `trip@2`, or `oldest`, may mean another version when other files are read.",
+    "PBIO_DOUBTFUL_SCALE": "An expression combines stored numbers of different scales, or may cut off a fraction.",
     # wire
     "PBIO_BAD_ATTRIBUTES": "An attribute list is malformed, does not fit an index block, or the file has no index.",
     "PBIO_BAD_COMPRESSION": "A compressed file is corrupt: it cannot be decompressed, or fails its codec's checksum.",

@@ -407,6 +407,14 @@ class Options:
         "precedence over the transforms that formats carry. For writing, the format carries them, and `to` names a "
         "version of the target, of `formatStore`, or of a channel's space.",
     )
+    strict: bool | None = option(
+        values.boolean,
+        None,
+        *DECODES,
+        *ENCODES,
+        doc="Whether a doubt about the meaning of a column is an error, before any row is stored or delivered. "
+        "Otherwise it is a warning. By default `spark.pbio.strict` or `PBIO_STRICT=1` decides.",
+    )
     on_reject: Literal["fail", "drop", "corrupt"] = option(
         values.one_of("fail", "drop", "corrupt"),
         "fail",

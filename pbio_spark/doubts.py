@@ -1,0 +1,87 @@
+"""A doubt is a place where the product cannot tell what the values of a column mean. `report_doubt` reports each one.
+
+By default a doubt is one warning for each query. In a strict job it is an error.
+
+>>> doubt = Doubt("PBIO_AMBIGUOUS_VERSION", "'load' fits two meanings", "give writeFormat=node@1", "load")
+>>> try:
+...     report_doubt(doubt, strict=True)
+... except PbioError as error:
+...     print(error)
+[PBIO_AMBIGUOUS_VERSION] 'load' fits two meanings
+  at: field $.load
+  hint: give writeFormat=node@1
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+from dataclasses import dataclass
+
+from ecode.errors import printable
+from pbio_spark.errors import PbioError, path_to_text
+
+STRICT_VARIABLE = "PBIO_STRICT"
+
+_log = logging.getLogger("pbio_spark.source")
+
+
+@dataclass(frozen=True, slots=True)
+class Doubt:
+    """
+    Attributes:
+        code: one of `errors.CODES`.
+        reason: a sentence that names the column and the versions.
+        hint: what settles the doubt, spelled so that a user can copy it.
+        column: the path of the column, with dots; empty if the doubt concerns all columns.
+        versions: those that the column may mean, each as `name@N`.
+    """
+
+    code: str
+    reason: str
+    hint: str
+    column: str = ""
+    versions: tuple[str, ...] = ()
+
+    def to_error(self, place: str | None = None) -> PbioError:
+        field = path_to_text(self.column.split(".")) if self.column else None
+        versions = " or ".join(self.versions) or None
+        return PbioError(self.code, self.reason, file=place, format=versions, field=field, hint=self.hint)
+
+
+def is_strict(strict: bool | None) -> bool:
+    """Whether doubts are errors. An option or argument decides if it is given, and otherwise the environment does.
+
+    Raises PBIO_BAD_OPTION if the variable is neither true nor false.
+    """
+    if strict is not None:
+        return strict
+    text = os.environ.get(STRICT_VARIABLE, "").strip().lower()
+    if text not in ("", "0", "1", "false", "true"):
+        raise PbioError("PBIO_BAD_OPTION", f"{STRICT_VARIABLE} cannot be {text[:80]!r}", hint="set it to 1 or 0")
+    return text in ("1", "true")
+
+
+def report_doubt(
+    doubt: Doubt,
+    strict: bool | None,
+    *,
+    place: str | None = None,
+    reported: set[Doubt] | None = None,
+    log: logging.Logger = _log,
+) -> None:
+    """Warn of a doubt, or in a strict job raise it. Call this before a row is stored or delivered.
+
+    Args:
+        strict: the option or argument of that name; None if it is not given.
+        place: the folder or channel concerned.
+        reported: the doubts of which this query has warned; the new one is added.
+    """
+    if is_strict(strict):
+        raise doubt.to_error(place)
+    if reported is not None:
+        if doubt in reported:
+            return
+        reported.add(doubt)
+    where = f"{place}: " if place else ""
+    log.warning("[%s] %s", doubt.code, printable(f"{where}{doubt.reason}; {doubt.hint}"))

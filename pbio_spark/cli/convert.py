@@ -264,9 +264,9 @@ def _record_type(
     """The format for JSON lines."""
     from pbio_spark.cli.from_json import lines_of
     from pbio_spark.formats.arrow.written import columns_to_record
-    from pbio_spark.formats.known_versions import KnownVersions
     from pbio_spark.formats.layout import record_to_format
     from pbio_spark.values.inference import infer_columns
+    from pbio_spark.versioning.history import KnownVersions
 
     if type_ is not None and like is not None:
         raise typer.BadParameter("use only one of --type and --like")

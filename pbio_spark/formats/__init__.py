@@ -8,7 +8,6 @@ c                 a struct in a C header -> format
 spellings         a type of records in any spelling -> format
 evolve            a format with a transform to an older one
 history           the older formats that writers store with a format
-known_versions    the versions of a folder or a store, from which a new format inherits
 transform_text    a transform as options and the command line spell it
 record_json       record types as JSON, with Spark's type names (`spark_names`) too
 python_types      a dataclass, a numpy dtype or a ctypes structure -> format

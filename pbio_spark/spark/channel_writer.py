@@ -43,7 +43,6 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import with_history
-from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.options.options import Options, machine_of, nulls_of, options_to_key
 from pbio_spark.spark.adapter.metrics import report_written
@@ -53,6 +52,7 @@ from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.storage.locations import arguments_of
 from pbio_spark.tables.query.request import options_to_catalogue
 from pbio_spark.tables.write.steps import find_parent
+from pbio_spark.versioning.history import KnownVersions
 
 log = logging.getLogger("pbio_spark.source")
 

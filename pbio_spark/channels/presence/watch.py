@@ -17,7 +17,9 @@ PRESENCE = timedelta(hours=1)
 """How long an idle subscriber without a name counts as present."""
 
 
-def watch(history: CommitHistory, folder: Folder, info: ChannelInfo, name: str, expire_after: Duration = PRESENCE) -> bool:
+def watch(
+    history: CommitHistory, folder: Folder, info: ChannelInfo, name: str, expire_after: Duration = PRESENCE
+) -> bool:
     """Note that a subscriber is present; False if the channel was dropped meanwhile."""
     known = subscribers.read(folder, info.id, name)
     if known is not None and not subscribers.is_due(known, time.time_ns() // 1000):

@@ -40,10 +40,10 @@ from pbio_spark.formats.body.opt_info import Nulls, nulls_in
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
-from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.transform_text import TransformText
+from pbio_spark.versioning.history import KnownVersions
 
 _MANY_ROWS = 1000
 """How many rows for each type are worth an encoder of its own: fewer cost less together with those of similar types."""

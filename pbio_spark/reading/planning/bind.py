@@ -21,7 +21,6 @@ from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from pbio_spark.formats.arrow.claims import list_claims
 from pbio_spark.formats.arrow.metadata import has_notes
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.spellings import with_name
 from pbio_spark.reading.catalogue import Catalogue, ReaderType
 from pbio_spark.reading.names import is_mentioned
@@ -29,6 +28,7 @@ from pbio_spark.reading.planning.own_transforms import bind_transforms
 from pbio_spark.reading.planning.resolve import merge_formats
 from pbio_spark.reading.request import BoundRequest, ReadRequest, records_to_targets
 from pbio_spark.reading.version_names import is_end
+from pbio_spark.versioning.history import KnownVersions
 
 
 def bind_request(

@@ -11,9 +11,9 @@ from morph.planning.binding import fold
 from morph.units import Path, record_to_leaves
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.claims import list_carried, list_claims
-from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.reading.names import warn_of_dropped
 from pbio_spark.tables.file_stream.progress import Progress
+from pbio_spark.versioning.history import KnownVersions
 
 log = logging.getLogger("pbio_spark.source")
 

@@ -20,7 +20,6 @@ from pbio_spark.formats.arrow.claims import with_claims
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import are_one_history, without_history
-from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.options.options import Options, declared_formats
 from pbio_spark.reading.names import is_mentioned, renamed
@@ -29,6 +28,7 @@ from pbio_spark.reading.planner import ReadPlanner
 from pbio_spark.reading.planning.own_transforms import list_linked_names
 from pbio_spark.reading.request import ReadRequest
 from pbio_spark.tables.query.request import options_to_catalogue, presentation_of
+from pbio_spark.versioning.history import KnownVersions
 from pbio_spark.wire.hints.sidecar import FileIndex
 
 log = logging.getLogger("pbio_spark.source")

@@ -20,11 +20,11 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.claims import list_claims
 from pbio_spark.formats.arrow.schema import VOID, record_to_arrow
 from pbio_spark.formats.arrow.written import columns_to_record, plain_schema
-from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.merge import extends, find_wider, merge
 from pbio_spark.tables.write.casts import cast_column, cast_schema
 from pbio_spark.tables.write.placement import Placement, has_type
+from pbio_spark.versioning.history import KnownVersions
 
 
 class Dispute(NamedTuple):

@@ -14,12 +14,12 @@ from morph.versions import Version
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.claims import are_stored, had_steps, list_claims
-from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.merge import extends
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.reading.version_names import LATEST, OLDEST, find_end
 from pbio_spark.tables.write.candidates import Candidates, Dispute, read_as
 from pbio_spark.tables.write.target import WriteMode, WriteTarget
+from pbio_spark.versioning.history import KnownVersions
 
 _READ_AS_ONE = "read the rows, or create the table, as one version, such as with readerFormat=latest"
 

@@ -21,9 +21,9 @@ from pbio_spark.formats.arrow.schema import VOID
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.evolve import evolve, with_base
-from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.transform_text import TransformText
+from pbio_spark.versioning.history import KnownVersions
 
 log = logging.getLogger("pbio_spark.source.write")
 

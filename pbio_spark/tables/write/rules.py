@@ -25,7 +25,6 @@ from pbio_spark.formats.arrow.claims import are_columns_of, find_claim, list_car
 from pbio_spark.formats.arrow.mapping import NOTHING
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import are_one_history, base_id
-from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.options.options import Options, machine_of, name_of, nulls_of
 from pbio_spark.reading.catalogue import Catalogue
@@ -45,6 +44,7 @@ from pbio_spark.tables.write.placement import Placement, is_same_type
 from pbio_spark.tables.write.steps import place_steps
 from pbio_spark.tables.write.target import WriteMode, WriteTarget, several_there
 from pbio_spark.tables.write.write_format import find_exact_format, find_label
+from pbio_spark.versioning.history import KnownVersions
 
 
 def place_rows(

@@ -26,7 +26,6 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import prior_ids
-from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.merge import extends
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.options.options import Options, nulls_of
@@ -34,6 +33,7 @@ from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.version_names import LATEST
 from pbio_spark.tables.write.candidates import Candidates
 from pbio_spark.tables.write.placement import Placement, extend, has_type, is_same_type, with_units
+from pbio_spark.versioning.history import KnownVersions
 
 log = logging.getLogger("pbio_spark.source")
 

@@ -13,7 +13,6 @@ from pbio_spark.formats.arrow.claims import are_columns_of, had_steps, list_clai
 from pbio_spark.formats.arrow.mapping import visible_fields
 from pbio_spark.formats.arrow.schema import shown
 from pbio_spark.formats.history import are_one_history, base_id
-from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.options.options import Options, name_of
 from pbio_spark.tables.files.indexing import (
     index_heads,
@@ -23,6 +22,7 @@ from pbio_spark.tables.files.indexing import (
 from pbio_spark.tables.files.listing import ListedFile, list_files
 from pbio_spark.tables.query.schema import check_names, formats_with_records, infer_schema
 from pbio_spark.tables.write.write_format import find_label, is_there
+from pbio_spark.versioning.history import KnownVersions
 
 if TYPE_CHECKING:
     import pyarrow as pa

@@ -10,7 +10,6 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.chosen import chosen_format, split_choice
 from pbio_spark.formats.history import with_history
-from pbio_spark.formats.known_versions import KnownVersions
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.options.options import Options, machine_of, option_name
@@ -25,6 +24,7 @@ from pbio_spark.tables.files.indexing import (
 from pbio_spark.tables.files.listing import list_files
 from pbio_spark.tables.query.request import options_to_catalogue, store_of
 from pbio_spark.tables.query.schema import formats_with_records
+from pbio_spark.versioning.history import KnownVersions
 
 _ID = re.compile(r"(?:[0-9a-fA-F]{2}){8,12}")
 

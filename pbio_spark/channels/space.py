@@ -71,6 +71,7 @@ class ChannelSpace:
         publisher: commits events.
         preparer: encodes them.
         tcp: how its live channels reach other machines; None if they do not.
+        strict: whether doubts about a meaning are errors; None leaves that to `PBIO_STRICT`.
     """
 
     def __init__(
@@ -83,11 +84,15 @@ class ChannelSpace:
         concentrator_timeout: Duration = TIMEOUT,
         *,
         tcp: LiveTcp | None = None,
+        strict: bool | None = None,
     ) -> None:
         """Use `create` or `open`."""
         if not isinstance(tcp, LiveTcp | None):
             raise PbioError("PBIO_BAD_OPTION", f"tcp cannot be {tcp!r:.80}", hint="give LiveTcp(host, key)")
+        if not isinstance(strict, bool | None):
+            raise PbioError("PBIO_BAD_OPTION", f"strict cannot be {strict!r:.80}", hint="give True or False")
         self.tcp = tcp
+        self.strict = strict
         self.root = folder.root
         self.id = space
         self.formats = formats
@@ -115,6 +120,7 @@ class ChannelSpace:
         concentrator: Use = "auto",
         concentrator_timeout: Duration = TIMEOUT,
         tcp: LiveTcp | None = None,
+        strict: bool | None = None,
         **storage_options: Any,
     ) -> Self:
         """Create a channel space in a folder.
@@ -122,7 +128,7 @@ class ChannelSpace:
         Args:
             root: the path or URL of a new or empty folder.
             exist_ok: open the space if the folder already is one.
-            source, concentrator, concentrator_timeout, tcp, storage_options: as for `open`.
+            source, concentrator, concentrator_timeout, tcp, strict, storage_options: as for `open`.
 
         Raises PBIO_CHANNEL_SPACE if it is inside another space, or is already one, unless `exist_ok`, which then opens
         it; PBIO_NOT_EMPTY if it holds other files; PBIO_CANNOT_CREATE if the file system cannot hold a space.
@@ -131,7 +137,7 @@ class ChannelSpace:
             reason, hint = "the folder is already a channel space", "`ChannelSpace.open(path)` opens it"
             raise PbioError("PBIO_CHANNEL_SPACE", reason, file=folder.root, hint=hint)
         said: Any = {"concentrator": concentrator, "concentrator_timeout": concentrator_timeout}
-        return cls.open(root, source=source, tcp=tcp, **said, **storage_options)
+        return cls.open(root, source=source, tcp=tcp, strict=strict, **said, **storage_options)
 
     @classmethod
     def open(
@@ -142,6 +148,7 @@ class ChannelSpace:
         concentrator: Use = "auto",
         concentrator_timeout: Duration = TIMEOUT,
         tcp: LiveTcp | None = None,
+        strict: bool | None = None,
         **storage_options: Any,
     ) -> Self:
         """Open a channel space.
@@ -154,6 +161,8 @@ class ChannelSpace:
             concentrator_timeout: how long a concentrator may be silent before events go without it, on Linux; a number
                 means seconds.
             tcp: lets live channels reach other machines; by default they reach only this user on this machine.
+            strict: whether a doubt about the meaning of a field is an error, before anything is stored or delivered.
+                By default it is a warning, unless the environment has `PBIO_STRICT=1`.
             storage_options: arguments for fsspec.
 
         Raises PBIO_NO_SPACE, PBIO_CANNOT_CREATE, PBIO_BAD_LOG if it is damaged, PBIO_BAD_OPTION, and PBIO_CONCENTRATOR.
@@ -163,7 +172,7 @@ class ChannelSpace:
         if space is None:
             raise no_space_to_error(folder)
         formats = FolderStore(root, **storage_options)
-        return cls(folder, space, formats, source, concentrator, concentrator_timeout, tcp=tcp)
+        return cls(folder, space, formats, source, concentrator, concentrator_timeout, tcp=tcp, strict=strict)
 
     @property
     def is_there(self) -> bool:

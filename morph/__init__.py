@@ -12,6 +12,7 @@
 From the smallest question to the largest:
 
     errors         errors and problems
+    units          the units of fields, and whether two are one; `spellings` reads them
     policy         thresholds, weights, limits; those of the paper and of FFS
     comparison     how well one record type can replace another: Algorithm 1
     field_map      which field fills which, defaults, dropped fields

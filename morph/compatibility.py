@@ -29,7 +29,7 @@ from morph.planning.reader import ReaderSpec
 from morph.refusals import MISFIT, NOT_NULLABLE, RESULT_MISFIT, list_refusals
 from morph.resolution import Rejection, Resolution
 from morph.transforms import Key, Route, TransformGraph
-from morph.units import Path, field_at, record_to_fields
+from morph.units import Path, field_at, record_to_fields, units_match
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,7 +126,7 @@ def _of_original(
 ) -> Iterator[FieldChange]:
     """What a change of type loses, if it takes more than an assignment, as between decimals or to characters."""
     origin = find_original(graph, source.route, path, source.effect.sources) if source.route else None
-    if origin and (new := field_at(stored, origin)) and old.notes.units == new.notes.units:
+    if origin and (new := field_at(stored, origin)) and units_match(old.notes.units, new.notes.units):
         yield from (change for change in value_changes(path, old, new) if change.loss == TOO_WIDE)
         have, want = shape(new.type), shape(old.type)
         if have.dims != want.dims and all((*have.dims, *want.dims)) and CHAR not in (have.core, want.core):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from enum import Enum, auto
@@ -16,7 +15,7 @@ from morph.effects import Computed, Effect, Linear, Unwritten, effect_to_assignm
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.numbers import count_decimals, notes_to_scale
 from morph.transforms import Route, Transform, TransformGraph, Upgrade
-from morph.units import Path, record_to_leaves
+from morph.units import Path, record_to_leaves, same_unit
 
 
 class Kinship(Enum):
@@ -70,12 +69,20 @@ def _arrives(steps: Sequence[_Step], origin: Path, path: Path) -> bool | None:
             return None
         place = link.path
         links.append(link)
-    if place != path or Counter(link.units[0] for link in links) != Counter(link.units[1] for link in links):
-        return False
     conversions = [link for link in links if any(link.units)]
+    if place != path or not _returns_to_unit(conversions):
+        return False
     is_trusted = any(math.isnan(link.factor) for link in conversions)
     others = [link for link in links if not any(link.units)]
     return _cancel(others, 1e-9) and (is_trusted or _cancel(conversions, 1e-2))  # people round a unit's constants
+
+
+def _returns_to_unit(conversions: Sequence[_Link]) -> bool:
+    """Whether some conversions enter each unit as often as they leave it."""
+    return all(
+        sum(same_unit(unit, link.units[0]) - same_unit(unit, link.units[1]) for link in conversions) == 0
+        for unit, _ in (link.units for link in conversions)
+    )
 
 
 def _cancel(links: Iterable[_Link], tolerance: float) -> bool:
@@ -148,7 +155,7 @@ def _find_origin(effect: Effect, source: Record) -> Path | None:
 
 def _link(path: Path, effect: Effect, new: Field, old: Field, is_copied_back: bool | None) -> _Link | None:
     """None if the old field is no copy or linear function of the new one. In doubt, an `upgrade` decides."""
-    if new.notes.units and old.notes.units and new.notes.units != old.notes.units:
+    if new.notes.units and old.notes.units and not same_unit(new.notes.units, old.notes.units):
         line, new_one, old_one = effect_to_assignment(effect), *(10 ** count_decimals(f.notes) for f in (new, old))
         units = new.notes.units, old.notes.units
         if isinstance(line, Linear) and line.factor:

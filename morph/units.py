@@ -15,9 +15,25 @@ from typing import TypeAlias
 
 from ecode.types import Field, Record, Struct, references
 from morph.errors import check_paths
+from morph.spellings import are_synonyms
 
 Path: TypeAlias = tuple[str, ...]
 """The names that lead to a column; the elements of arrays add none."""
+
+
+def same_unit(a: str, b: str) -> bool:
+    """Whether two texts spell one unit, as `m/s` and `m s-1` do."""
+    return a == b or are_synonyms(a, b)
+
+
+def units_differ(a: str | None, b: str | None) -> bool:
+    """Whether two fields both state a unit, and not the same one."""
+    return bool(a and b and not same_unit(a, b))
+
+
+def units_match(a: str | None, b: str | None) -> bool:
+    """Whether two fields state the same unit, or both state none."""
+    return same_unit(a, b) if a and b else not (a or b)
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +65,7 @@ class Units:
     def conflict(self, record: Record) -> UnitConflict | None:
         """The first field of a record type that would fill a column of another unit."""
         for path, wanted in self.wanted:
-            if (found := self._unit_at(record, path)) and found != wanted:
+            if (found := self._unit_at(record, path)) and not same_unit(found, wanted):
                 return UnitConflict(path, found, wanted)
         return None
 

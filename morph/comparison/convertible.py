@@ -13,6 +13,7 @@ from functools import lru_cache
 
 from ecode.types import CHAR, Array, Basic, Field, Kind, Pointer, Ref, Type
 from morph.policy import CONVERTIBLE, Conversions
+from morph.units import units_differ
 
 INT128 = Basic(Kind.INTEGER, 16)
 """The type that holds decimals of more than 18 digits."""
@@ -139,7 +140,7 @@ def field_fits(source: Field, wanted: Field, conversions: Conversions = CONVERTI
 @lru_cache(maxsize=1 << 16)
 def look_fits(source: Look, wanted: Look, conversions: Conversions) -> bool:
     """`field_fits`, for prepared fields."""
-    if source.units and wanted.units and source.units != wanted.units:
+    if units_differ(source.units, wanted.units):
         return False
     from_, to = source.shape, wanted.shape
     needed, room = _characters(source), _characters(wanted)

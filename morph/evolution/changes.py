@@ -25,7 +25,7 @@ from morph.comparison.convertible import DECIMAL, field_to_look, shape
 from morph.errors import check_paths
 from morph.evolution.renames import MOST_GUESSED, Renames, renamed_fields
 from morph.field_map import can_fill
-from morph.units import Path
+from morph.units import Path, units_differ, units_match
 
 NO_VALUE = "old readers get no value"
 TOO_WIDE = "narrowed for old readers, for whom not every value fits"
@@ -131,7 +131,7 @@ def partners_of(
     for name, later in renamed_fields(new, old, is_alike, is_guessed=is_guessed).items() if missing else ():
         pair(name, later)
     for before in [field for field in missing.values() if field.notes.units and is_guessed]:
-        same = [name for name, after in free.items() if after.notes.units == before.notes.units]
+        same = [name for name, after in free.items() if units_match(after.notes.units, before.notes.units)]
         if len(same := [name for name in same if is_alike(before, free[name])]) == 1:
             pair(before.name, same[0])  # the only one with that unit
     return {f.name: by_name[name] for f in old.fields if (name := renamed.get(f.name, f.name)) in by_name}
@@ -154,7 +154,9 @@ def value_changes(path: Path, old: Field, new: Field) -> Iterator[FieldChange]:
         yield FieldChange(ChangeKind.RETYPED, path, old, new, loss)
     if old.notes.units != new.notes.units:
         loss = f"old readers would take the numbers for {old.notes.units}"
-        yield FieldChange(ChangeKind.UNIT, path, old, new, loss if old.notes.units and new.notes.units else "")
+        yield FieldChange(
+            ChangeKind.UNIT, path, old, new, loss if units_differ(old.notes.units, new.notes.units) else ""
+        )
 
 
 def type_text(field: Field) -> str:

@@ -34,7 +34,7 @@ from morph.history import History
 from morph.shortform.writer import ProgramDraft, Take
 from morph.transforms import BY_NAME, WAYPOINT, ComposedTransform, Key, Route, Transform
 from morph.twins import count_nullable
-from morph.units import Path, record_to_leaves
+from morph.units import Path, record_to_leaves, units_differ
 
 
 class Links(NamedTuple):
@@ -268,7 +268,8 @@ class _Linker:
         fields = {**move.new.fields, **move.old.fields}
         for rule in (rule for rule in move.rules if not rule.is_rename):
             units = {path: fields[path].notes.units for path in (rule.path, *rule.reads) if path in fields}
-            for path, unit in units.items() if len(set(units.values()) - {None}) > 1 else ():
+            is_converted = any(units_differ(*pair) for pair in combinations(units.values(), 2))
+            for path, unit in units.items() if is_converted else ():
                 if unit and not self._counts[path]:
                     remedy = "if it had another, give the entries `from` and `to`"
                     yield f"no file has the field {'.'.join(path)!r}, so its unit is taken to be {unit}; {remedy}"

@@ -16,7 +16,7 @@ from morph.planning.plans import ColumnSource, FormatPlan
 from morph.planning.reader import Pin
 from morph.planning.sources import SourceFinder
 from morph.transforms import Key
-from morph.units import Path, record_to_fields, record_to_leaves
+from morph.units import Path, record_to_fields, record_to_leaves, units_differ, units_match
 from morph.versions import Version
 
 
@@ -138,7 +138,7 @@ def _fits(record: Record, reference: Record, path: Path, other: Path | None = No
 
 
 def _holds(column: Field, field: Field) -> bool:
-    if len({field.notes.units, column.notes.units} - {None}) > 1:
+    if units_differ(field.notes.units, column.notes.units):
         return False
     is_same_kind = field_to_kind(field) == field_to_kind(column) and field.notes.logical == column.notes.logical
     if any(references(field.type)) or any(references(column.type)):
@@ -165,4 +165,4 @@ def _count_digits(field: Field) -> tuple[int, int]:
 
 
 def _are_alike(field: Field, column: Field) -> bool:
-    return field.notes.units == column.notes.units and _holds(field, column)
+    return units_match(field.notes.units, column.notes.units) and _holds(field, column)

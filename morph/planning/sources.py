@@ -16,7 +16,7 @@ from morph.planning.passages import Passage, Passages
 from morph.planning.plans import ColumnSource
 from morph.shortform.numbers import count_decimals
 from morph.transforms import WAYPOINT, TransformGraph
-from morph.units import Path, record_to_fields, record_to_leaves
+from morph.units import Path, record_to_fields, record_to_leaves, units_differ, units_match
 from morph.versions import Version, record_to_shape
 
 Fits = Callable[[Record, Record, Path], bool]
@@ -89,7 +89,7 @@ class SourceFinder:
         kinship, is_empty = find_kinship(self.graph, passage.route, path), not effect.sources
         if not self.fits(self._record, passage.record, path):
             # Where no step converts it, the conflict of units or shapes stays, and is an error.
-            is_unconverted = effect == Copy(path) and len({own.notes.units, given.notes.units} - {None}) > 1
+            is_unconverted = effect == Copy(path) and units_differ(own.notes.units, given.notes.units)
             steps = (self.graph.effects((hop,)) for hop in passage.route if not hop.is_derived)
             is_left_out = any(isinstance(effects.get(path), Unwritten) for effects in steps)
             is_kept = all(path in record_to_fields(self.graph.known(hop.target)) for hop in passage.route)
@@ -99,7 +99,7 @@ class SourceFinder:
         if kinship is Kinship.REBUILT:
             return is_empty and record_to_shape(self._record) == record_to_shape(passage.record)
         if kinship is Kinship.INTERRUPTED:
-            return passage.is_detour and (is_empty or own.notes.units == given.notes.units)
+            return passage.is_detour and (is_empty or units_match(own.notes.units, given.notes.units))
         # An expression that keeps the scale may still replace the values that the reader's version lacks.
         is_chosen = isinstance(effect, Computed) and not (is_empty or effect.exact or effect.is_in_place)
         is_chosen |= isinstance(effect, Linear) and bool(own.notes.symbols)  # by their numbers, not their names
@@ -135,9 +135,10 @@ def _find_effect(passage: Passage, path: Path) -> Effect:
 
 def _is_kept(copy: Copy, own: Field, given: Field) -> bool:
     """Whether a copy has one type and one meaning from end to end."""
-    meanings = {(field.notes.units, field.notes.logical, field.notes.symbols) for field in (own, given)}
+    meanings = {(field.notes.logical, field.notes.symbols) for field in (own, given)}
     is_alike = own.type == given.type or shape(own.type) == shape(given.type) or any(references(own.type))
-    return is_alike and len(meanings) == 1 and len({operation.type for operation in copy.operations}) < 2
+    means_same = len(meanings) == 1 and units_match(own.notes.units, given.notes.units)
+    return is_alike and means_same and len({operation.type for operation in copy.operations}) < 2
 
 
 def _to_number(field: Field | None) -> Basic | None:

@@ -26,11 +26,11 @@ from morph import MorphError, compile_transform
 from morph.analysis.slots import FOR_NULLABLE_TWINS
 from morph.evolution.complete import complete_transform
 from morph.namesakes import means_same
-from morph.shortform.factors import PREFIXED_TEMPERATURE
 from morph.shortform.fills import Changes, parse_fills
 from morph.shortform.inverse import draft_upgrade, find_field
 from morph.shortform.numbers import is_date_and_moment
 from morph.shortform.writer import hidden_structs
+from morph.spellings import PREFIXED_TEMPERATURE
 from morph.versions import IMPLIED, record_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import layouts_to_body

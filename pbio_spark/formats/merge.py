@@ -23,7 +23,7 @@ from typing import TypeAlias, TypeVar
 from ecode.types import CHAR, INT64, STRING, Array, Basic, Field, Kind, Notes, Pointer, Record, Ref, Struct, Type
 from morph.comparison.convertible import DECIMAL, shape
 from morph.twins import without_nulls
-from morph.units import Path, record_to_fields
+from morph.units import Path, record_to_fields, units_differ
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.schema import VOID
 from pbio_spark.formats.body.type_string import shorten
@@ -264,7 +264,7 @@ def _wider(old: Basic, new: Basic) -> Basic | None:
 def _union_of_notes(old: Notes, new: Notes, path: str) -> Notes:
     if old.logical != new.logical:
         raise _conflict(f"the logical type is {old.logical} in one version, {new.logical} in another", path)
-    if old.units and new.units and old.units != new.units:
+    if units_differ(old.units, new.units):
         raise _conflict(f"the unit is {old.units} in one version, {new.units} in another", path)
     return Notes(
         logical=old.logical,

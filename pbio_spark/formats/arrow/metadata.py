@@ -19,7 +19,7 @@ import pyarrow as pa
 
 from ecode.errors import valid_text
 from ecode.types import NO_NOTES, Notes, Record
-from morph.units import Path, UnitConflict, Units
+from morph.units import Path, UnitConflict, Units, same_unit
 from pbio_spark.errors import PbioError, path_to_text
 
 NOTE_KEYS: Final = {
@@ -94,7 +94,9 @@ def check_written_units(schema: pa.Schema, record: Record, before: dict[Path, st
     """
     units, known = schema_to_units(schema), {} if before is None else before
     changed = (
-        UnitConflict(path, known[path], unit) for path, unit in units.wanted if known.setdefault(path, unit) != unit
+        UnitConflict(path, known[path], unit)
+        for path, unit in units.wanted
+        if not same_unit(known.setdefault(path, unit), unit)
     )
     if conflict := units.conflict(record) or next(changed, None):
         raise PbioError(

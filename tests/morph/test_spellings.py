@@ -1,0 +1,63 @@
+"""Which texts spell one unit."""
+
+import subprocess
+import sys
+
+import pytest
+
+from morph.spellings import COMMON_NAMES, find_registry
+from morph.units import same_unit
+
+
+@pytest.mark.parametrize(
+    "spellings",
+    [
+        ("m/s", "m s-1", "m.s-1", "meter/second", "meters per second"),
+        ("degC", "degree_Celsius", "°C", "deg C", "celsius"),
+        ("kg m-2 s-1", "kg/(m²·s)", "kg/m^2/s"),
+        ("%", "percent"),
+        ("um", "µm"),
+        ("0.1 m", "1e-1 metre"),
+        ("degrees_north", "degree_N"),
+    ],
+)
+def test_spellings_of_one_unit_are_the_same(spellings):
+    assert all(same_unit(a, b) for a in spellings for b in spellings)
+
+
+@pytest.mark.parametrize(
+    "pair",
+    [
+        ("Gy", "Sv"),
+        ("Hz", "Bq"),
+        ("kg/kg", "mol/mol"),
+        ("degrees_north", "degrees_east"),
+        ("m/s", "m s"),
+        ("ms", "m s"),
+        ("mm", "Mm"),
+        ("m", "0.1 m"),
+        ("K", "degC"),
+        ("C", "coulomb"),
+        ("kg/m s", "kg s/m"),
+        ("apples", "pears"),
+        ("m", "9**9**9 m"),
+    ],
+)
+def test_other_units_and_ambiguous_spellings_are_not_the_same(pair):
+    assert not same_unit(*pair)
+    assert not same_unit(*reversed(pair))
+
+
+def test_no_two_common_names_are_one_unit_for_pint():
+    registry = find_registry()
+    units = [str(registry.parse_units(name)) for name in COMMON_NAMES if name in registry]
+    assert len(set(units)) == len(units) > 100
+
+
+def test_equal_spellings_and_common_units_are_compared_without_pint():
+    program = (
+        "import sys; from morph.units import same_unit as same;"
+        "print(same('Gy', 'Gy'), same('degF', 'degC'), same('km/h', 'm s-1'), same('%', '1'), 'pint' in sys.modules)"
+    )
+    result = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
+    assert result.stdout.split() == ["True", "False", "False", "False", "False"]

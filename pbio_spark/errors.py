@@ -47,6 +47,12 @@ CODES: dict[str, str] = {
     "PBIO_HISTORY_CHANGED": "A write changes what stored rows, `latest`, `oldest` or a number mean in its target.",
     "PBIO_UNSTABLE_NUMBER": "A number such as `trip@2`, or `oldest`, may mean another version when other files are read.",
     "PBIO_DOUBTFUL_SCALE": "An expression combines stored numbers of different scales, or may cut off a fraction.",
+    "PBIO_TWO_MEANINGS": "A column has had two meanings, and the read does not say which one it wants.",
+    "PBIO_TWO_PROGRAMS": "Formats of one version carry programs for the same step that give different values.",
+    "PBIO_UNUSED_TRANSFORM": "An entry of `transforms` is not used, because it lacks `from` and `to`.",
+    "PBIO_MEANING_CHANGED": "A restart gives a column of a stream another meaning than in its earlier rows or its tag.",
+    "PBIO_VERSION_MOVED": "A handle moves a named subscriber, or its rows, to other names or another meaning.",
+    "PBIO_STALE_STATE": "Replaced code keeps state that was computed from a field with another meaning.",
     # wire
     "PBIO_BAD_ATTRIBUTES": "An attribute list is malformed, does not fit an index block, or the file has no index.",
     "PBIO_BAD_COMPRESSION": "A compressed file is corrupt: it cannot be decompressed, or fails its codec's checksum.",

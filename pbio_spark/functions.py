@@ -17,6 +17,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
+from pyspark.sql import SparkSession
 from pyspark.sql import functions as F  # noqa: N812 - as everyone calls it
 from pyspark.sql.types import BinaryType, DataType, StructType
 
@@ -27,6 +28,7 @@ from pbio_spark.formats.history import are_one_history
 from pbio_spark.options.from_python import options_to_strings
 from pbio_spark.options.options import Options, Scope, declared_formats, machine_of, nulls_of
 from pbio_spark.options.parse import parse_options
+from pbio_spark.options.session import STRICT_SETTING, setting_to_strict
 from pbio_spark.reading.binary import ValueReader, structs_to_values
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.planning.own_transforms import list_linked_names
@@ -81,7 +83,7 @@ def from_pbio(
     if isinstance(formats, Mapping):
         hint = "write from_pbio(data, schema, options={...})"
         raise PbioError("PBIO_BAD_OPTION", "the third argument of from_pbio must be formats", hint=hint)
-    parsed = parse_options(options_to_strings(options), Scope.FROM)
+    parsed = _parse(options, Scope.FROM)
     if parsed.mode == "DROPMALFORMED":
         raise PbioError(
             "PBIO_BAD_OPTION",
@@ -119,7 +121,7 @@ def to_pbio(data: Column | str, schema: StructType | str, options: Mapping[str, 
 
     Raises PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNSUPPORTED_TYPE, PBIO_BAD_LAYOUT.
     """
-    parsed = parse_options(options_to_strings(options), Scope.TO)
+    parsed = _parse(options, Scope.TO)
     arrow = spark_to_arrow(_struct(schema))
     store = store_of(parsed)
     target = WriteTarget(
@@ -149,7 +151,7 @@ def schema_of_pbio(formats: Iterable[Format] = (), options: Mapping[str, Any] = 
 
     Raises PBIO_SEVERAL_FORMATS, PBIO_NO_SCHEMA, PBIO_CANNOT_MERGE, PBIO_NAME_COLLISION, PBIO_RECURSIVE_FORMAT.
     """
-    parsed = parse_options(options_to_strings(options), Scope.FROM)
+    parsed = _parse(options, Scope.FROM)
     known = _known(formats, parsed)
     selected = _selected(known, parsed)
     schema = claim_version(infer_schema(selected, parsed, known), selected, parsed, known)
@@ -164,6 +166,15 @@ def format_id_of(data: Column | str) -> Column:
     for version, length in ((1, 10), (2, 12)):
         size = size.when(F.substring(column, 1, 1) == F.lit(bytes([version])), length)
     return F.when(F.length(column) >= size, F.lower(F.hex(column.substr(F.lit(1), size))))
+
+
+def _parse(options: Mapping[str, Any], scope: Scope) -> Options:
+    """The options of a function, with the active session's `spark.pbio.strict` as a default."""
+    parsed = parse_options(options_to_strings(options), scope)
+    session = SparkSession.getActiveSession()
+    if parsed.strict is not None or session is None:
+        return parsed
+    return replace(parsed, strict=setting_to_strict(session.conf.get(STRICT_SETTING, None)))
 
 
 def _struct(schema: StructType | str) -> StructType:

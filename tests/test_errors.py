@@ -12,6 +12,7 @@ import pytest
 from ecode.errors import Category, CompileError, EcodeError, NotCompilable, ParameterError, diagnostic
 from morph.errors import MorphError, Problem
 from pbio_spark.channels.concentrator.address import FOLDER
+from pbio_spark.doubts import STRICT_VARIABLE
 from pbio_spark.errors import CODES, PbioError
 from pbio_spark.wire import TruncatedError
 
@@ -56,7 +57,7 @@ def test_every_code_in_the_sources_is_declared_and_every_declared_code_is_used()
         if path != table
         for code in re.findall(r"""["'](PBIO_[A-Z0-9_]+)["']""", path.read_text(encoding="utf-8"))
     }
-    assert used - {FOLDER} == set(CODES)
+    assert used - {FOLDER, STRICT_VARIABLE} == set(CODES)
 
 
 NOT_UTF8 = b"gr\xf6\xdfe".decode("utf-8", "surrogateescape")

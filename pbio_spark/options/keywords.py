@@ -68,6 +68,7 @@ class ReadOptions(TypedDict, total=False):
     mismatchThreshold: float | str | None
     fieldWeights: Mapping[str, Any] | str | None
     transforms: Sequence[Mapping[str, Any]] | PathLike[str] | str | None
+    strict: bool | str | None
     onReject: Literal["fail", "drop", "corrupt"] | None
     onUnfilled: Literal["fail", "warn", "ignore"] | None
     filter: str | None
@@ -90,6 +91,7 @@ class WriteOptions(TypedDict, total=False):
     formatName: Sequence[str] | None
     formatBodies: Any
     transforms: Sequence[Mapping[str, Any]] | PathLike[str] | str | None
+    strict: bool | str | None
     machine: str | None
     byteOrder: Any
     pointerSize: Any

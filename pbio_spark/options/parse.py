@@ -28,7 +28,7 @@ from ecode.text import TextError
 from pbio_spark.errors import PbioError
 from pbio_spark.kafka.address import is_kafka, parse_address
 from pbio_spark.options.options import DECODES, KAFKA_PREFIX, READS, WRITES, Options, Scope, option_name
-from pbio_spark.options.session import settings_to_defaults
+from pbio_spark.options.session import STRICT_SETTING, setting_to_strict, settings_to_defaults
 from pbio_spark.options.values import NotAValue, instant
 from pbio_spark.storage.settings import STORAGE, StorageSettings, is_storage
 
@@ -125,6 +125,8 @@ def parse_options(given: Mapping[str, str], *scopes: Scope) -> Options:
         parsed = with_raw_files(parsed, lambda own: parse_table(Options, _overridden(given, own), *scopes))
     elif set(scopes) <= set(DECODES):
         _check_without_header(parsed, given, scopes)
+    if "strict" not in parsed:
+        parsed["strict"] = setting_to_strict(json.loads(given.get(HADOOP, "{}")).get(STRICT_SETTING))
     options = Options(**parsed)  # type: ignore[arg-type]
     return options if options.reads_channels or options.writes_channels else with_session(options, parsed, given)
 

@@ -1,10 +1,15 @@
-"""The settings of Spark's file sources, as the defaults of options. Only those that a user has set arrive here."""
+"""The settings of a Spark session, as the defaults of options. Only those that a user has set arrive here."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import fields
 from typing import Any
+
+from pbio_spark.errors import PbioError
+from pbio_spark.options.values import boolean
+
+STRICT_SETTING = "spark.pbio.strict"
 
 SETTINGS = {
     "ignore_corrupt_files": "spark.sql.files.ignoreCorruptFiles",
@@ -20,3 +25,14 @@ def settings_to_defaults(table: type[Any], settings: Mapping[str, str]) -> dict[
     """Values for a table of options, by attribute. Spark has checked them; to it, zero or less is no limit."""
     given = ((entry, settings.get(SETTINGS.get(entry.name, ""), "0").strip()) for entry in fields(table))
     return {entry.name: entry.metadata["parse"](text) for entry, text in given if not text.startswith(("0", "-"))}
+
+
+def setting_to_strict(text: str | None) -> bool | None:
+    """The value of `spark.pbio.strict`; None if it is not set. Raises PBIO_BAD_OPTION, since Spark does not check it."""
+    if text is None or not text.strip():
+        return None
+    try:
+        return boolean(text.strip())
+    except KeyError:
+        reason = f"{STRICT_SETTING} cannot be {text[:80]!r}"
+        raise PbioError("PBIO_BAD_OPTION", reason, hint="set it to true or false") from None

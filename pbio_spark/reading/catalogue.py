@@ -19,6 +19,7 @@ from morph.history import History
 from morph.transforms import record_to_meaning, record_to_version
 from morph.twins import count_nullable, has_null_elements, with_null_elements, without_nulls
 from morph.units import record_to_fields
+from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
@@ -49,7 +50,7 @@ class Catalogue:
 
     Attributes:
         store: for formats that files do not describe.
-        warnings: about the numbers and the transforms that were looked up; whoever plans a query logs them.
+        warnings: the doubts about the numbers and transforms that were looked up; whoever plans a query reports them.
     """
 
     def __init__(
@@ -62,7 +63,7 @@ class Catalogue:
         """`declared` are the formats of C headers, which count as read whether or not a file has their records.
         A reader's `own` transforms count for `latest` and `oldest`."""
         self.store, self._own = store, own
-        self.warnings: dict[str, str] = {}
+        self.warnings: dict[str, Doubt] = {}
         self._declared = tuple(declared)
         self._formats = dict.fromkeys(_and_histories((*self._declared, *formats)))
 
@@ -208,8 +209,9 @@ class Catalogue:
             )
             return [max(twins, key=lambda form: (count_nullable(form.record), carries_transforms(form)))]
         if not (matches := find_called(name, history)):
-            key, warning = find_numbered(name, history)
-            self.warnings |= {name: warning} if warning else {}
+            key, doubt = find_numbered(name, history)
+            if doubt is not None:
+                self.warnings[name] = doubt
             return [by_key[key]]
         deciding = {form.id.hex() for form in (*self._declared, *read, *(self.store or ()), *wanted)}
         keys = [key for match in matches for key in match.keys]

@@ -12,12 +12,13 @@ import pyarrow as pa
 from ecode.native import Kernel
 from morph import Rejection
 from pbio_spark.columns import NOTHING_EXCLUDED, BlockFilter
+from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.pushdown.predicates import TRUE, Predicate
 from pbio_spark.pushdown.pruning import Pushdown
-from pbio_spark.reading.request import BatchLimits, ErrorPolicy, Selection
+from pbio_spark.reading.request import BatchLimits, ErrorPolicy, Selection, Strictness
 from pbio_spark.values.rows import columns_to_batch
 from pbio_spark.wire.hints.sidecar import SplitPoint
 
@@ -75,6 +76,8 @@ class ReadPlan:
         prefilters: by format ID, the stages that find the records which are worth decoding.
         stored: by format ID, what the predicate requires of stored fields.
         told: the warnings that its query has given.
+        strict: what becomes of a doubt; see `ReadRequest`.
+        reported: the doubts of which its query has warned.
         sweep: the kernel for long runs of records, if the input is large enough.
         router: the routes that planning has found; it stays in its process.
     """
@@ -92,6 +95,8 @@ class ReadPlan:
     told: set[str] = field(default_factory=set, compare=False)
     sweep: Kernel | None = None
     router: Router | None = field(default=None, compare=False, repr=False)
+    strict: Strictness = "silent"
+    reported: set[Doubt] = field(default_factory=set, compare=False)
 
     @property
     def schema(self) -> pa.Schema:

@@ -39,6 +39,7 @@ from morph import Rejection, Route
 from morph.planning.plans import FormatPlan
 from morph.units import NO_UNITS, Path, UnitConflict, Units, has_units
 from pbio_spark.columns import AnyConverter, RecordRoute, SharedPlans, schema_to_symbols
+from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.merge import merge
@@ -51,8 +52,8 @@ from pbio_spark.reading.planning.compile import (
     compile_converter,
     find_router,
     plan_to_shared,
+    report_doubts,
     route_in_plan,
-    warn_once,
     with_converters,
     with_pushdown,
     with_router,
@@ -127,6 +128,7 @@ class ReadPlanner:
         """By the type of a channel; None stands for all other input."""
         self._unfilled = Unfilled(request, self.catalogue, _find_hops)
         self._told: set[str] = set()
+        self._reported: set[Doubt] = set()
         self._misfits: set[str] = set()
         self._conversions: set[UnitConflict] = set()
 
@@ -217,7 +219,7 @@ class ReadPlanner:
             compiled.whole = replace(compiled.whole, formats=catalogue.formats)
         compiled.whole = with_router(compiled.whole)
         self._compiled[channel] = compiled
-        warn_once(compiled.whole, catalogue.warnings.values())
+        report_doubts(compiled.whole, catalogue.warnings.values())
         return compiled
 
     def _start_plan(self, bound: BoundRequest | None, units: Units) -> ReadPlan:
@@ -231,6 +233,8 @@ class ReadPlanner:
             catalogue.store,
             walk=walk_kernel(),
             told=self._told,
+            strict=request.strict,
+            reported=self._reported,
         )
 
     def _compile(self, summary: InputSummary) -> _Compiled:

@@ -27,6 +27,7 @@ STATE = "state"
 
 
 OnReject: TypeAlias = Literal["fail", "drop", "corrupt"]
+Strictness: TypeAlias = bool | Literal["silent"] | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -150,6 +151,9 @@ class ReadRequest:
         is_stream: whether formats that the request names may appear later.
         is_open: whether unknown formats may appear, and fill what the known ones do not.
         pins: the meanings of the columns, if a stored schema gives them.
+        strict: whether a doubt about a meaning is an error or a warning; with None, `PBIO_STRICT` decides. The default
+            reports no doubt. It is for the reads that the product makes for itself, as to admit an event.
+        type_names: the names in `readerFormat`, which stay here when formats take their place in `reader_types`.
     """
 
     selection: Selection = field(default_factory=lambda: Selection(pa.schema([])))
@@ -169,6 +173,8 @@ class ReadRequest:
     is_stream: bool = False
     is_open: bool = False
     pins: tuple[Pin, ...] = ()
+    strict: Strictness = "silent"
+    type_names: tuple[str, ...] = ()
 
     @property
     def is_plain(self) -> bool:

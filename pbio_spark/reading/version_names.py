@@ -15,6 +15,7 @@ from morph.planning.reader import ReaderSpec
 from morph.twins import count_nullable
 from morph.units import NO_UNITS
 from morph.versions import Version
+from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.merge import extends
 
@@ -93,27 +94,26 @@ def find_called(name: str, history: History) -> list[Version]:
     return [version for version in history.versions if name in (version.name, valid_text(version.name))]
 
 
-def find_numbered(label: str, history: History) -> tuple[Key, str]:
-    """A format of a labelled version, and a warning if the label may have meant another. Raises PBIO_UNKNOWN_FORMAT."""
+def find_numbered(label: str, history: History) -> tuple[Key, Doubt | None]:
+    """A format of a labelled version, and a doubt if the label may have meant another. Raises PBIO_UNKNOWN_FORMAT."""
     labelled = {valid_text(history.label(version)): version for version in history.versions}
     positions = {valid_text(f"{name}@{number}"): key for (name, number), key in history.positions.items()}
     label = valid_text(label)
     version, before = labelled.get(label), positions.get(label)
     if version is not None and version in history.fixed_numbers:
         if before in version.keys:
-            return before, ""
+            return before, None
         key = min(version.keys, key=lambda twin: count_nullable(history.graph.known(twin)))
         if before is None or history.graph.type_of(before) in map(history.graph.type_of, version.keys):
-            return key, ""
-        return key, (
-            f"{label} means the format {key}. For these files, releases up to 1.1.0 meant the format {before} by it; "
-            "to read as they did, name that ID"
-        )
+            return key, None
+        earlier = history.labels[before]
+        reason = f"for these files, releases up to 1.1.0 meant by {label} the version that is now {earlier}"
+        hint = f"to read as they did, name the ID {before}; to mean today's {label}, name the ID {key}"
+        return key, Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label, earlier))
     if unfixed := before or (version and version.key):
-        return unfixed, (
-            f"no history fixes the number of {label}, so other files may change what it means; to keep its meaning, "
-            f"name the ID {unfixed}"
-        )
+        reason = f"no history fixes the number of {label}, so other files may change what it means"
+        hint = f"to keep its meaning, name the ID {unfixed}"
+        return unfixed, Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label,))
     near = did_you_mean(label, [*(version.name for version in history.versions), *labelled, LATEST, OLDEST])
     raise PbioError(
         "PBIO_UNKNOWN_FORMAT",

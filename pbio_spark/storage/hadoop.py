@@ -22,6 +22,7 @@ USER = "user.name"
 _WANTED = re.compile(
     r"fs\.(defaultFS$|s3a\.|azure\.|gs\.)|google\.cloud\."
     r"|spark\.sql\.(files\.|sources\.partitionColumnTypeInference|streaming\.schemaInference)"
+    r"|spark\.pbio\.strict$"
 )
 """The settings that matter here, and those of `options.session`; the JVM adapter has the same pattern."""
 

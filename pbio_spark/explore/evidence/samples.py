@@ -49,6 +49,7 @@ class Profiler:
             reader_format=(reader.id.hex(),),
             format_bodies=(form, reader),
             on_unfilled="ignore",
+            strict=False,
             truncated_tail="ignore",
             scan_limit=1,
             max_batch_bytes=HEAD // 4,

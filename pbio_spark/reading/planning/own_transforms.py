@@ -15,6 +15,7 @@ from morph.evolution.links import link_types
 from morph.shortform.expressions import text_to_path
 from morph.transforms import record_to_meaning
 from morph.units import Path, field_at
+from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import formats_to_history
@@ -83,9 +84,14 @@ def _warn_of_unlinked(
         family = history.find_family([history.version_of(new.id.hex())])
         for form in (form for form in formats if form.name == new.name and field_at(form.record, path)):
             if history.version_of(form.id.hex()) not in family:
-                catalogue.warnings[f"unlinked {new.name}"] = (
-                    f"the option transforms changes the meaning of {'.'.join(path)!r}, but has no entry for the format "
-                    f"{form.id.hex()}, whose meaning is guessed from its fields; add one"
+                column, label = ".".join(path), history.labels[form.id.hex()]
+                catalogue.warnings[f"unlinked {new.name}"] = Doubt(
+                    "PBIO_TWO_MEANINGS",
+                    f"the option transforms changes the meaning of {column!r}, but has no entry for {label}, whose "
+                    "meaning is guessed from its fields",
+                    f"add one that has the ID {form.id.hex()} as its `from` or `to`",
+                    column,
+                    (label,),
                 )
 
 
@@ -158,15 +164,21 @@ def _link(
     except MorphError as error:
         code = "PBIO_BAD_PROGRAM" if error.code == "MORPH_BAD_TRANSFORM" else "PBIO_BAD_OPTION"
         raise PbioError(code, f"option 'transforms': {error.reason}", hint=error.hint) from None
-    catalogue.warnings |= {warning: f"in the option transforms, {warning}" for warning in links.warnings}
+    catalogue.warnings |= {warning: _warning_to_doubt(warning) for warning in links.warnings}
     named = dict.fromkeys(by_key[key] for link in links.transforms for key in (link.source, link.target))
     return OwnTransforms((*own.transforms, *links.transforms), (*own.formats, *named), tuple(links.unused))
 
 
 def _make_transform(text: TransformText, new: Format, old: Format, catalogue: Catalogue) -> Transform:
     transform, warnings = _complete(text, new, old)
-    catalogue.warnings |= {warning: f"in the option transforms, {warning}" for warning in warnings}
+    catalogue.warnings |= {warning: _warning_to_doubt(warning) for warning in warnings}
     return transform
+
+
+def _warning_to_doubt(warning: str) -> Doubt:
+    """A warning about an expression has its remedy after a semicolon."""
+    reason, _, hint = warning.partition("; ")
+    return Doubt("PBIO_DOUBTFUL_SCALE", f"in the option transforms, {reason}", hint or "change the expression")
 
 
 @lru_cache(maxsize=1 << 11)

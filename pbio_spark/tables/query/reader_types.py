@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ecode.types import Record
 from morph.versions import record_to_shape
+from pbio_spark.doubts import report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.planner import ReadPlanner
 from pbio_spark.reading.request import ReadRequest
-
-log = logging.getLogger("pbio_spark.source")
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,8 +38,8 @@ class ReaderTypes:
         request = ReadRequest(reader_types=(*self.names,), transforms=self.transforms)
         types = ReadPlanner(request, catalogue).find_types(read)
         formats = {name: type_.format for name, type_ in zip(self.names, types, strict=True) if type_.format}
-        for warning in catalogue.warnings.values():
-            log.warning("%s", warning)
+        for doubt in catalogue.warnings.values():
+            report_doubt(doubt, None)
         return formats
 
     def fix(

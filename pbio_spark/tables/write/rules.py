@@ -161,7 +161,7 @@ class _Write:
             hint = f"give a file of {label} or its format as writeFormat, or a formatStore that has it"
             raise PbioError("PBIO_UNKNOWN_FORMAT", f"neither the target nor the rows describe {label}", hint=hint)
         catalogue = Catalogue(form for form in lasting.formats if form.name == name or not is_end(label))
-        return catalogue.find(label), "".join(catalogue.warnings.values())
+        return catalogue.find(label), "".join(f"{one.reason}; {one.hint}" for one in catalogue.warnings.values())
 
     def _confirm_steps(self, label: str, name: str) -> Placement:
         """With both options, the version must be the result of the steps."""

@@ -173,8 +173,8 @@ def find_parent(text: TransformText, record: Record, known: KnownVersions, read:
     if parent is None:
         catalogue = Catalogue(known.formats)
         parent = catalogue.find(text.target, read)
-        for warning in catalogue.warnings.values():
-            log.warning("%s", warning)
+        for doubt in catalogue.warnings.values():
+            log.warning("%s; %s", doubt.reason, doubt.hint)
     if text.ecode is None and not text.is_spelled_out and text.target.lower() != parent.id.hex():
         # Neither a program nor a type says how the parent stores nulls.
         parent = _choose_twin(known.history.version_of(parent.id.hex()), known)

@@ -18,7 +18,8 @@ final class Settings {
     static final String SPARK = "@SPARK@", BUILD = "@BUILD@";
 
     private static final String OF_FILE_SYSTEMS = "^fs\\.(defaultFS$|s3a\\.|azure\\.|gs\\.)|^google\\.cloud\\."
-        + "|^spark\\.sql\\.(files\\.|sources\\.partitionColumnTypeInference|streaming\\.schemaInference)";
+        + "|^spark\\.sql\\.(files\\.|sources\\.partitionColumnTypeInference|streaming\\.schemaInference)"
+        + "|^spark\\.pbio\\.strict$";
     private static final Set WARNED = Collections.synchronizedSet(new HashSet());
 
     static void warnOnce(String message) {

@@ -43,7 +43,7 @@ from morph.shortform.factors import SAME, Scale
 from morph.shortform.fills import Changes, parse_fills
 from morph.shortform.writer import NO_SOURCE, ElementList, Fill, ProgramDraft, Take, fill_to_mentions
 from morph.twins import to_nullable_twin
-from morph.units import Path, field_at
+from morph.units import Path, field_at, units_differ
 
 _NAMES = ("from", "to")
 """The two records; `new` and `old` would mislead."""
@@ -196,7 +196,7 @@ def _invert(effect: Copy | Linear, old: Field, new: Field | None) -> Scale | Non
     if narrowest(effect.operations[:-1]) or (have.kind is Kind.BOOLEAN and want.kind is not Kind.BOOLEAN):
         return None
     if isinstance(effect, Copy):
-        return None if old.notes.units and new.notes.units and old.notes.units != new.notes.units else SAME
+        return None if units_differ(old.notes.units, new.notes.units) else SAME
     if want.kind is not Kind.FLOAT or not effect.factor or not math.isfinite(effect.factor + effect.offset):
         return None
     return Scale(_to_fraction(effect.factor), _to_fraction(effect.offset)).invert()

@@ -31,7 +31,8 @@ def imply_upgrade(
 ) -> dict[str, str | None]:
     """`rewritten` has the expressions whose text is not the user's."""
     takes = invert_effects(programs_to_effects([program]), old, new)
-    inverted = {path[:n] for path in takes for n in range(len(path) + 1)}
+    evident = [path for path, take in takes.items() if not _is_respelled_copy(take, old, find_field(new, path))]
+    inverted = {path[:n] for path in evident for n in range(len(path) + 1)}
     implied: dict[str, str | None] = {}
     for source, text in (*_invert_copies(draft, old, new), *_invert_fills(draft.fills, rewritten, old, new)):
         if source not in inverted and text_to_path(name := ".".join(source), new) == source:
@@ -40,6 +41,12 @@ def imply_upgrade(
         if path not in draft.copies.values() and fills_by_name(old, new, path):
             implied.setdefault(".".join(path), None)  # a namesake that is not to be copied has another meaning
     return implied
+
+
+def _is_respelled_copy(take: Take, old: Record, want: Field) -> bool:
+    """Releases up to 1.3.0 take two spellings for two units, and invert such a copy only if `upgrade` has it."""
+    spellings = {find_field(old, take.path).notes.units, want.notes.units}
+    return take.scale in (None, SAME) and len(spellings - {None}) > 1
 
 
 def _invert_copies(draft: ProgramDraft, old: Record, new: Record) -> Iterator[tuple[Path, str]]:

@@ -28,12 +28,19 @@ from morph.versions import Version, VersionFinder
 class History:
     """The versions in a graph, as it is now. Types that no transform links are versions without relatives.
 
+    Args:
+        joins_results: whether two results of one step are one version if only one states a unit. Releases up to 1.3.0
+            kept them apart.
+
     Attributes:
         versions: each after its ancestors.
     """
 
-    def __init__(self, graph: TransformGraph) -> None:
-        self.graph, self._finder = graph, VersionFinder(graph)
+    def __init__(self, graph: TransformGraph, *, joins_results: bool = True) -> None:
+        self.graph = graph
+        apart = VersionFinder(graph)
+        self._finder = apart.join_results() if joins_results else apart
+        self._has_joined = self._finder is not apart
         by_key = self._finder.by_key
         self.versions = tuple(dict.fromkeys(by_key.values()))
         self._steps: dict[Version, dict[tuple[bool, Version], list[Transform]]] = {v: {} for v in self.versions}
@@ -228,9 +235,22 @@ class History:
         numbers = {}
         for (name, number), rivals in claims.items():
             chained = [version for version in rivals if version in self.chained or names[name] == 1]
-            if len(chained) == 1:
+            if len(chained) == 1 and self._aliases.get((name, number), chained[0].key) in chained[0].keys:
                 numbers[chained[0]] = number
         return numbers
+
+    @cached_property
+    def _aliases(self) -> Mapping[tuple[str, int], Key]:
+        """Where results of one step are joined: the format that each number means while they are apart.
+
+        Programs may use these numbers, so no other version gets one of them.
+        """
+        if not self._has_joined:
+            return {}
+        apart = History(self.graph, joins_results=False)
+        numbered = {(version.name, number): version.key for version, number in apart.numbers.items()}
+        fixed = {(version.name, number): version.key for version, number in apart.fixed_numbers.items()}
+        return {**numbered, **apart.positions, **fixed}
 
     def _is_cut(self, key: Key) -> bool:
         return key in self._finder.unordered or any(not hop.is_own for hop in self.graph.transforms_of(key))
@@ -253,7 +273,7 @@ class History:
     @cached_property
     def positions(self) -> Mapping[tuple[str, int], Key]:
         """A format of each record type, by its name and its position among the types at hand: older ones first, and
-        else in the order of adding. Releases up to 1.1.0 had no other numbers."""
+        else in the order of adding. Releases up to 1.1.0 had no other numbers. Those of joined results come last."""
         graph, counts, positions = self.graph, Counter[str](), {}
         types = dict.fromkeys(map(graph.type_of, graph.keys))
         older = {key: [graph.type_of(hop.target) for hop in graph.transforms_from(key)] for key in types}
@@ -262,7 +282,7 @@ class History:
             if (record := graph.record(key)) is not None:
                 counts[record.name] += 1
                 positions[record.name, counts[record.name]] = key
-        return positions
+        return positions | {label: key for label, key in sorted(self._aliases.items()) if label not in positions}
 
 
 def sort_by_descent(older: Mapping[Key, Iterable[Key]]) -> list[Key]:

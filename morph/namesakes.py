@@ -116,6 +116,29 @@ def means_same(graph: TransformGraph, route: Route) -> bool:
     return Kinship.REDEFINED not in find_kinships(graph, route).values()
 
 
+def do_same(graph: TransformGraph, one: Transform, other: Transform) -> bool:
+    """Whether two transforms between types with the same fields give each field the same values.
+
+    Programs with different texts do if they only copy, scale or leave out fields. Raises MorphError.
+    """
+    if one.ecode.split() == other.ecode.split():
+        return True
+    ours, theirs = (programs_to_effects([graph.program(hop)]) for hop in (one, other))
+    for path in record_to_leaves(graph.known(one.target)):
+        described = _describe_simple(ours[path])
+        if described is None or path not in theirs or described != _describe_simple(theirs[path]):
+            return False
+    return True
+
+
+def _describe_simple(effect: Effect) -> tuple[frozenset[Path], float, float] | None:
+    """The source, factor and offset of an effect; None if it is any other computation."""
+    if isinstance(effect, Computed):
+        is_copy = effect.exact is not None or effect.is_checked
+        return _describe_simple(effect.assigned) if is_copy and effect.assigned else None
+    return (effect.sources, effect.factor, effect.offset) if isinstance(effect, Linear) else (effect.sources, 1, 0)
+
+
 def _find_step(graph: TransformGraph, hop: Transform) -> _Step:
     return _program_to_steps(graph.program(hop.invert() if hop.is_derived else hop), hop.upgrade)[hop.is_derived]
 

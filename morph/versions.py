@@ -1,22 +1,29 @@
-"""Which formats are one version: a record type together with the versions that it evolved from."""
+"""Which formats are one version: a record type together with the versions that it evolved from.
+
+Two results of one step are also one version if only one of them states a unit. Say that a step renames `way`, in km, to
+`distance`. One writer gives `distance` the unit, and another leaves it out. Both results are `trip@2`, in km.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
+from itertools import combinations
 
 from ecode.types import Record, Struct
 from morph.errors import MorphError
-from morph.namesakes import means_same
+from morph.namesakes import do_same, means_same
 from morph.transforms import (
     Key,
+    Transform,
     TransformGraph,
     find_priors,
     record_to_meaning,
     record_to_version,
 )
+from morph.units import units_differ
 
 IMPLIED = "\n/* implied by the order of the types */"
 """The end of a program that stands for an undeclared step: the bare type of its source came after its target."""
@@ -81,16 +88,40 @@ def _record_to_spelling(record: Record) -> Record:
     return Record(tuple(map(strip, record_to_meaning(record).structs)))
 
 
+@lru_cache(maxsize=1 << 12)
+def _shape_to_units(shape: Record) -> tuple[Record, tuple[str | None, ...]]:
+    """A shape without its units, and the unit of each field in turn."""
+
+    def strip(struct: Struct) -> Struct:
+        return Struct(struct.name, tuple(replace(f, notes=replace(f.notes, units=None)) for f in struct.fields))
+
+    units = tuple(f.notes.units for struct in shape.structs for f in struct.fields)
+    return Record(tuple(map(strip, shape.structs))), units
+
+
+def _count_units(shape: Record) -> int:
+    return sum(map(bool, _shape_to_units(shape)[1]))
+
+
+def _contradict(one: Version, other: Version) -> bool:
+    """Whether two versions with the same fields state different units for one of them."""
+    return any(map(units_differ, _shape_to_units(one.shape)[1], _shape_to_units(other.shape)[1]))
+
+
 class VersionFinder:
     """Places the described formats of a graph, from the roots on. A bare format has no described parent.
+
+    Args:
+        completed: for formats that leave out a unit, the shape of the version that they join.
 
     Attributes:
         by_key: the version of each format; ancestors come first.
         unordered: the formats in circles that do not show where they begin. There, each type is one version.
     """
 
-    def __init__(self, graph: TransformGraph) -> None:
+    def __init__(self, graph: TransformGraph, completed: Mapping[Key, Record] | None = None) -> None:
         self._graph, records = graph, graph.records
+        self._completed = completed or {}
         self._spellings = {key: _record_to_spelling(record) for key, record in records.items()}
         self._shapes = {key: record_to_shape(record) for key, record in records.items()}
         self._parents = {
@@ -118,8 +149,50 @@ class VersionFinder:
             for key in list(self._find_ready(waiting)) or [self._find_root(waiting)]:
                 self._place(key)
                 del waiting[key]
-        for key in records:
+        for key in sorted(records, key=self._completed.__contains__):  # a version's first format states its units
             self.by_key[key].keys.append(key)
+
+    def join_results(self) -> VersionFinder:
+        """A finder in which the results of one step are one version; this one if there are none to join."""
+        siblings: dict[tuple[Record, frozenset[Version]], list[Version]] = {}
+        for version in dict.fromkeys(self.by_key.values()):
+            if version.parents and version.base is None and self.unordered.isdisjoint(version.keys):
+                fields, _ = _shape_to_units(version.shape)
+                siblings.setdefault((fields, version.ancestors), []).append(version)
+        completed: dict[Key, Record] = {}
+        for versions in siblings.values():
+            for version in versions:
+                fullest = self._find_fullest(version, versions)
+                if fullest is not version:
+                    completed |= dict.fromkeys(version.keys, fullest.shape)
+        if completed.items() <= self._completed.items():
+            return self
+        # The children of joined versions have become siblings, and may join in turn.
+        return VersionFinder(self._graph, {**self._completed, **completed}).join_results()
+
+    def _find_fullest(self, version: Version, siblings: list[Version]) -> Version:
+        """The result of a version's step that states the most units; the version itself if it fits two meanings."""
+        alike = [other for other in siblings if other is version or self._are_one_result(version, other)]
+        if any(_contradict(one, other) for one, other in combinations(alike, 2)):
+            return version
+        return max(alike, key=lambda other: (_count_units(other.shape), min(other.keys)))
+
+    def _are_one_result(self, one: Version, other: Version) -> bool:
+        """Whether two siblings agree in their units, and their programs do the same."""
+        if _contradict(one, other):
+            return False
+        steps, other_steps = self._find_steps(one), self._find_steps(other)
+        try:
+            return steps.keys() == other_steps.keys() and all(
+                do_same(self._graph, step, other_steps[parent]) for parent, step in steps.items()
+            )
+        except MorphError:  # a route that needs the program reports it
+            return False
+
+    def _find_steps(self, version: Version) -> dict[Version, Transform]:
+        """A stored transform to each parent of a version."""
+        stored = (hop for key in sorted(version.keys) for hop in self._graph.transforms_of(key) if not hop.is_own)
+        return {self.by_key[hop.target]: hop for hop in stored if self.by_key.get(hop.target) in version.parents}
 
     def find(self, record: Record) -> Version | None:
         """The earliest version that has a bare type. Its spelling decides between twins that transforms link."""
@@ -189,8 +262,8 @@ class VersionFinder:
         else:
             earliest = None if parents else self.find(self._graph.known(key))
             base = self.by_key.get(self._graph.bases.get(key, key))
-            new = Version(shape, ancestors, base=base)
-            version = earliest or self._by_identity.setdefault((shape, ancestors, base), new)
+            new = Version(self._completed.get(key, shape), ancestors, base=base)
+            version = earliest or self._by_identity.setdefault((new.shape, ancestors, base), new)
             if key not in self._shadowed:
                 self._by_shape.setdefault(shape, version)
         version.parents += [parent for parent in parents if parent not in version.parents]

@@ -17,7 +17,7 @@ from ecode.types import Kind, Record, Struct
 from morph.analysis.slots import FOR_NULLABLE_TWINS
 from morph.chains.route import ColumnGapError, RecordRoute
 from morph.comparison.convertible import shape
-from morph.effects import Computed, Copy, Linear, parameter_type
+from morph.effects import Computed, Copy, Linear, effect_to_assignment, parameter_type
 from morph.grafts import Donor, graft
 from morph.planning.plans import ColumnSource, FormatPlan
 from morph.shortform.expressions import Formula, Mention
@@ -93,7 +93,7 @@ def _visible_names(record: Record) -> list[str]:
 
 
 def _to_fill(source: ColumnSource, prefix: str) -> Fill:
-    effect = source.effect
+    effect = source.effect if source.route else effect_to_assignment(source.effect)
     if not isinstance(effect, Copy | Linear):
         return None
     origin = (prefix + effect.source[0], *effect.source[1:])

@@ -20,11 +20,23 @@ from morph.units import Path, record_to_fields, record_to_leaves, units_differ, 
 from morph.versions import Version
 
 
+@dataclass(frozen=True, slots=True)
+class SharedPin(Pin):
+    """A column that unlinked formats have filled by name, before another column came that fits them too.
+
+    Attributes:
+        senders: these formats. They go on filling this column.
+    """
+
+    senders: tuple[Key, ...]
+
+
 @dataclass
 class PinnedSources:
     """Finds the sources of pinned columns for the records of one format.
 
     A column follows the steps to its version. Without steps it takes the field of its name, if it can hold that.
+    A column of decimals also takes those values of a field with more whole digits that fit, once another has them all.
     """
 
     history: History
@@ -44,6 +56,7 @@ class PinnedSources:
         finder = SourceFinder(self.history.graph, self.passages, _fits, self.columns, True, asked)
         sources: dict[Path, ColumnSource] = {}
         by_name: dict[Path, list[Pin]] = {}
+        outgrown: dict[Path, Path] = {}
         for pin in map(self._cut, pins):
             if pin.column in sources:
                 continue
@@ -56,16 +69,54 @@ class PinnedSources:
                     # A column without a unit takes none, or two senders could bring two.
                     is_open = self._field_of(pin).notes.units or not self._own[own].notes.units
                     by_name.setdefault(own, []).extend([pin] if is_open else ())
+                elif own is not None and self._has_outgrown(own, pin):
+                    outgrown[pin.column] = own
             elif (routed := finder.find_one(pin.field, version, pin.column)).reference is not None:
                 source = routed
+                if len(read := routed.effect.sources) == 1 and _has_more_whole_digits(
+                    self._own.get(min(read)), self._field_of(pin)
+                ):
+                    outgrown[pin.column] = min(read)
             elif _fits(self._record, self._known(pin.key), pin.field):
                 source = self._copy(pin.field, pin)
             sources[pin.column] = source._replace(field=source.field or pin.field)
         for own, rivals in by_name.items():
-            alike = [pin for pin in rivals if _are_alike(self._own[own], self._field_of(pin))] or rivals
-            if len(alike) == 1 and not any(source.effect == Copy(own) for source in sources.values()):
-                sources[alike[0].column] = self._copy(own, alike[0])
+            chosen = self._choose(own, rivals)
+            if chosen is not None and not any(source.effect == Copy(own) for source in sources.values()):
+                sources[chosen.column] = self._copy(own, chosen)
+        if outgrown:
+            wide_enough = {column: source for column, source in sources.items() if column not in outgrown}
+            determined = set(_list_determined(FormatPlan(self._record, wide_enough)))
+            for column, own in outgrown.items():
+                if own in determined:
+                    sources[column] = self._take_fitting(own, sources[column])
         return sources
+
+    def _choose(self, own: Path, rivals: Sequence[Pin]) -> Pin | None:
+        """Of the columns that can hold a field by its name, the one that gets it; None if several are equally good."""
+        keys = self.history.version_of(self.key).keys
+        filled = [pin for pin in rivals if isinstance(pin, SharedPin) and any(key in pin.senders for key in keys)]
+        alike = [pin for pin in rivals if _are_alike(self._own[own], self._field_of(pin))]
+        best = filled or alike or rivals
+        return best[0] if len(best) == 1 else None
+
+    def _has_outgrown(self, own: Path, pin: Pin) -> bool:
+        """Whether a field has the form and the unit of a column of decimals, but more digits before the point."""
+        field, column = self._own[own], self._field_of(pin)
+        return (
+            _has_more_whole_digits(field, column)
+            and units_match(field.notes.units, column.notes.units)
+            and len(field_to_look(field).shape.dims) == len(field_to_look(column).shape.dims)
+            and _fits(self._record, self._known(pin.key), own[:-1], pin.field[:-1])
+        )
+
+    def _take_fitting(self, own: Path, source: ColumnSource) -> ColumnSource:
+        """The source of a column that is null where a field does not fit it. That makes it more than a copy."""
+        if source.route:
+            assigned = effect_to_assignment(source.effect)
+            effect = source.effect if isinstance(source.effect, Computed) else Computed(frozenset({own}), assigned)
+            return source._replace(effect=effect, is_optional=True)
+        return ColumnSource(Computed(frozenset({own}), Copy(own)), None, self._record, is_optional=True, field=own)
 
     def _field_of(self, pin: Pin) -> Field:
         return record_to_fields(self._known(pin.key))[pin.field]
@@ -155,6 +206,13 @@ def _is_finer(field: Field, column: Field) -> bool:
     if (shape(field.type).core, shape(column.type).core) == (FLOAT64, FLOAT32):
         return True
     return any(own > given for own, given in zip(_count_digits(field), _count_digits(column), strict=True))
+
+
+def _has_more_whole_digits(field: Field | None, column: Field) -> bool:
+    """Whether both are decimals, and the field has more digits before the point."""
+    if field is None or not all((one.notes.logical or "").startswith(DECIMAL) for one in (field, column)):
+        return False
+    return _count_digits(field)[0] > _count_digits(column)[0]
 
 
 def _count_digits(field: Field) -> tuple[int, int]:

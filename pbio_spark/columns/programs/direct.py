@@ -92,8 +92,10 @@ def _choose_group(plan: FormatPlan, route: RecordRoute, field: Path) -> tuple[ob
     """Columns share their programs if they share a route. An optional one that may trap must not empty others."""
     plan = plan.select([field])
     source = max(plan.foreign.values(), key=lambda source: source.is_optional, default=None)
-    if plan.route or source is None or not source.route:
+    if plan.route or source is None:
         return None, False
+    if not source.route:
+        return (field, True) if source.is_optional else (None, False)
     return min(find_fallible(plan, route), default=id(source.route)), source.is_optional
 
 

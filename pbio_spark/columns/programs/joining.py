@@ -39,7 +39,8 @@ class OptionalDecoder:
             self._has_warned = True
             reason = next((error.reason for error in decoded.errors.values()), "the value does not fit the column")
             log.warning(
-                "%s is null where it cannot be computed: %s. Name a version with readerFormat to make that an error",
+                "%s is null where it cannot be computed: %s. Name a version with readerFormat to make that an error; "
+                "in a stored schema, a later column has the value",
                 ", ".join(repr(".".join(path)) for path in leaves(decoded.batch.schema)),
                 reason.partition("\n")[0],
             )

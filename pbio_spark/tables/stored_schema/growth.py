@@ -11,7 +11,7 @@ import pyarrow as pa
 
 from ecode.types import Basic, Field, Kind
 from morph.comparison.convertible import shape
-from morph.effects import effect_to_assignment, find_exact_source
+from morph.effects import Copy, effect_to_assignment, find_exact_source
 from morph.planning.binding import field_to_kind, fold
 from morph.planning.pins import find_new_fields
 from morph.planning.plans import FormatPlan
@@ -39,8 +39,14 @@ def with_folders(schema: StoredSchema, folders: pa.Schema) -> StoredSchema:
     return replace(schema, columns=(*schema.columns, *new))
 
 
-def grow(schema: StoredSchema, formats: Sequence[Format], options: Options) -> StoredSchema:
-    """The schema with all fields of some formats; the oldest version comes first. Raises what `bind_request` raises."""
+def grow(schema: StoredSchema, formats: Sequence[Format], options: Options, met: Sequence[Format] = ()) -> StoredSchema:
+    """The schema with all fields of some formats; the oldest version comes first.
+
+    Args:
+        met: the formats that a query has met before. They keep the columns that they have filled.
+
+    Raises what `bind_request` raises.
+    """
     schema, kept = with_formats(schema, formats), len(schema.columns)
     formats = _make_planner(schema, options).sort_by_age(formats)
     for number, form in enumerate(formats):
@@ -50,7 +56,9 @@ def grow(schema: StoredSchema, formats: Sequence[Format], options: Options) -> S
             schema, columns=(*schema.columns[:kept], *(_widen(column, plan) for column in schema.columns[kept:]))
         )
         while fields := find_new_fields(plan):  # twice if a new column takes a field from one that only had its name
-            schema = replace(schema, columns=(*schema.columns, *_make_columns(schema, form, fields, plan)))
+            added = tuple(_make_columns(schema, form, fields, plan))
+            senders = _find_senders(replace(schema, columns=schema.columns[:kept]), added, met, options)
+            schema = replace(schema, columns=(*schema.columns, *added), senders=(*schema.senders, *senders))
             plan = plan_format(schema, form, options)
     return schema
 
@@ -67,6 +75,25 @@ def field_to_column(path: Path, form: Format, field: Path) -> StoredColumn:
 def _make_planner(schema: StoredSchema, options: Options) -> ReadPlanner:
     request = ReadRequest(transforms=options.transforms, pins=schema.pins, is_stream=True)
     return ReadPlanner(request, options_to_catalogue(options, schema.formats))
+
+
+def _find_senders(
+    schema: StoredSchema, added: Sequence[StoredColumn], met: Sequence[Format], options: Options
+) -> Iterator[StoredColumn]:
+    """The fields of some formats that fill a column of another format, and have the name of an added column's field."""
+    names = {fold(column.field) for column in added}
+    contested = [column for column in schema.columns if column.format and fold(column.field) in names]
+    if not contested:
+        return
+    planner = _make_planner(schema, options)
+    for form in met:
+        sources, key = planner.find_sources(form).sources, form.id.hex()
+        for column in contested:
+            source = sources.get(column.column)
+            if source is not None and isinstance(source.effect, Copy) and not source.route and key != column.format:
+                sender = StoredColumn(column.column, format=key, field=source.effect.source)
+                if sender not in schema.senders:
+                    yield sender
 
 
 def _make_columns(

@@ -7,6 +7,7 @@
     ], "formats": {"0200...": "AAEC..."}}
 
 A column has the type of its field. Integers state theirs, so that it can be widened; so do those of `k=v` folders.
+The optional `senders` lists, in the form of columns, which field of which format goes on filling a column by its name.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ import pyarrow as pa
 
 from ecode.types import FLOAT64, INT8, INT16, INT32, INT64, Record, Struct
 from morph.grafts import Donor, graft
+from morph.planning.pins import SharedPin
 from morph.planning.reader import Pin
 from morph.units import Path, record_to_leaves
 from pbio_spark.errors import PbioError
@@ -48,15 +50,22 @@ class StoredSchema:
     Attributes:
         formats: all that have been met, since steps lead through them when their files are gone.
         is_in_use: whether a query has started with it. Until then, a checkpoint may give it other meanings.
+        senders: the fields of unlinked formats that filled a column before another came that fits them too.
     """
 
     columns: tuple[StoredColumn, ...] = ()
     formats: tuple[Format, ...] = ()
     is_in_use: bool = False
+    senders: tuple[StoredColumn, ...] = ()
 
     @property
     def pins(self) -> tuple[Pin, ...]:
-        return tuple(Pin(column.column, column.format, column.field) for column in self.columns if column.format)
+        return tuple(self._to_pin(column) for column in self.columns if column.format)
+
+    def _to_pin(self, column: StoredColumn) -> Pin:
+        if senders := tuple(sender.format for sender in self.senders if sender.column == column.column):
+            return SharedPin(column.column, column.format, column.field, senders)
+        return Pin(column.column, column.format, column.field)
 
     @property
     def by_key(self) -> dict[str, Format]:
@@ -92,15 +101,16 @@ def _allow_nulls(field: pa.Field) -> pa.Field:
     return field.with_type(type_).with_nullable(True)
 
 
-class _Stored(msgspec.Struct, rename="camel"):
+class _Stored(msgspec.Struct, rename="camel", omit_defaults=True):
     in_use: bool
     columns: tuple[StoredColumn, ...]
     formats: dict[str, str]
+    senders: tuple[StoredColumn, ...] = ()
 
 
 def schema_to_json(schema: StoredSchema) -> bytes:
     bodies = {key: b64encode(form.body).decode() for key, form in schema.by_key.items()}
-    stored = msgspec.to_builtins(_Stored(schema.is_in_use, schema.columns, bodies))
+    stored = msgspec.to_builtins(_Stored(schema.is_in_use, schema.columns, bodies, schema.senders))
     return json.dumps(STORED_SCHEMA.marked(stored), indent=1).encode()
 
 
@@ -115,7 +125,7 @@ def json_to_schema(text: bytes) -> StoredSchema:
     except (ValueError, msgspec.ValidationError) as error:
         hint = "correct the file, or restore it from a copy"
         raise PbioError(STORED_SCHEMA.code, f"the stored schema is corrupt: {error}", hint=hint) from None
-    return StoredSchema(stored.columns, tuple(formats.values()), stored.in_use)
+    return StoredSchema(stored.columns, tuple(formats.values()), stored.in_use, stored.senders)
 
 
 def _check_column(column: StoredColumn, form: Format | None) -> None:

@@ -114,13 +114,14 @@ class SchemaTracker:
         self._admitted.update(types.formats)
 
     def _add(self, schema: StoredSchema, types: InputTypes) -> StoredSchema:
-        options, schema = self._options, with_formats(schema, (*types.described, *types.formats))
+        options, met = self._options, schema.formats if schema.is_in_use else ()
+        schema = with_formats(schema, (*types.described, *types.formats))
         if not (options.format_name or options.format_id or options.reads_channels):
             bound = (schema.by_key[pin.key] for pin in schema.pins[:1])
             names = dict.fromkeys(form.name for form in (*bound, *types.formats))
             if not are_one_history(names, schema.formats, list_linked_names(options.transforms, schema.formats)):
                 raise several_formats(names)
-        schema = grow(schema if schema.pins else grow(schema, types.leading, options), types.formats, options)
+        schema = grow(schema if schema.pins else grow(schema, types.leading, options), types.formats, options, met)
         if not schema.pins:
             hint = "check the path, formatName and recursiveFileLookup; the first start needs a record type"
             reason = "no schema is stored yet, and the input has no format"

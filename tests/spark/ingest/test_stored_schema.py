@@ -70,6 +70,10 @@ STEPS = {
         *({"n": "int32"}, {"n": 1}, {"n": "string", "n_2": "int32"}, None, {"n": "x", "n_2": 2}),
         [{"n": 1, "n_3": None, "n_2": None}, {"n": None, "n_3": "x", "n_2": 2}],
     ),
+    "respelled unit": (
+        *({"t": "float64 degC"}, {"t": 1}, {"t": "float64 degree_Celsius"}, None, {"t": 2}),
+        [{"t": 1}, {"t": 2}],
+    ),
     "longer": (
         *({"v": "int32[1]", "s": "char[2]"}, {"v": [1], "s": "a"}, {"V": "int32[2]", "s": "string"}, None),
         *({"V": [2, 3], "s": "abc"}, [{"v": [1], "s": "a"}, {"v": [2, 3], "s": "abc"}]),
@@ -220,6 +224,75 @@ def test_two_units_for_a_column_without_one_stop_nothing(job):
     for value, kind in enumerate(("float64", "float64 m", "float64 km")):
         job.land(typed(u=kind), {"u": value})
     assert [[*row.values()] for row in job.run()] == [[0, None, None], [None, 1, None], [None, None, 2]]
+
+
+@pytest.mark.parametrize("is_archived", [False, True])
+@pytest.mark.parametrize(
+    "kinds", [("float64 km", "float64", "float64 m"), ("float32 km", "float32", "float64")], ids=["unit", "digits"]
+)
+def test_an_unchanged_sender_keeps_its_column_beside_a_new_one(job, kinds, is_archived):
+    first, unchanged, newcomer = (typed(depth=kind) for kind in kinds)
+    job.land(first, {"depth": 1})
+    job.land(unchanged, {"depth": 2})
+    assert job.run() == [{"depth": 1}, {"depth": 2}]
+    if is_archived:
+        job.archive()
+    job.land(newcomer, {"depth": 3})
+    assert job.run() == [{"depth": None, "depth_2": 3}]
+    job.land(unchanged, {"depth": 4})
+    assert job.run() == [{"depth": 4, "depth_2": None}]
+
+
+def test_a_new_sender_without_a_unit_takes_neither_of_two_units(job):
+    job.land(typed(depth="float64 km"), {"depth": 1})
+    job.run()
+    job.land(typed(depth="float64 m"), {"depth": 2})
+    job.land(typed(depth="float64"), {"depth": 3})
+    assert [row["depth"] for row in job.run()] == [None, None]
+    assert job.schema.names == ["depth", "depth_2", "depth_3"]
+
+
+def test_columns_that_1_3_0_has_split_stay(job, tmp_path):
+    job.land(typed(depth="float64 km"), {"depth": 1})
+    job.land(unchanged := typed(depth="float64"), {"depth": 2})
+    job.run()
+    job.land(typed(depth="float64 m"), {"depth": 3})
+    job.run()
+    stored = json.loads((path := max((tmp_path / "schema").iterdir())).read_text())
+    (sender,) = stored.pop("senders")
+    stored["columns"].append(sender | {"column": ["depth_3"]})
+    path.write_text(json.dumps(stored))
+    job.land(unchanged, {"depth": 4})
+    assert job.run() == [{"depth": None, "depth_2": None, "depth_3": 4}]
+
+
+@pytest.mark.parametrize("name", [None, "x", "y"], ids=["unlinked", "linked", "renamed"])
+@pytest.mark.parametrize("wide", ["decimal(7,2)", "decimal(8,3)", "decimal(30,2)"])
+def test_a_decimal_with_more_whole_digits_fills_the_first_column_where_it_fits(job, wide, name):
+    job.land(narrow := typed(x="decimal(4,2)"), {"x": Decimal("1.5")})
+    job.run()
+    field, values = name or "x", [Decimal("12.50"), Decimal("12345.00"), Decimal("-99.99")]
+    later = pbio.evolve(narrow, typed(**{field: wide}), changes={"x": field}) if name else typed(x=wide)
+    job.land(later, *({field: value} for value in values))
+    assert [[*row.values()] for row in job.run()] == [[values[0]] * 2, [None, values[1]], [values[2]] * 2]
+
+
+def test_a_decimal_is_not_dropped_unless_another_column_has_it(job):
+    job.land(narrow := typed(x="decimal(4,2)"), {"x": Decimal("1.5")})
+    job.run()
+    job.land(pbio.evolve(narrow, typed(x="decimal(7,1)"), changes={}), {"x": Decimal(12345)})
+    with fails("PBIO_VALUE_BEYOND_TYPE"):
+        job.run()
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"), [({"predicate": "x IS NULL"}, [2]), ({"filter": "{ return input.id > 1; }"}, [2])], ids=str
+)
+def test_rows_with_an_outgrown_decimal_can_be_filtered(job, options, expected):
+    job.land(typed(id="int32", x="decimal(4,2)"), {"id": 0, "x": Decimal("1.5")})
+    job.run()
+    job.land(typed(id="int32", x="decimal(7,2)"), {"id": 1, "x": Decimal(1)}, {"id": 2, "x": Decimal(12345)})
+    assert [row["id"] for row in job.run(**options)] == expected
 
 
 def test_a_query_with_a_schema_can_keep_its_types(tmp_path, caplog):

@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple, TypeAlias
 
-from ecode.environment import Mode
+from ecode.environment import Mode, Param
 from ecode.errors import ParameterError
-from ecode.outcome import Statics, initial_statics
 from ecode.types import Basic, Default, Record
-
-if TYPE_CHECKING:
-    from ecode.program import Program
-
 
 EACH = "\0"
 """In a path, the step from an array to its elements."""
@@ -35,30 +30,20 @@ Absences: TypeAlias = Mapping[tuple[str, ...], Inputs | Default]
 It finds them absent where one of some inputs is null, or with None always; or it always finds a default."""
 
 
-def check_shared(programs: Sequence[Program]) -> None:
-    """Checks that programs agree on the type of each parameter of mode `state`.
+def check_shared(params: Iterable[Param]) -> None:
+    """Checks that the parameters of some programs agree on the type of each one of mode `state`.
 
     Raises:
         ParameterError: two of them have a state of the same name with different types.
     """
     known: dict[str, Record | Basic] = {}
-    for program in programs:
-        for param in program.params:
-            if param.mode is Mode.STATE and known.setdefault(param.name, param.type) != param.type:
-                raise ParameterError(
-                    f"two programs have a state {param.name!r} of different types",
-                    hint="give one of them another name",
-                )
+    for param in params:
+        if param.mode is Mode.STATE and known.setdefault(param.name, param.type) != param.type:
+            raise ParameterError(
+                f"two programs have a state {param.name!r} of different types", hint="give one of them another name"
+            )
 
 
-def row_names(programs: Sequence[Program]) -> tuple[str, ...]:
+def row_names(count: int) -> tuple[str, ...]:
     """Default names of programs in a row: their numbers; "" for a single program."""
-    return tuple(map(str, range(len(programs)))) if len(programs) > 1 else ("",)
-
-
-def row_statics(programs: Sequence[Program], names: Sequence[str]) -> Statics:
-    """The state of programs in a row before the first event."""
-    found: Statics = {}
-    for name, program in zip(names, programs, strict=True):
-        found |= initial_statics(program.typed, name)
-    return found
+    return tuple(map(str, range(count))) if count > 1 else ("",)

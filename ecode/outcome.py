@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Sequence
 from copy import deepcopy
 from dataclasses import dataclass
 from enum import StrEnum
@@ -75,6 +76,14 @@ def initial_statics(program: TypedProgram, program_name: str = "") -> Statics:
         name: deepcopy(zero(v.type, program.structs) if v.initial is None else v.initial)
         for v, name in static_names(program, program_name).items()
     }
+
+
+def row_statics(programs: Sequence[TypedProgram], names: Sequence[str]) -> Statics:
+    """The state of programs in a row before the first event."""
+    found: Statics = {}
+    for name, program in zip(names, programs, strict=True):
+        found |= initial_statics(program, name)
+    return found
 
 
 def stores_strings(program: TypedProgram) -> bool:

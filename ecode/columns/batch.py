@@ -17,11 +17,11 @@ from ecode.columns.sink import ColumnSink
 from ecode.columns.state import pack
 from ecode.environment import Mode
 from ecode.errors import NotCompilable, ParameterError
-from ecode.in_a_row import Absences, check_shared, row_names, row_statics
+from ecode.in_a_row import Absences, check_shared, row_names
 from ecode.limits import Limits
 from ecode.native import Kernel, compile_kernel
 from ecode.native.table import TableEntry
-from ecode.outcome import Statics
+from ecode.outcome import Statics, row_statics
 from ecode.program import Program
 from ecode.semantics.arithmetic import convert, is_floating
 from ecode.typed import Structs, ValueType
@@ -104,8 +104,8 @@ class BatchProgram:
                 by the same state.
         """
         first, last = programs[0], programs[-1]
-        names = names or row_names(programs)
-        check_shared(programs)
+        names = names or row_names(len(programs))
+        check_shared(param for program in programs for param in program.params)
         made = _made_by(last)
         sink = ColumnSink(made, last.limits.output_bytes)
         types = {p.name: last.typed.param_types[p.name] for p in last.params if p.mode is Mode.PARAM}
@@ -126,7 +126,7 @@ class BatchProgram:
             (_output(made, last.typed.param_types[made], last.typed.structs, sink),),
             tuple(program.source for program in programs),
             replace(first.limits, budget=min(program.limits.budget for program in programs)),
-            row_statics(programs, names),
+            row_statics([program.typed for program in programs], names),
         )
 
     @classmethod

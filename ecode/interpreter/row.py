@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from ecode.environment import Mode
-from ecode.in_a_row import check_shared, row_names, row_statics
+from ecode.in_a_row import check_shared, row_names
 from ecode.interpreter.memory import Frame, Trapped
 from ecode.interpreter.run import Interpreter, store_strings, trap
-from ecode.outcome import Statics
+from ecode.outcome import Statics, row_statics
 from ecode.types import Record, Ref, Struct
 
 if TYPE_CHECKING:
@@ -46,14 +46,14 @@ class Row:
     """
 
     def __init__(self, programs: Sequence[Program], names: Sequence[str] = (), morphs: int = 0) -> None:
-        check_shared(programs)
-        self.programs, self.names, self.morphs = tuple(programs), tuple(names) or row_names(programs), morphs
+        check_shared(param for program in programs for param in program.params)
+        self.programs, self.names, self.morphs = tuple(programs), tuple(names) or row_names(len(programs)), morphs
         self._runs = [Interpreter(p.typed, p.limits, n) for p, n in zip(programs, self.names, strict=True)]
 
     @property
     def statics(self) -> Statics:
         """The state before the first event: a new dict each time."""
-        return row_statics(self.programs, self.names)
+        return row_statics([program.typed for program in self.programs], self.names)
 
     def run(self, inputs: Mapping[str, Any], statics: Statics | None = None, budget: int | None = None) -> RowOutcome:
         """Runs the programs on an event.

@@ -25,7 +25,7 @@ from morph.refusals import MISFIT, OVERFLOW, TRAP
 from morph.shortform.expressions import NotExpressibleError, parse_formula
 from morph.shortform.factors import SAME
 from morph.shortform.inverse import add_structures
-from morph.shortform.scales import warn_of_scale
+from morph.shortform.scales import find_scale_doubts
 from morph.shortform.writer import NO_SOURCE, Fill, ProgramDraft, Take
 from morph.transforms import compile_transform
 from morph.twins import to_nullable_twin
@@ -72,9 +72,8 @@ def warn_of_scales(program: Program) -> Iterator[str]:
         result = text.removesuffix(f" : {OVERFLOW}").partition(" ? ")[2] if text.endswith(OVERFLOW) else text
         with suppress(NotExpressibleError):  # it reads a variable
             if path in fields and len({*parse_formula(result, source, prefix).mentions}) > 1:
-                yield from (
-                    f"{'.'.join(path)}: {doubt}" for doubt in warn_of_scale(result, source, prefix, fields[path])
-                )
+                doubts = find_scale_doubts(result, source, prefix, fields[path], is_generated=True)
+                yield from (f"{'.'.join(path)}: {doubt}" for doubt in doubts)
 
 
 def recover_expressions(program: Program) -> dict[Path, str]:

@@ -22,7 +22,7 @@ from ecode.limits import Limits
 from ecode.passes.written_fields import written_fields
 from ecode.syntax.lexer import Lexer
 from ecode.types import Record
-from morph.shortform.exact import Exact
+from morph.shortform.exact import Exact, ScaleDoubt
 from morph.shortform.fills import Changes, check_gaps, parse_fills, rewrite_exactly
 from morph.shortform.inverse import compile_upgrade, draft_upgrade, find_field
 from morph.shortform.upgrades import imply_upgrade
@@ -45,18 +45,22 @@ def complete_transform(
     ecode: str | None = None,
     upgrade: Changes | None = None,
     warn: Callable[[str], object] = str,
+    doubt: Callable[[Path, ScaleDoubt], object] | None = None,
 ) -> CompleteTransform:
     """E-code that fills every field of `old` from `new`: as `changes` says, by `ecode`, or from the field of its name.
     Without `changes`, `ecode` is the whole program.
 
-    The upgrade is the given one, and the inverses that the analysis of the program would not find. `warn` gets the
-    doubts about expressions.
+    The upgrade is the given one, and the inverses that the analysis of the program would not find.
+
+    Args:
+        warn: gets a sentence for each likely mistake in an expression.
+        doubt: if given, gets those that may give wrong values in its place, each with the field that is filled.
 
     Raises MORPH_BAD_CHANGES, MORPH_BAD_TRANSFORM, MORPH_TOO_COMPLEX.
     """
     implied: dict[Path, Exact | None] = {}
     if changes is not None:
-        exact = _rewrite(changes, "changes", new, old, warn)
+        exact = _rewrite(changes, "changes", new, old, warn, doubt)
         program, draft = write_program(old, new, _to_texts(exact), ecode)
         rewritten = {path: made for path, made in exact.items() if made and made.text != changes[".".join(path)]}
         ecode = program.source
@@ -64,7 +68,7 @@ def complete_transform(
         implied = rewrite_exactly(imply_upgrade(program, draft, rewritten, old, new), "upgrade", old, new)
     assert ecode is not None
     if upgrade is not None:
-        given = _rewrite(upgrade, "upgrade", old, new, warn)
+        given = _rewrite(upgrade, "upgrade", old, new, warn, doubt)
         draft, source = draft_upgrade(old, new, parse_fills(_to_texts(given), "upgrade", old, new))
         check_gaps({path: gap for path, gap in draft.gaps.items() if gap is not NO_SOURCE}, "upgrade", new)
         compile_upgrade(draft, source, new)
@@ -73,12 +77,24 @@ def complete_transform(
 
 
 def _rewrite(
-    changes: Changes, argument: str, source: Record, target: Record, warn: Callable[[str], object]
+    changes: Changes,
+    argument: str,
+    source: Record,
+    target: Record,
+    warn: Callable[[str], object],
+    doubt: Callable[[Path, ScaleDoubt], object] | None,
 ) -> dict[Path, Exact | None]:
     entries = rewrite_exactly(changes, argument, source, target)
     for path, exact in entries.items():
+        place = f"{argument}[{'.'.join(path)!r}]"
+        for reason, hint in exact.doubts if exact else ():
+            placed = ScaleDoubt(f"{place}: {reason}", hint)
+            if doubt is None:
+                warn(str(placed))
+            else:
+                doubt(path, placed)
         for warning in exact.warnings if exact else ():
-            warn(f"{argument}[{'.'.join(path)!r}]: {warning}")
+            warn(f"{place}: {warning}")
     return entries
 
 

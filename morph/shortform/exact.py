@@ -52,18 +52,33 @@ COMPARISONS = {"<": ">=", "<=": ">", ">": "<=", ">=": "<", "==": "!=", "!=": "==
 _HEAD = "{ return "
 
 
+class ScaleDoubt(NamedTuple):
+    """An expression may give a number in another scale than its author means."""
+
+    reason: str
+    hint: str
+
+    def __str__(self) -> str:
+        return f"{self.reason}; {self.hint}"
+
+
+_CUT_FRACTION = ScaleDoubt("a fraction is cut off", "say what is meant with round(...), floor(...) or a cast")
+
+
 class Exact(NamedTuple):
     """
     Attributes:
         text: the user's own, if C never gives another value for it.
         line: the linear function of its one field that it is, but for rounding and checks.
         has_names: whether it names values of enumerations.
+        warnings: of mistakes that make bad records; `doubts` are those that may give wrong values.
     """
 
     text: str
     line: Scale | None = None
     has_names: bool = False
     warnings: tuple[str, ...] = ()
+    doubts: tuple[ScaleDoubt, ...] = ()
 
 
 def make_exact(text: str, source: Record, prefix: str, target: Field) -> Exact:
@@ -77,7 +92,9 @@ def make_exact(text: str, source: Record, prefix: str, target: Field) -> Exact:
     if reader.says_null and term.nulls and not reader.has_room_for_null:
         hint = f'let the field be null, as in "*{core}" or with nulls=mask; or give None to leave it out in all records'
         raise NotExpressibleError("the expression may give NULL, but the field cannot be null", hint)
-    exact = Exact(text, term.line, reader.has_names, tuple(reader.warnings))
+    exact = Exact(
+        text, term.line, reader.has_names, tuple(reader.warnings), (_CUT_FRACTION,) if reader.cuts_fraction else ()
+    )
     # A result that always fits needs only the low bits that its field has.
     if not (
         term.checks or term.nulls or (term.is_changed and reader.fill(reader.tree, _Use(bits=8 * core.size)).is_changed)
@@ -126,7 +143,7 @@ class TermReader:
         assert statement.value is not None
         self.tree = statement.value
         self.has_room_for_null = has_null_elements(target) if shape(target.type).dims else is_nullable(target)
-        self.has_names = self.says_null = False
+        self.has_names = self.says_null = self.cuts_fraction = False
         self.warnings: dict[str, None] = {}
         self._tested = {mention.path for mention in formula.mentions if mention.is_tested}
         self._branches = 0
@@ -165,8 +182,7 @@ class TermReader:
         most += (most + 1) * (core.kind in CODES)
         if term.high <= least - 1 or term.low >= most + 1:
             self.warnings[f"{term.text} never fits {core}, and makes a bad record; a cast keeps its low bits"] = None
-        if term.has_fraction:
-            self.warnings["a fraction is cut off; say what is meant with round(...), floor(...) or a cast"] = None
+        self.cuts_fraction |= term.has_fraction
         if term.is_float:
             return terms.cut_fraction(term, least, most)
         return term if use.bits else terms.confine(term, least, most)

@@ -11,7 +11,7 @@ from ecode.types import Record
 from morph.errors import MorphError
 from morph.shortform.exact import Exact, make_exact
 from morph.shortform.expressions import NotExpressibleError, parse_formula, split_list, text_to_path
-from morph.shortform.scales import warn_of_scale
+from morph.shortform.scales import find_scale_doubts
 from morph.shortform.writer import NO_SOURCE, ElementList, Fill, Take
 from morph.units import Path, field_at, record_to_paths
 
@@ -43,12 +43,13 @@ def rewrite_exactly(changes: Changes, argument: str, source: Record, target: Rec
         if text_to_path(text, source) is None and (texts := split_list(text)) is not None:
             parts = [rewrite(part, path) for part in texts]
             warnings = dict.fromkeys(warning for part in parts for warning in part.warnings)
-            return Exact(f"{{{', '.join(part.text for part in parts)}}}", warnings=(*warnings,))
+            doubts = dict.fromkeys(doubt for part in parts for doubt in part.doubts)
+            return Exact(f"{{{', '.join(part.text for part in parts)}}}", warnings=(*warnings,), doubts=(*doubts,))
         field = field_at(target, path)
         assert field is not None
-        doubts = warn_of_scale(text, source, _FILLED[argument][1], field)
+        of_scales = find_scale_doubts(text, source, _FILLED[argument][1], field)
         exact = make_exact(text, source, _FILLED[argument][1], field)
-        return exact._replace(warnings=(*doubts, *exact.warnings))
+        return exact._replace(doubts=(*of_scales, *exact.doubts))
 
     return _read_entries(changes, argument, source, target, rewrite)
 

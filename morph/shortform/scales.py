@@ -1,10 +1,14 @@
-"""Expressions see decimals and times as stored numbers. `warn_of_scale` finds those that overlook it.
+"""Expressions see decimals and times as stored numbers. `find_scale_doubts` finds those that overlook it.
+
+A constant beside such a field is a stored number too: `price > 100` compares with 1.00. A cast says that this is meant.
 
 >>> from ecode.types import INT64, record
 >>> price, weight = (Field(name, INT64, Notes("decimal(12,2)")) for name in ("price", "weight"))
 >>> sale = record("sale", [price, weight])
->>> print(*warn_of_scale("price * weight", sale, "new", price))
+>>> print(*find_scale_doubts("price * weight", sale, "new", price))
 the expression sees stored numbers, whose scales do not match; did you mean 'round(price * weight / 100.0)'?
+>>> find_scale_doubts("(long) price + 100", sale, "new", price)
+[]
 """
 
 from __future__ import annotations
@@ -19,7 +23,7 @@ from functools import reduce
 from ecode.syntax import tree as syntax
 from ecode.types import CHAR, FLOAT32, FLOAT64, Field, Notes, Record
 from morph.comparison.convertible import DECIMAL, shape
-from morph.shortform.exact import COMPARISONS, ROUNDINGS, TermReader, spell_type
+from morph.shortform.exact import COMPARISONS, ROUNDINGS, ScaleDoubt, TermReader, spell_type
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import units_to_scale
 from morph.shortform.numbers import count_decimals
@@ -29,6 +33,7 @@ from morph.units import record_to_fields
 _ONE = Fraction(1)
 _NUMBER = re.compile(r"-?\d*\.?\d+")
 _NO_CORRECTION = "timestamps and intervals count microseconds, and dates count days"
+_CAST = "a cast of the field or of the constant, such as (long), says that stored numbers are meant"
 _PER_SECOND = dict.fromkeys(("timestamp", "timestamp_ntz", "interval"), Fraction(10**6)) | {"date": _ONE / 86400}
 _KEEPING = (*ROUNDINGS, "fabs", "hypot", "fmod", "remainder")
 """Functions whose result has the scale of their arguments."""
@@ -43,6 +48,8 @@ class _Amount:
         factors: the constants that multiply it, any of which may be meant to change the scale.
         is_stated: false for plain integers, which may count cents or minutes.
         is_wide: whether it is a decimal of more than 18 digits.
+        is_stored: whether it is the stored number of a decimal or a time, and no cast has said that this is meant.
+        constant: if it is made of constants alone and has no cast, the text of one that is not zero.
     """
 
     term: Term
@@ -50,10 +57,17 @@ class _Amount:
     factors: tuple[Fraction, ...] = ()
     is_stated: bool = False
     is_wide: bool = False
+    is_stored: bool = False
+    constant: str = ""
 
 
-def warn_of_scale(text: str, source: Record, prefix: str, target: Field) -> list[str]:
-    """A warning with the factors that an expression lacks, if it lacks any.
+def find_scale_doubts(
+    text: str, source: Record, prefix: str, target: Field, *, is_generated: bool = False
+) -> list[ScaleDoubt]:
+    """The doubts about the factors that an expression lacks, and about its constants.
+
+    Args:
+        is_generated: whether the text is that of a stored program. Its constants may be `evolve`'s own.
 
     Raises NotExpressibleError, also for arithmetic on decimals of more than 18 digits.
     """
@@ -65,26 +79,45 @@ def warn_of_scale(text: str, source: Record, prefix: str, target: Field) -> list
     meanings = {field.notes.logical for field in (target, *read) if _is_scaled(field.notes)}
     if reader.formula.copied or not meanings:
         return []
-    follower = _Follower(reader, has_times=not meanings.isdisjoint(_PER_SECOND))
+    has_times = not meanings.isdisjoint(_PER_SECOND)
+    follower = _Follower(reader, has_times=has_times)
     follower.correct(target)
-    if not follower.has_corrected:
+    has_mismatch = follower.has_corrected
+    constant = "" if is_generated else follower.unscaled
+    if not (has_mismatch or constant):
         return []
+    follower.has_corrected, follower.unscaled = True, ""
     corrected = follower.correct(target)  # now that all constants count as what they say
-    remedy = _NO_CORRECTION if follower.has_other_units else f"did you mean {corrected!r}?"
-    return [f"the expression sees stored numbers, whose scales do not match; {remedy}"]
+    question = f"did you mean {corrected!r}?"
+    doubts = []
+    if has_mismatch:
+        reason = "the expression sees stored numbers, whose scales do not match"
+        doubts.append(ScaleDoubt(reason, _NO_CORRECTION if follower.has_other_units else question))
+    if constant and follower.unscaled:  # the correction has left it as it was
+        scales = _NO_CORRECTION if has_times else "a decimal(10,2) of 1.50 is 150"
+        doubts.append(ScaleDoubt(f"the constant {follower.unscaled} counts as a stored number", f"{scales}; {_CAST}"))
+    elif constant and not has_mismatch:
+        doubts.append(ScaleDoubt(f"the constant {constant} counts as a stored number", f"{_CAST}; {question}"))
+    return doubts
 
 
 class _Follower:
-    """`has_other_units`: whether times meet a unit such as km/h, whose factor is not followed."""
+    """Follows the scales through an expression, and corrects its text.
+
+    Attributes:
+        has_other_units: whether times meet a unit such as km/h, whose factor is not followed.
+        unscaled: the first constant that meets a stored number and is not corrected.
+    """
 
     def __init__(self, reader: TermReader, *, has_times: bool) -> None:
         self._reader, self._has_times = reader, has_times
         self.has_corrected = self.has_other_units = False
+        self.unscaled = ""
 
     def correct(self, target: Field) -> str:
         result, wanted = self.follow(self._reader.tree), self.measure(Term("", field=target))
         _check_alike([result, wanted])
-        text = self.align(result, wanted).term.text
+        text = self.align(self._scale_constant(result, wanted), wanted).term.text
         if shape(target.type).core in (FLOAT32, FLOAT64) or not (result.scale and self.has_corrected):
             return text
         rounding = "floor" if target.notes.logical == "date" else "round"
@@ -105,6 +138,8 @@ class _Follower:
                 _check_narrow(amount := self.follow(node.operand))
                 op = node.op if isinstance(node, syntax.Unary) else f"({spell_type(node.type)}) "
                 term = Term(op + amount.term.after("!"), RANKS["!"])
+                if isinstance(node, syntax.Cast):
+                    return replace(amount, term=term, is_stored=False, constant="")
                 return _Amount(term) if op in "!~" else replace(amount, term=term)
             case syntax.Call(function=syntax.Name(name=name)) if node.arguments:
                 return self._call(name, list(map(self.follow, node.arguments)))
@@ -116,7 +151,9 @@ class _Follower:
         """Of a field or a constant."""
         if term.field is None:
             is_factor = term.is_constant and 0 < term.low < math.inf
-            return _Amount(term, factors=(Fraction(repr(term.low)),) if is_factor else ())
+            return (
+                _Amount(term, factors=(Fraction(repr(term.low)),), constant=term.text) if is_factor else _Amount(term)
+            )
         notes, core = term.field.notes, shape(term.field.type).core
         scale = _PER_SECOND.get(notes.logical or "", Fraction(10 ** count_decimals(notes)))
         is_stated = _is_scaled(notes) or (core in (FLOAT32, FLOAT64) and not self._has_times)
@@ -125,7 +162,7 @@ class _Follower:
                 scale, is_stated = scale * units_to_scale("s", notes.units).factor, True
             except NotExpressibleError:
                 self.has_other_units = True
-        return _Amount(term, scale, (), is_stated, core == CHAR and _is_scaled(notes))
+        return _Amount(term, scale, (), is_stated, core == CHAR and _is_scaled(notes), _is_scaled(notes))
 
     def align(self, amount: _Amount, wanted: _Amount) -> _Amount:
         """An amount in the scale of another."""
@@ -148,23 +185,37 @@ class _Follower:
         """Amounts in one scale, and the one that gives it: one that all fit, or else the finest."""
         scaled = sorted((a for a in amounts if a.scale), key=lambda a: (not a.is_stated, -(a.scale or 0)))
         fitting = (model for model in scaled if all(self._fits(amount, model) for amount in scaled))
-        model = next(fitting, scaled[0] if scaled else _Amount(Term("")))
+        constant = next((amount.constant for amount in amounts if amount.constant), "")
+        model = next(fitting, scaled[0] if scaled else _Amount(Term(""), constant=constant))
         amounts = [self._scale_constant(amount, model) for amount in amounts]
         if len({(amount.scale or _ONE) * math.prod(amount.factors) for amount in scaled}) == 1:
             return [amount.term for amount in amounts], model
         return [self.align(amount, model).term for amount in amounts], model
 
     def _scale_constant(self, amount: _Amount, model: _Amount) -> _Amount:
+        """A constant in the scale of what it meets, or else as it is. Other amounts stay."""
+        if (stored := self._to_stored(amount, model)) is not None:
+            self.has_corrected = True
+            return _Amount(Term(f"(long) {stored}", RANKS["!"]))
+        if amount.constant and self._lacks_scale(amount, model):
+            self.unscaled = self.unscaled or amount.constant
+        return amount
+
+    def _to_stored(self, amount: _Amount, model: _Amount) -> Fraction | None:
         """Beside a decimal, 99.99 is no stored number; nor is 1, in an expression that overlooks scales elsewhere."""
-        if self._has_times or (model.scale or _ONE) == 1 or not _NUMBER.fullmatch(amount.term.text):
-            return amount
+        scale = model.scale or _ONE
+        if self._has_times or scale == 1 or not (amount.constant and _NUMBER.fullmatch(amount.term.text)):
+            return None
         value = Fraction(amount.term.text)
-        stored = value * (model.scale or _ONE)
         is_meant = self.has_corrected or (value.denominator > 1 and not model.factors)
-        if not is_meant or stored.denominator > 1 or any(_is_power(factor, 10) for factor in model.factors):
-            return amount
-        self.has_corrected = True
-        return _Amount(Term(str(stored), RANKS["!"]))
+        is_rescaled = any(_is_power(factor, 10) for factor in model.factors)
+        return value * scale if is_meant and not is_rescaled and (value * scale).denominator == 1 else None
+
+    def _lacks_scale(self, constant: _Amount, model: _Amount) -> bool:
+        """Whether neither side has the factor between a constant and a stored number, as `5 * 100` or `price / 100`."""
+        if not model.is_stored or self._fits(model, _Amount(Term(""), _ONE)):
+            return False
+        return len(constant.factors) < 2 or not self._fits(replace(constant, is_stated=True), model)
 
     def _apply(self, op: str, left: _Amount, right: _Amount) -> _Amount:
         _check_narrow(left, right)
@@ -172,7 +223,9 @@ class _Follower:
             power, first = (1, left.term) if op == "*" else (-1, Term(f"(double) {left.term.before('!')}", RANKS["!"]))
             scale = (left.scale or _ONE) * (right.scale or _ONE) ** power if left.scale or right.scale else None
             factors = (*left.factors, *(factor**power for factor in right.factors))
-            return _Amount(join(op, first, right.term, None), scale, factors, left.is_stated or right.is_stated)
+            product = _Amount(join(op, first, right.term, None), scale, factors, left.is_stated or right.is_stated)
+            constant = left.constant if right.constant else ""
+            return replace(product, is_stored=left.is_stored or right.is_stored, constant=constant)
         if op not in ("+", "-", "%", *COMPARISONS):
             return _Amount(join(op, left.term, right.term, None))
         (first, second), model = self._unify([left, right])

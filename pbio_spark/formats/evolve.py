@@ -18,6 +18,7 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 
 from ecode.syntax.lexer import INCLUDE
 from ecode.syntax_to_typed.record_types import qualify_struct
@@ -26,12 +27,15 @@ from morph import MorphError, compile_transform
 from morph.analysis.slots import FOR_NULLABLE_TWINS
 from morph.evolution.complete import complete_transform
 from morph.namesakes import means_same
+from morph.shortform.exact import ScaleDoubt
 from morph.shortform.fills import Changes, parse_fills
 from morph.shortform.inverse import draft_upgrade, find_field
 from morph.shortform.numbers import is_date_and_moment
 from morph.shortform.writer import hidden_structs
 from morph.spellings import PREFIXED_TEMPERATURE
+from morph.units import Path
 from morph.versions import IMPLIED, record_to_shape
+from pbio_spark.doubts import Doubt, report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import layouts_to_body
 from pbio_spark.formats.body.opt_info import (
@@ -62,6 +66,7 @@ def evolve(
     *,
     changes: Changes | None = None,
     upgrade: Changes | None = None,
+    strict: bool | None = None,
 ) -> Format:
     """The new format with a transform to the old one, so that readers of each version read records of both.
 
@@ -76,12 +81,14 @@ def evolve(
             copied from the one of its name, and converted if its unit differs, unless `ecode` writes it.
         upgrade: for a new field, an expression over the old fields. Copies, and linear functions into floating-point
             fields, need none: they are inverted.
+        strict: whether an expression that may overlook a scale is an error. By default it gives a warning, unless the
+            environment has `PBIO_STRICT=1`.
 
     Raises:
         MorphError: MORPH_BAD_CHANGES, also for an old field that nothing fills; MORPH_BAD_TRANSFORM with all mistakes
             of the program; MORPH_TRANSFORMS_DISAGREE if `new` already carries a transform to `old`.
         PbioError: PBIO_BAD_TYPE; PBIO_BAD_PROGRAM without `changes` and `ecode`; PBIO_BAD_OPT_INFO if the text cannot
-            be stored.
+            be stored; PBIO_DOUBTFUL_SCALE with `strict`.
     """
     if is_nameless(old) and not is_nameless(new):
         new = type_to_format(new)
@@ -102,11 +109,16 @@ def evolve(
     if ecode is not None and "\0" in ecode:
         reason = "the text of a transform contains a NUL, which would end it in a body"
         raise PbioError("PBIO_BAD_OPT_INFO", reason, hint="leave the character out")
+    doubt = partial(_report_scale, strict=strict)
     transform = FormatTransform(
-        old.id, *complete_transform(old.record, new.record, changes, ecode, upgrade, log.warning)
+        old.id, *complete_transform(old.record, new.record, changes, ecode, upgrade, log.warning, doubt)
     )
     compile_transform(transform.ecode, new.record, old.record)
     return with_transforms(new, [transform], history)
+
+
+def _report_scale(path: Path, doubt: ScaleDoubt, *, strict: bool | None) -> None:
+    report_doubt(Doubt("PBIO_DOUBTFUL_SCALE", doubt.reason, doubt.hint, ".".join(path)), strict, log=log)
 
 
 def with_implied_step(bare: Format, old: Format) -> Format:

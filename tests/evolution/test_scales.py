@@ -5,6 +5,7 @@ import math
 import re
 from datetime import UTC, date, datetime
 from decimal import Decimal
+from functools import partial
 from unittest.mock import patch
 
 import pytest
@@ -36,6 +37,11 @@ ROW = {"price": Decimal("2.5"), "weight": Decimal(4), "fee": Decimal("0.25"), "s
         (MONEY, "weight * (1 - fee)", Decimal(3)),
         (MONEY, "price + 1.5", Decimal(4)),
         ("int8", "price > 99.99", 0),
+        ("int8", "price > 100", 0),
+        ("int8", "-3 < price && price * 1.5 < 4", 1),
+        (MONEY, "price - 1", Decimal("1.5")),
+        (MONEY, "n < 0 ? price : 7", Decimal(7)),
+        (MONEY, "5", Decimal(5)),
         ({"type": "float64", "units": "min"}, "(end - start) / 60.0", 10),
     ],
 )
@@ -51,7 +57,11 @@ def test_the_corrected_expression_gives_what_was_meant(tmp_path, caplog, type_, 
 @pytest.mark.parametrize(
     ("type_", "text"),
     [
-        *((MONEY, text) for text in ("price * n / 100", "price + fee / 100", "round(price * 1.2)", "price - 1")),
+        *((MONEY, text) for text in ("price * n / 100", "price + fee / 100", "round(price * 1.2)", "0")),
+        *((MONEY, text) for text in ("(long) price - 1", "price - (long) 1", "price + 5 * 100")),
+        *(("int8", text) for text in ("price > 0", "price / 100 > 5", "price > 0 && n > 5", "price > weight * 2")),
+        *(("int8", text) for text in ("(end - start) / 60000000 > 5", "(long) end - (long) start > 5")),
+        *(("timestamp", text) for text in ("(long) start + 5", "start + 3600 * 1000000")),
         ("int64", "(end - start) / 60000000"),
         ("timestamp", "n * 1000"),
         ("int8", "end > start"),
@@ -61,6 +71,37 @@ def test_the_corrected_expression_gives_what_was_meant(tmp_path, caplog, type_, 
 def test_matching_scales_give_no_warning(caplog, type_, text):
     pbio.evolve(typed(x=type_), SALE, changes={"x": text})
     assert not caplog.text
+
+
+@pytest.mark.parametrize(
+    ("type_", "text"),
+    [
+        ("int8", "price > 100"),
+        ("int8", "price > 10 + 5"),
+        (MONEY, "n ? 1 : 2"),
+        (MONEY, "price * weight"),
+        ("int8", "end - start > 60"),
+        ("timestamp", "start + 3600"),
+        ("int32", "n * 0.37"),
+    ],
+)
+def test_a_doubtful_scale_is_one_warning_or_with_strict_an_error(caplog, monkeypatch, type_, text):
+    evolve = partial(pbio.evolve, typed(x=type_), SALE, changes={"x": text})
+    lenient = evolve()
+    assert caplog.text.count("PBIO_DOUBTFUL_SCALE") == 1
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
+        evolve(strict=True)
+    monkeypatch.setenv("PBIO_STRICT", "1")
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
+        evolve()
+    assert evolve(strict=False) == lenient
+
+
+def test_an_upgrade_is_doubted_too_but_no_conversion_that_evolve_writes():
+    old, new = typed(price=MONEY, at="date"), typed(price="decimal(12,4)", at="timestamp", large="boolean")
+    assert pbio.evolve(old, new, changes={}, strict=True) == pbio.evolve(old, new, changes={})
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
+        pbio.evolve(old, new, changes={}, upgrade={"large": "price > 100"}, strict=True)
 
 
 def test_a_factor_that_depends_on_other_units_is_not_guessed(caplog):

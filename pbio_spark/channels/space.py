@@ -19,6 +19,7 @@ from pbio_spark.channels.concentrator.publisher import ConcentratorPublisher, Us
 from pbio_spark.channels.datafiles.prepared import Prepared, channels_of
 from pbio_spark.channels.derive.control import Control, current, input_of, making
 from pbio_spark.channels.derive.deriver import Deriver
+from pbio_spark.channels.derive.doubts import doubt_new_code
 from pbio_spark.channels.derive.modulator import Modulator, ModulatorOptions, to_modulator
 from pbio_spark.channels.derive.reports import DerivationReport, state_to_reports
 from pbio_spark.channels.derive.source import Source
@@ -39,7 +40,7 @@ from pbio_spark.channels.publish.packed import pack_all
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.channels.publish.submission import Submission, in_pieces
-from pbio_spark.channels.reader_versions import find_input, find_output
+from pbio_spark.channels.reader_versions import doubt_plain_type, find_input, find_output
 from pbio_spark.channels.types import AnyType, event_format, is_format_of
 from pbio_spark.channels.upkeep.compaction import compact
 from pbio_spark.channels.upkeep.evolution import Evolution
@@ -48,6 +49,7 @@ from pbio_spark.channels.versions import find_version, is_successor
 from pbio_spark.columns import checksum_kernel
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.keywords import suggesting
 from pbio_spark.quantities import Duration, Size
@@ -101,7 +103,7 @@ class ChannelSpace:
         self.preparer = Preparer(formats)
         self.source = source or Source()
         self._deriver = Deriver(formats, self.source)
-        self._control = Control(self.history, formats, self._deriver, self._info)
+        self._control = Control(self.history, formats, self._deriver, self._info, strict)
         self._announce = partial(_announce, folder, space, tcp)
         self.publisher = Publisher(folder, self.history, formats, self._deriver, on_write=self._announce)
         self._through = ConcentratorPublisher(self.publisher, self.preparer, space, concentrator, concentrator_timeout)
@@ -238,12 +240,12 @@ class ChannelSpace:
         seen = find_input(handle) if known is None else source.info.as_of(known.input)
         info, form, checked = self._control.bind(seen, modulator, is_new=known is None)
         if known is None:
-            self._control.warn_of_other_version(name, info, source.binding.meant)
+            self._control.report(doubt_new_code(name, info, source.binding.meant, checked.derivation, self.formats))
+        elif handle.binding.is_named and making(known.derivation) == making(checked.derivation):
+            self._control.check_kept_code(name, known, handle.binding.version)
         type_ = form if modulator.type is None else modulator.type
         channel = self._create(name, type_, (info, checked.derivation), keep, exist_ok, source.is_live)
         derived = channel._info
-        if handle.binding.is_named:
-            self._control.warn_of_kept_version(name, derived, handle.binding.version)
         if modulator.transform is None and (named := find_output(handle, derived)) in derived.lineage:
             is_superseded = handle.binding.is_superseded or named != derived.format
             channel.binding = replace(self.preparer.bind(derived, named), is_superseded=is_superseded)
@@ -262,7 +264,8 @@ class ChannelSpace:
         Returns:
             The version of the commit; events made by the new code have it as their `derivation`.
 
-        Raises PBIO_BAD_PROGRAM, PBIO_UNKNOWN_CHANNEL, and PBIO_BAD_OPTION if the channel is not derived.
+        Raises PBIO_BAD_PROGRAM, PBIO_UNKNOWN_CHANNEL, and PBIO_BAD_OPTION if the channel is not derived. A strict space
+        raises PBIO_STALE_STATE or PBIO_TWO_MEANINGS if the code reads a field whose meaning has changed.
         """
         return self._announced(self._control.replace(name, to_modulator(modulator, options)))
 
@@ -289,12 +292,15 @@ class ChannelSpace:
 
         Raises:
             PbioError: nothing has changed. PBIO_CANNOT_EVOLVE, which names the event, derived channel or version that
-                could not be served; PBIO_UNKNOWN_CHANNEL; PBIO_BAD_OPTION; PBIO_BAD_TYPE.
+                could not be served; PBIO_UNKNOWN_CHANNEL; PBIO_BAD_OPTION; PBIO_BAD_TYPE; in a strict space,
+                PBIO_VERSION_MOVED for a type without transforms that fits two meanings.
         """
         if new_format is None and keep is None:
             raise PbioError("PBIO_BAD_OPTION", "nothing is to change", hint="give a new format, keep=, or both")
         channel = self.channel(name)
         before, type_ = channel.info, resolve_label(new_format, self.formats)
+        if type_ is not None and not is_label(new_format):
+            self._control.report(doubt_plain_type(before, type_, self.formats))
         version = self._evolve(before, type_, None if keep is None else keep_to_value(keep))
         channel = self.channel(channel)
         if version is not None:

@@ -4,6 +4,7 @@
     modulator   `Modulator`, the part of a subscriber's handler that runs at the sources
     control     creating, changing and replacing derivations, each in one commit
     check       whether programs suit their channels, and what they require
+    doubts      code that reads a field in another meaning than its author may have had in mind
     writes      programs that assign to a shared block
     step        one program compiled for one format: events -> events
     plain       an interpreted step: for services in Python, and to verify kernels
@@ -14,8 +15,7 @@
     losses      events that the version of some code cannot hold
     derivatives what both make: events, and the reports for their commit
     single      both, for one event of a live channel, without columns
-    reports     single      both, for one event of a live channel, without columns
-    reports of derivations, as rows
+    reports     reports of derivations, as rows
 
 Parameter values are arguments of the compiled programs, so a change costs only a commit.
 """

@@ -37,6 +37,10 @@ class Checked:
     programs: Mapping[str, ecode.Program]
     kept: tuple[tuple[str, str], ...]
 
+    @property
+    def has_state(self) -> bool:
+        return bool(self.derivation.state) or any(name != STATE for name, _ in self.kept)
+
 
 def check_derivation(parent: Format, own: Format, derivation: Derivation) -> Checked:
     """Compile all programs of a derivation against the types of its channels.

@@ -16,6 +16,7 @@ from pbio_spark.channels.commits.commit import Change, Create, Drop, Replace, Sh
 from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, When, derivation_to_json
 from pbio_spark.channels.derive.check import Checked, check_derivation, is_write_refused
 from pbio_spark.channels.derive.deriver import Deriver
+from pbio_spark.channels.derive.doubts import doubt_kept_code, doubt_new_code, doubt_state, reads_redefined
 from pbio_spark.channels.derive.modulator import Modulator, changed_block, values_to_block
 from pbio_spark.channels.derive.writes import has_lengths
 from pbio_spark.channels.log.derived import SharedBlock
@@ -27,12 +28,12 @@ from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, new_anonymous
 from pbio_spark.channels.presence.watch import watch
 from pbio_spark.channels.types import channel_format, stored_format
-from pbio_spark.channels.versions import find_redefined, load_versions, needs_step
+from pbio_spark.channels.versions import load_versions, needs_step
+from pbio_spark.doubts import Doubt, report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.quantities import Duration, span_to_microseconds
-from pbio_spark.reading.names import is_mentioned
 
 _LONGEST_PARENT = 150
 
@@ -48,6 +49,7 @@ class Control:
     deriver: Deriver
     named: Callable[[AnyChannel, State], ChannelInfo]
     """The channel of a name. Raises PBIO_UNKNOWN_CHANNEL."""
+    strict: bool | None = None
     _costs: dict[tuple[int, int, str], int | None] = field(default_factory=dict)
 
     def cost(self, info: ChannelInfo) -> int | None:
@@ -125,31 +127,25 @@ class Control:
                     return other, *self.derivation(other, modulator, is_temporary=is_temporary, when=when)
             raise
 
-    def warn_of_other_version(self, name: str, parent: ChannelInfo, used: str | None) -> None:
-        """New code may have been written for the version that its program, or the code before it, has used."""
-        if used and used != parent.format and used in parent.types and not self._only_adds(parent, used):
-            message = "the new code of %r sees version %d of %r, not version %d as before; check its units and meanings"
-            log.warning(message, name, len(parent.types), parent.name, parent.types.index(used) + 1)
+    def report(self, doubt: Doubt | None) -> None:
+        """Warn of a doubt, if there is one; in a strict space, raise it."""
+        if doubt is not None:
+            report_doubt(doubt, self.strict, log=log)
 
-    def warn_of_kept_version(self, name: str, derived: ChannelInfo, named: str) -> None:
-        """Code that is at the sources keeps its version, also when a program of another one gives the same text."""
-        if fields := self._find_redefined(derived, named):
-            log.warning(
-                "the code of %r is at the sources already, and keeps a version in which %s has another meaning than "
-                "in this program; if the code is meant for this program's version, give it a new name",
-                name,
-                ", ".join(fields),
-            )
+    def check_kept_code(self, name: str, derived: ChannelInfo, named: str) -> None:
+        """Report code that a program of one version gives, and that is at the sources already in another."""
+        code = self._derivation(derived)
+        if (parent := self.history.channel(code.parent)) is not None:
+            self.report(doubt_kept_code(name, parent.as_of(derived.input), named, code, self.formats))
 
-    def _find_redefined(self, derived: ChannelInfo, named: str) -> list[str]:
-        """The fields that a channel's code mentions, and that have another meaning in one version of its parent."""
-        how = self._derivation(derived)
-        parent = self.history.channel(how.parent)
-        if parent is None or named not in parent.lineage or (seen := parent.as_of(derived.input)).format == named:
-            return []
-        code = " ".join(filter(None, (how.filter, how.transform, how.dequeue)))
-        fields = find_redefined(seen, named, self.formats)
-        return [field for field in fields if is_mentioned(code, field.rpartition(".")[2])]
+    def check_own_code(self, name: str, derived: ChannelInfo, modulator: Modulator, named: str) -> None:
+        """Report a subscriber's new filter that would keep the old code's version, and not get the subscriber's."""
+        if (parent := self.history.channel(self._derivation(derived).parent)) is None:
+            return
+        before = parent.as_of(derived.input)
+        seen, _, checked = self.bind(before, modulator, is_temporary=True)
+        if seen.format == before.format and checked.derivation.transform is None:
+            self.report(doubt_kept_code(name, seen, named, checked.derivation, self.formats))
 
     def _only_adds(self, info: ChannelInfo, earlier: str) -> bool:
         pair = stored_format(earlier, self.formats), channel_format(info, self.formats)
@@ -167,7 +163,7 @@ class Control:
             known = self._derivation(info)
             parent = state.channels[known.parent].as_of(info.input if keeps_input else None)
         parent, own, made = self.bind(parent, modulator, is_temporary=known.is_temporary, when=known.when)
-        self.warn_of_other_version(info.name, parent, info.input)
+        self.report(self._doubt_replacement(info, parent, made))
         self.formats.put(own)
 
         def change(state: State) -> Replace:
@@ -182,6 +178,16 @@ class Control:
         version = self.history.commit(change)
         assert version is not None
         return version
+
+    def _doubt_replacement(self, info: ChannelInfo, seen: ChannelInfo, made: Checked) -> Doubt | None:
+        """The doubt about new code that sees a later version of its parent than the old code."""
+        if info.input is None or info.input == seen.format:
+            return None
+        if not made.has_state:
+            return doubt_new_code(info.name, seen, info.input, made.derivation, self.formats)
+        if self._kept(stored_format(info.input, self.formats), info) != made.kept:
+            return None  # other state says that the code was written anew
+        return doubt_state(info.name, seen, info.input, (self._derivation(info), made.derivation), self.formats)
 
     def _is_step(self, info: ChannelInfo, new: Format, state: State) -> bool:
         """Whether the code below a channel must go on seeing its version when the channel gets another type."""
@@ -311,6 +317,9 @@ class Control:
         if is_shared and self._is_replaced(folder, name, derivation, presence):
             name = _own_name(parent, own, derivation, presence, is_shared=False)
 
+        if (known := self.history.channel_named(name)) is not None:
+            self.check_kept_code(presence, known, seen if attached else parent.format)
+
         def create(state: State) -> Create | None:
             if derivation.parent not in state.channels:
                 raise dropped_to_error(parent.name)
@@ -324,7 +333,6 @@ class Control:
             info = self.history.channel_named(name)
             is_new = info is not None and subscribers.read(folder, info.id, presence) is None
             if info is not None and watch(self.history, folder, info, presence, expire_after):
-                self.warn_of_kept_version(presence, info, seen if attached else parent.format)
                 if not is_new and self._derivation(info).parameters.values != derivation.parameters.values:
                     log.warning("%r keeps the parameters that were set: set_parameters changes them", presence)
                 if is_new and subscriber and not is_moving and self._has_other_code(folder, parent, info, subscriber):
@@ -351,7 +359,8 @@ class Control:
                     names = (_own_name(seen, own, given, subscriber, is_shared=flag) for flag in (True, False))
                     if child.name in names:
                         return child.name, seen
-                    if given.parameters.values == how.parameters.values and not self._find_redefined(child, named):
+                    means_same = not reads_redefined(seen, named, how, self.formats)
+                    if given.parameters.values == how.parameters.values and means_same:
                         given = replace(given, parameters=how.parameters)  # those that it has set last
                     has_limits = (given.max_cost, given.max_traps) == (how.max_cost, how.max_traps)
                     if has_limits and making(given) == making(how) and own.id.hex() == child.format:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Unpack
@@ -17,14 +16,12 @@ from pbio_spark.channels.subscribe.log_feed import LogFeed
 from pbio_spark.channels.subscribe.options import SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Subscription
 from pbio_spark.channels.types import channel_format
-from pbio_spark.channels.versions import as_read, find_redefined
+from pbio_spark.channels.versions import as_read
 from pbio_spark.formats.history import with_history
 from pbio_spark.quantities import Duration
 
 if TYPE_CHECKING:
     from pbio_spark.channels.space import ChannelSpace
-
-log = logging.getLogger("pbio_spark.channels")
 
 
 class EagerSubscription(Subscription):
@@ -79,16 +76,21 @@ class EagerSubscription(Subscription):
         Returns:
             The version since which the new code makes the events.
 
-        Raises PBIO_BAD_PROGRAM. Other subscribers that have given equal code keep it.
+        Raises PBIO_BAD_PROGRAM, and doubts in a strict space. Other subscribers that have given equal code keep it.
         """
         consumer = self._consumer
         with self._feed.replacing_code():
             last = consumer.stages[-1]
             how, before = last.channel.derivation, self._space.channel(last.channel).info
+            modulator = to_modulator(modulator, options)
+            if consumer.options.version is not None:
+                self._space._control.check_own_code(
+                    self.name or before.name, before, modulator, consumer.options.version
+                )
             if how is not None and how.is_temporary and len(subscribers.files(consumer.folder, {last.channel.id})) > 1:
-                version = self._leave_shared(how.parent, to_modulator(modulator, options), demodulator)
+                version = self._leave_shared(how.parent, modulator, demodulator)
             else:
-                version = self._space._replace_own_code(last.channel.name, to_modulator(modulator, options))
+                version = self._space._replace_own_code(last.channel.name, modulator)
                 last.demodulators.append((version, demodulator))
             self._follow_code(before, self._space.channel(consumer.stages[-1].channel).info)
         return version
@@ -99,11 +101,6 @@ class EagerSubscription(Subscription):
         if before.input and not now.input:
             consumer.options = replace(consumer.options, version=None)
         read = as_read(now, consumer.options.version)
-        if read is not now and (fields := find_redefined(read, now.format, consumer.formats)):
-            message = (
-                "the new code sees the version of the old, in which %s has another meaning than for its subscriber"
-            )
-            log.warning(message, ", ".join(fields))
         consumer.follow_type(with_history(channel_format(read, consumer.formats), consumer.formats.get))
 
     def _leave_shared(self, parent_id: int, modulator: Modulator, demodulator: Demodulator | None) -> int:

@@ -28,6 +28,7 @@ class SubscriptionOptions:
         skip_blocks: whether events that the filter refuses, by the footers of their files, are skipped unread.
         is_new: whether the name is new, so that there is nothing to resume.
         version: the ID of the version in which it reads what filters at the sources pass on; None for theirs.
+        strict: that of its space.
     """
 
     start: Start
@@ -40,6 +41,7 @@ class SubscriptionOptions:
     skip_blocks: bool = True
     is_new: bool = False
     version: str | None = None
+    strict: bool | None = None
 
     def __post_init__(self) -> None:
         check_word(self.mode, ("FAILFAST", "DROPMALFORMED"), "mode")

@@ -159,7 +159,7 @@ class SubscriberPlanner:
         columns = record_to_arrow(record).append(PLACE if self.channel.is_live else PLACES)
         request = ReadRequest(Selection(columns, metadata_column=PLACE.name), errors=ErrorPolicy(self._options.mode))
         if wanted is not None:
-            request = replace(request, reader_types=(wanted,), filter=self._options.filter)
+            request = replace(request, reader_types=(wanted,), filter=self._options.filter, strict=self._options.strict)
         return ReadPlanner(request, Catalogue(self._own_formats, self._formats))
 
     def _unfilled(self, type_: str, own: Format, form: Format) -> frozenset[str] | Rejection:

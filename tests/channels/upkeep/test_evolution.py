@@ -308,4 +308,5 @@ def test_new_code_that_gets_another_version_than_before_is_warned_of(tmp_path, c
     restarted.derive_channel("bound", restarted.create_channel("c", old, exist_ok=True), filter=is_hot)
     restarted.derive_channel("named", "c", filter=is_hot)
     restarted.replace_channel("replaced", filter=is_hot)
-    assert [message.split("'")[1] for message in caplog.messages if "not version 1" in message] == ["named", "replaced"]
+    doubts = [message for message in caplog.messages if "PBIO_TWO_MEANINGS" in message]
+    assert [message.split("'")[1] for message in doubts] == ["named", "replaced"]

@@ -1,8 +1,21 @@
-"""`link_types`: entries that name no types -> typed steps between the types at hand.
+"""`link_types` makes steps between record types from the entries of `transforms` that have no `from` and `to`.
 
-Each two types get a link of their own, so that no field is lost or rounded in a third one. It leads through waypoints:
-into one that has room for the other fields of all types, through a step for each change, and out again. Links share
-these steps, so the number of programs grows with the types, not with their pairs.
+Such an entry holds *rules*, such as `a = b`: an old field, and an expression over newer ones. It does not say which
+types have these fields, and the types between two files may be missing. So the steps run over *intermediate schemas*,
+which no file needs to have. (The package calls their keys waypoints.) For the types of one name:
+
+1. Each type gets a first schema: its own fields, and the fields of the other types that no rule mentions.
+2. For each two types, `_search` finds the steps between their schemas. It goes backwards from the fields that only the
+   second has, through the rules that fill them, until it meets rules whose inputs are there. Those that are furthest
+   from the end make the next step. A rule that can be inverted may also be taken upwards.
+3. A type is the newer one if rules lead down from it. Of types that no rule orders, the one with more fields is.
+4. Each two families of versions, which stored steps do not connect, get one link, between their most similar types. It
+   copies by name into the first schema, takes the steps, and copies by name out of the last.
+
+Each pair has its own link, so that no field is lost or rounded in a third type. Links share their steps, so the number
+of programs grows with the types, not with their pairs.
+
+Here one file has the field `c` and another `a`. The link leads through a schema with `b`, and `x = y` fits no type:
 
 >>> from ecode.types import INT32, Field, record
 >>> from morph.transforms import TransformGraph
@@ -38,7 +51,12 @@ from morph.units import Path, record_to_leaves, units_differ
 
 
 class Links(NamedTuple):
-    """`unused` are the fields whose changes fit none of the types."""
+    """The result of `link_types`.
+
+    Attributes:
+        unused: the fields whose rules fit none of the types.
+        warnings: about the expressions, and about units that had to be guessed.
+    """
 
     transforms: list[Transform]
     unused: list[str]
@@ -46,8 +64,8 @@ class Links(NamedTuple):
 
 
 @dataclass(frozen=True, eq=False)
-class _Waypoint:
-    """`paths` also has the hidden counts."""
+class _Schema:
+    """An intermediate schema. Unlike `fields`, its `paths` include the hidden counts of arrays."""
 
     key: Key
     record: Record
@@ -55,17 +73,17 @@ class _Waypoint:
     paths: frozenset[Path]
 
 
-class _Move(NamedTuple):
-    """A step between waypoints by some rules, which is taken down or up."""
+class _Step(NamedTuple):
+    """Some rules fill the schema `old` from `new`. With `is_up`, records take this step from `old` to `new`."""
 
-    new: _Waypoint
-    old: _Waypoint
+    new: _Schema
+    old: _Schema
     rules: tuple[EntryRule, ...]
     is_up: bool
 
 
-class _Use(NamedTuple):
-    """A rule as it is written, or inverted."""
+class _RuleUse(NamedTuple):
+    """One direction of a rule: as it is written, or inverted. With `is_up` it leads to newer fields."""
 
     rule: EntryRule
     reads: tuple[Path, ...]
@@ -77,10 +95,10 @@ class _Use(NamedTuple):
 def link_types(
     history: History, entries: tuple[Entry, ...], names: frozenset[str], scopes: tuple[str, ...] = ()
 ) -> Links:
-    """Among the types of each of some names. An entry with a name in `scopes` is only for that one, and may fit none.
+    """Link the types of a history that share one of some record names. Versions keep the steps that they have.
 
-    Versions that steps link already keep those, and their history is joined where it is nearest. Of types that no entry
-    orders, the one with more fields is the newer.
+    Args:
+        scopes: for each entry, the only record name to which it applies, or "". An entry with one may fit no type.
 
     Raises MORPH_BAD_CHANGES for the text of an entry, and MORPH_BAD_TRANSFORM for a step that it gives.
     """
@@ -101,31 +119,40 @@ def link_types(
 
 
 class _Linker:
-    """For the types of one name.
+    """Finds the links between the types of one name. The constructor does parts 1 to 3 of the algorithm.
 
     Attributes:
-        fitting: the changes that lead from one type to another, or of which each type has one side.
+        fitting: the rules that lead from one type to another, or of which each type has one side.
     """
 
     def __init__(self, name: str, records: Mapping[Key, Record], rules: Sequence[EntryRule]) -> None:
         self._name, self._rules, self.warnings = name, rules, list[str]()
-        self._find_moves, self._make_move, self._write_hop = cache(self._search), cache(self._apply), cache(self._write)
+        self._find_steps, self._make_step, self._to_transform = (
+            cache(self._search),
+            cache(self._apply),
+            cache(self._write),
+        )
         self._fields = {key: record_to_bare_fields(record) for key, record in records.items()}
+        # A structure that contains itself counts as one value, and each schema takes it along whole.
         leaves = ((record, leaf) for record in records.values() for leaf in record_to_leaves(record).values())
         inner = (s for record, leaf in leaves for own in references(leaf.type) for s in record.subrecord(own).structs)
         self._recursive = list({struct.name: struct for struct in inner if struct.name != name}.values())
         pairs = sorted(
             (pair for own in self._fields.values() for pair in own.items()), key=lambda pair: _width(pair[1])
         )
-        self._known, self._counts = infer_fields(dict(pairs), rules), Counter(path for path, _ in pairs)
+        self._widest = infer_fields(dict(pairs), rules)
+        """Each field in the widest form that a type has, or else in the form that the rules imply."""
+        self._type_counts = Counter(path for path, _ in pairs)
+        """For each field, how many types have it."""
         self._computed = {path for rule in rules if not rule.is_rename for path in (rule.path, *rule.reads)}
-        self._uses: dict[Path, list[_Use]] = {}
+        self._uses: dict[Path, list[_RuleUse]] = {}
+        """By the field that they fill."""
         for rule in rules:
-            self._uses.setdefault(rule.path, []).append(_Use(rule, rule.reads, (rule.path,), rule.is_upgrade))
+            self._uses.setdefault(rule.path, []).append(_RuleUse(rule, rule.reads, (rule.path,), rule.is_upgrade))
             for read in rule.reads * rule.may_invert:
-                self._uses.setdefault(read, []).append(_Use(rule, (rule.path,), rule.reads, True))
-        self._deepest = max(map(len, self._known), default=0)
-        self._waypoints: dict[frozenset[tuple[Path, Field]], _Waypoint] = {}
+                self._uses.setdefault(read, []).append(_RuleUse(rule, (rule.path,), rule.reads, True))
+        self._deepest = max(map(len, self._widest), default=0)
+        self._schemas: dict[frozenset[tuple[Path, Field]], _Schema] = {}
         named = {path[0] for rule in rules for path in (rule.path, *rule.reads)}
         named |= {path[0] for path, own in pairs if any(Struct("", (own,)).controls)}  # it would overwrite its count
         others = {
@@ -133,51 +160,53 @@ class _Linker:
             for path, own in dict(pairs).items()
             if path[0] not in named
         }
-        self._starts = {key: self._make_waypoint(others | fields) for key, fields in self._fields.items()}
+        self._starts = {key: self._make_schema(others | fields) for key, fields in self._fields.items()}
         self.fitting = {
             r for r in rules if not r.is_upgrade and all(_has_side(r, own) for own in self._fields.values())
         }
-        self._ages = Counter[Key]()
+        self._newness = Counter[Key]()
+        """Rises with each type to which rules lead down, and falls with each from which they do."""
         for new, old in permutations(records, 2):
-            down, up = (self._find_moves(self._starts[a], self._starts[b]) for a, b in ((new, old), (old, new)))
-            moves = (*(move for move in down if not move.is_up), *(move for move in up if move.is_up))
-            used = {rule for move in moves for rule in move.rules if not rule.is_upgrade}
+            down, up = (self._find_steps(self._starts[a], self._starts[b]) for a, b in ((new, old), (old, new)))
+            steps = (*(step for step in down if not step.is_up), *(step for step in up if step.is_up))
+            used = {rule for step in steps for rule in step.rules if not rule.is_upgrade}
             self.fitting |= used
             weight = bool(used) + any(not rule.is_rename for rule in used)  # only a rename also serves the other way
-            self._ages.update({new: weight, old: -weight})
+            self._newness.update({new: weight, old: -weight})
 
     def link(self, history: History, identity: str) -> Iterator[Transform]:
+        """One link for each two families of versions. `identity` tells them from the links of other entries."""
         families: dict[object, list[Key]] = {}
         for key in self._fields:
             families.setdefault(frozenset(history.find_family([history.version_of(key)])), []).append(key)
         paths = {key: fields.keys() for key, fields in self._fields.items()}
         age = {key: history.age_of(history.version_of(key))[0] for key in paths}
-        waypoints = {waypoint.key: waypoint.record for waypoint in self._waypoints.values()}
+        waypoints = {waypoint.key: waypoint.record for waypoint in self._schemas.values()}
         by_name = cache(lambda source, target, is_up: Transform(source, target, BY_NAME, True, is_derived=is_up))
 
-        def find_hops(source: Key, target: Key, is_up: bool) -> Route:
+        def find_route(source: Key, target: Key, is_up: bool) -> Route:
             start, end = self._starts[source], self._starts[target]
-            moves = self._find_moves(start, end)
-            last = start if not moves else moves[-1].new if moves[-1].is_up else moves[-1].old
+            steps = self._find_steps(start, end)
+            last = start if not steps else steps[-1].new if steps[-1].is_up else steps[-1].old
             if last is not end:  # units and widths may differ
-                moves += (_Move(end, last, (), True) if is_up else _Move(last, end, (), False),)
-            return by_name(source, start.key, is_up), *map(self._write_hop, moves), by_name(end.key, target, is_up)
+                steps += (_Step(end, last, (), True) if is_up else _Step(last, end, (), False),)
+            return by_name(source, start.key, is_up), *map(self._to_transform, steps), by_name(end.key, target, is_up)
 
         for first, second in combinations(families.values(), 2):
             pairs = (
-                sorted(pair, key=lambda key: (self._ages[key], len(paths[key]))) for pair in product(first, second)
+                sorted(pair, key=lambda key: (self._newness[key], len(paths[key]))) for pair in product(first, second)
             )
             old, new = min(pairs, key=lambda pair: (len(paths[pair[0]] ^ paths[pair[1]]), age[pair[1]] - age[pair[0]]))
-            down, up = find_hops(new, old, False), find_hops(old, new, True)
+            down, up = find_route(new, old, False), find_route(old, new, True)
             yield ComposedTransform(new, old, identity, is_own=True, hops=down, back=up, waypoints=waypoints)
 
-    def _search(self, start: _Waypoint, end: _Waypoint) -> tuple[_Move, ...]:
-        """The moves that give one waypoint as many fields of another as the rules can."""
+    def _search(self, start: _Schema, end: _Schema) -> tuple[_Step, ...]:
+        """The steps that give one schema as many fields of another as the rules can."""
         distances, _ = self._trace(start.paths, end)
         ranks = {
-            use: (bool(use.reads), distance, not use.is_up, self._counts[use.rule.path] * (-1) ** use.is_up)
+            use: (bool(use.reads), distance, not use.is_up, self._type_counts[use.rule.path] * (-1) ** use.is_up)
             for use, distance in distances.items()
-            if start.paths.issuperset(use.reads) and all(map(self._known.get, use.fills))
+            if start.paths.issuperset(use.reads) and all(map(self._widest.get, use.fills))
         }
         if not ranks:
             return ()
@@ -191,23 +220,28 @@ class _Linker:
             added |= self._list_added(use, start, end)
         moved = [(use.reads[0], use.fills[0]) for use in uses if use.rule.is_rename]
         reads = {read for use in uses for read in use.reads}
+        # A part that another rule takes out of a renamed structure does not move along with it.
         for stale in {
             new + read[len(old) :] for old, new in moved for read in reads - {old} if read[: len(old)] == old
         }:
             if stale not in end.paths and all(stale not in use.fills for use in uses):
                 added = {path: field for path, field in added.items() if path[: len(stale)] != stale}
+        # The step drops what it has read, unless the end or a later step needs it.
         needed = self._trace(start.paths.union(added), end)[1]
         spent = reads - end.paths - {prefix for path in needed for prefix in list_prefixes(path)}
-        move = self._make_move(start, uses, tuple(added.items()), frozenset(spent))
-        reached = move.new if move.is_up else move.old
+        step = self._make_step(start, uses, tuple(added.items()), frozenset(spent))
+        reached = step.new if step.is_up else step.old
         has_advanced = all(reached.paths.issuperset(use.fills) for use in uses)
-        return (move, *self._find_moves(reached, end)) if has_advanced else ()
+        return (step, *self._find_steps(reached, end)) if has_advanced else ()
 
-    def _trace(self, paths: frozenset[Path], end: _Waypoint) -> tuple[dict[_Use, int], set[Path]]:
-        """The uses of rules that lead to the fields which some paths lack, each with the number of further steps; and
-        the fields that they read."""
+    def _trace(self, paths: frozenset[Path], end: _Schema) -> tuple[dict[_RuleUse, int], set[Path]]:
+        """Search backwards from the fields of `end` that are not among some paths.
+
+        Returns:
+            The uses of rules that lead to these fields, each with the number of steps after it; and the fields met.
+        """
         waiting = [(path, 0) for path in sorted(end.fields.keys() - paths)]
-        distances, met = dict[_Use, int](), {path for path, _ in waiting}
+        distances, met = dict[_RuleUse, int](), {path for path, _ in waiting}
         for path, distance in waiting:  # grows while it is walked
             for depth in range(1, len(path) + 1):
                 for use in self._uses.get(path[:depth], ()) if path[:depth] not in paths else ():
@@ -218,68 +252,77 @@ class _Linker:
                             waiting += [(source, distance + 1)] * (source not in paths)
         return distances, met
 
-    def _list_added(self, use: _Use, start: _Waypoint, end: _Waypoint) -> dict[Path, Field]:
-        """A renamed field keeps its type up to the end, or up to an expression, which was written for its own."""
+    def _list_added(self, use: _RuleUse, start: _Schema, end: _Schema) -> dict[Path, Field]:
+        """The fields that a use of a rule adds to a schema.
+
+        A renamed field keeps its type until it reaches the end, or an expression, which was written for its own type.
+        """
         added = move_fields(start.fields, use.reads[0], use.fills[0]) if use.rule.is_rename else {}
         for path in {*added, *(prefix for filled in use.fills for prefix in list_prefixes(filled))}:
             if path not in added or path in self._computed or path in end.fields:
-                added[path] = end.fields.get(path) or self._known.get(path, STRUCTURE)
+                added[path] = end.fields.get(path) or self._widest.get(path, STRUCTURE)
         return {path: added[path] for path in sorted(added) if path not in start.fields}
 
     def _apply(
-        self, start: _Waypoint, uses: tuple[_Use, ...], added: Iterable[tuple[Path, Field]], spent: frozenset[Path]
-    ) -> _Move:
+        self, start: _Schema, uses: tuple[_RuleUse, ...], added: Iterable[tuple[Path, Field]], spent: frozenset[Path]
+    ) -> _Step:
+        """The step from a schema to the one with the `added` fields, and without the `spent` ones."""
         kept = {path: field for path, field in start.fields.items() if spent.isdisjoint(list_prefixes(path))}
-        reached, rules = self._make_waypoint(kept | dict(added)), {use.rule for use in uses}
+        reached, rules = self._make_schema(kept | dict(added)), {use.rule for use in uses}
         new, old = (reached, start) if uses[0].is_up else (start, reached)
         upgrades = (rule for rule in self._rules if rule.is_upgrade and rule.path in new.paths - old.paths)
         rules |= {rule for rule in upgrades if old.paths.issuperset(rule.reads)}
-        return _Move(new, old, tuple(rule for rule in self._rules if rule in rules), uses[0].is_up)
+        return _Step(new, old, tuple(rule for rule in self._rules if rule in rules), uses[0].is_up)
 
-    def _make_waypoint(self, fields: Fields) -> _Waypoint:
+    def _make_schema(self, fields: Fields) -> _Schema:
+        """The schema with some fields, without empty structures. Equal fields give the same object."""
         values = {path for path, field in fields.items() if "" not in references(field.type)}
         values = {path for path in values if values.isdisjoint(list_prefixes(path[:-1]))}
         fields = {prefix: fields.get(prefix, STRUCTURE) for path in values for prefix in list_prefixes(path)}
-        if (identity := frozenset(fields.items())) not in self._waypoints:
+        if (identity := frozenset(fields.items())) not in self._schemas:
             record = fields_to_record(self._name, fields, self._recursive)
             paths = frozenset(path for path, _ in list_fields(record))
-            self._waypoints[identity] = _Waypoint(WAYPOINT + _digest(record), record, fields, paths)
-        return self._waypoints[identity]
+            self._schemas[identity] = _Schema(WAYPOINT + _digest(record), record, fields, paths)
+        return self._schemas[identity]
 
-    def _write(self, move: _Move) -> Transform:
-        if move.is_up:
-            return self._write_hop(move._replace(is_up=False)).invert()
-        new, old = move.new, move.old
-        down = {rule.path: rule for rule in reversed(move.rules) if not rule.is_upgrade}
+    def _write(self, step: _Step) -> Transform:
+        """The program of a step. Fields that neither a rule nor their name fills are left null."""
+        if step.is_up:
+            return self._to_transform(step._replace(is_up=False)).invert()
+        new, old = step.new, step.old
+        down = {rule.path: rule for rule in reversed(step.rules) if not rule.is_upgrade}
         takes = {path: Take(rule.reads[0]) if rule.is_rename else None for path, rule in down.items()}
         changes = dict.fromkeys(map(".".join, ProgramDraft(new.record, old.record, takes).gaps))
         changes |= {".".join(path): rule.text for path, rule in down.items()}
-        upgrade = {".".join(rule.path): rule.text for rule in reversed(move.rules) if rule.is_upgrade}
+        upgrade = {".".join(rule.path): rule.text for rule in reversed(step.rules) if rule.is_upgrade}
         upgrade |= {".".join(path): ".".join(path) for path in down if path in new.paths}  # it has both, and keeps each
-        self.warnings += self._warn_of_guesses(move)
+        self.warnings += self._warn_of_guesses(step)
         try:
-            step = complete_transform(old.record, new.record, changes, None, upgrade or None, self.warnings.append)
+            written = complete_transform(old.record, new.record, changes, None, upgrade or None, self.warnings.append)
         except MorphError as error:
             reason = f"the step for {', '.join(map('.'.join, down)) or self._name} is wrong: {error.reason}"
             raise MorphError("MORPH_BAD_TRANSFORM", reason, self._name, error.hint) from error
-        return Transform(new.key, old.key, step.ecode, is_own=True, upgrade=step.upgrade)
+        return Transform(new.key, old.key, written.ecode, is_own=True, upgrade=written.upgrade)
 
-    def _warn_of_guesses(self, move: _Move) -> Iterator[str]:
-        fields = {**move.new.fields, **move.old.fields}
-        for rule in (rule for rule in move.rules if not rule.is_rename):
+    def _warn_of_guesses(self, step: _Step) -> Iterator[str]:
+        """Of each field that only an intermediate schema has, if an expression converts its guessed unit."""
+        fields = {**step.new.fields, **step.old.fields}
+        for rule in (rule for rule in step.rules if not rule.is_rename):
             units = {path: fields[path].notes.units for path in (rule.path, *rule.reads) if path in fields}
             is_converted = any(units_differ(*pair) for pair in combinations(units.values(), 2))
             for path, unit in units.items() if is_converted else ():
-                if unit and not self._counts[path]:
+                if unit and not self._type_counts[path]:
                     remedy = "if it had another, give the entries `from` and `to`"
                     yield f"no file has the field {'.'.join(path)!r}, so its unit is taken to be {unit}; {remedy}"
 
 
 def _has_side(rule: EntryRule, fields: Fields) -> bool:
+    """Whether a type has the field that a rule fills, or all that it reads."""
     return rule.path in fields or all(read in fields for read in rule.reads or [()])
 
 
 def _width(field: Field) -> tuple[bool, int]:
+    """Sorts the forms of a field from narrow to wide; any float is wider than an integer."""
     core = shape(field.type).core
     return (core.kind is Kind.FLOAT, core.size) if isinstance(core, Basic) else (False, 0)
 

@@ -35,6 +35,7 @@ class Doubt:
         hint: what settles the doubt, spelled so that a user can copy it.
         column: the path of the column, with dots; empty if the doubt concerns all columns.
         versions: those that the column may mean, each as `name@N`.
+        is_advice: whether the values are certain, and only a habit is risky. It stays a warning in a strict job.
     """
 
     code: str
@@ -42,6 +43,7 @@ class Doubt:
     hint: str
     column: str = ""
     versions: tuple[str, ...] = ()
+    is_advice: bool = False
 
     def to_error(self, place: str | None = None) -> PbioError:
         field = path_to_text(self.column.split(".")) if self.column else None
@@ -77,7 +79,7 @@ def report_doubt(
         place: the folder or channel concerned.
         reported: the doubts of which this query has warned; the new one is added.
     """
-    if is_strict(strict):
+    if is_strict(strict) and not doubt.is_advice:
         raise doubt.to_error(place)
     if reported is not None:
         if doubt in reported:

@@ -45,7 +45,7 @@ CODES: dict[str, str] = {
     "PBIO_TAG_CONFLICT": "Written columns were read as a version in which they mean something else than in the target.",
     "PBIO_HISTORY_LOST": "Rows are written without a history or a unit that they, or the rows that they replace, had.",
     "PBIO_HISTORY_CHANGED": "A write changes what stored rows, `latest`, `oldest` or a number mean in its target.",
-    "PBIO_UNSTABLE_NUMBER": "A number such as `trip@2`, or `oldest`, may mean another version when other files are read.",
+    "PBIO_UNSTABLE_NUMBER": "A number such as `trip@2`, or `oldest`, may mean another version among other files.",
     "PBIO_DOUBTFUL_SCALE": "An expression combines stored numbers of different scales, or may cut off a fraction.",
     "PBIO_TWO_MEANINGS": "A column has had two meanings, and the read does not say which one it wants.",
     "PBIO_TWO_PROGRAMS": "Formats of one version carry programs for the same step that give different values.",

@@ -47,17 +47,26 @@ class BoundColumns:
     is_related: bool = True
 
 
+@dataclass(frozen=True, slots=True)
+class Conflict:
+    """Two versions that fit a type equally well, and those of its fields that have different meanings in them."""
+
+    first: Version
+    second: Version
+    fields: tuple[Path, ...]
+
+
 class Binder:
     """
     Attributes:
-        doubts: warnings about types whose meaning had to be guessed.
+        doubts: the unlinked formats that join no version, since they fit two.
     """
 
     def __init__(self, history: History, reader: ReaderSpec) -> None:
         self._history, self._reader = history, reader
         self._bindings: dict[tuple[object, ...], BoundColumns] = {}
         self._entries: dict[Key, Route] = {}
-        self.doubts: dict[str, None] = {}
+        self.doubts: dict[Key, Conflict] = {}
 
     def bind(self, wanted: Key | None, relatives: Collection[Version], key: Key) -> BoundColumns:
         """The columns of a wanted type, or with None those of the table, among the relatives of a format."""
@@ -96,9 +105,8 @@ class Binder:
         nearest = [version for version in distances if distances[version] == least]
         if not nearest:
             return ()
-        if doubt := self._find_doubt(record, nearest):
-            remedy = "its fields match by name until a transform links it to one of them"
-            self.doubts[f"the format {record.name} ({key}) {doubt}; {remedy}"] = None
+        if conflict := self._find_conflict(record, nearest):
+            self.doubts[key] = conflict
             return ()
         entry = copy_by_name(graph, key, nearest[0].key)
         graph.program(entry)
@@ -167,9 +175,6 @@ class Binder:
             return BoundColumns({}, versions[0], is_related=False)
         nearest = ranked[0]
         references = self._select(self._bind_columns(ranked, units), record)
-        if not reader.kept and (doubt := self._find_doubt(record, [v for v in ranked if misfit(v) == misfit(nearest)])):
-            remedy = "other files may change that, so name a version, or state the unit"
-            self.doubts[f"the reader's type {doubt}. It is read as {history.label(nearest)}; {remedy}"] = None
         return BoundColumns(references, nearest, pairs[nearest].verdict is Verdict.ACCEPTED)
 
     def _bind_columns(
@@ -218,17 +223,16 @@ class Binder:
         pairs = ((field, theirs[path]) for path, field in record_to_leaves(record).items() if path in theirs)
         return sum(shape(field.type).core != shape(other.type).core for field, other in pairs)
 
-    def _find_doubt(self, record: Record, versions: Sequence[Version]) -> str:
-        """Says how versions that fit a type equally well differ in the meaning of its fields; empty if they do not."""
+    def _find_conflict(self, record: Record, versions: Sequence[Version]) -> Conflict | None:
+        """How versions that fit a type equally well differ in the meaning of its fields, if they do."""
         history, (first, *others) = self._history, versions
         routes = history.find_routes(first.key) if others else {}
         for other in others:
             with suppress(MorphError):  # the route reports it
                 kinships = find_kinships(history.graph, routes.get(other, ()), record_to_leaves(record))
-                for path in (path for path in kinships if kinships[path] is Kinship.REDEFINED):
-                    labels = f"{history.label(first)} and {history.label(other)}"
-                    return f"fits both {labels}, in which {'.'.join(path)!r} has different meanings"
-        return ""
+                if fields := tuple(path for path in kinships if kinships[path] is Kinship.REDEFINED):
+                    return Conflict(first, other, fields)
+        return None
 
     def _record_of(self, version: Version) -> Record:
         return self._history.graph.known(version.key)

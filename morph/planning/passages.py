@@ -13,9 +13,14 @@ from morph.effects import Computed, Effects, Linear, compose_effects, effect_to_
 from morph.errors import MorphError, Problem
 from morph.history import History
 from morph.namesakes import Kinship, find_kinships, means_same
-from morph.transforms import WAYPOINT, Key, Route, Transform, nominal_cost
-from morph.units import record_to_leaves
+from morph.transforms import WAYPOINT, Key, Route, Transform, TransformGraph, nominal_cost
+from morph.units import Path, record_to_leaves
 from morph.versions import Version
+
+CIRCLE = "its transforms lead back to its own type with another meaning, and do not show which of the two came first"
+"""The reason of a problem. It arises if a format is evolved from a bare type, and not from the format before it."""
+RIVALS = "formats of one version carry different E-code"
+"""How the reason of a problem begins if a step has two programs."""
 
 
 @dataclass(slots=True)
@@ -102,11 +107,7 @@ class Passages:
         for circle in self._history.find_circles(self._start):
             with suppress(MorphError):  # a route that needs the program reports it
                 if not means_same(self._graph, circle):
-                    reason = (
-                        "its transforms lead back to its own type with another meaning, and do not show which of the "
-                    )
-                    reason += "two came first. Evolve each format from the one before it, not from a bare type"
-                    yield Problem("MORPH_TRANSFORMS_DISAGREE", reason, self._start)
+                    yield Problem("MORPH_TRANSFORMS_DISAGREE", CIRCLE, self._start)
         waiting = [(self.direct, self._start)]
         for passage, key in waiting:  # grows while it is walked
             for longer in passage.longer.values():
@@ -115,31 +116,12 @@ class Passages:
                 if hop in self.entry or hop.is_own or _carrier(hop) == key or _carrier(hop) in self._named:
                     continue
                 if rivals := [_carrier(rival) for rival in self._history.find_rivals(hop) if self._differ(hop, rival)]:
-                    reason = (
-                        f"formats of one version carry different E-code; that of {_carrier(hop)} is used, not that "
-                    )
+                    reason = f"{RIVALS}; that of {_carrier(hop)} is used, not that "
                     reason += f"of {', '.join(rivals)}. To choose, name a format by its ID"
                     yield Problem("MORPH_TRANSFORMS_DISAGREE", reason, str(hop))
 
     def _differ(self, hop: Transform, rival: Transform) -> bool:
-        if (hop.ecode, hop.upgrade) == (rival.ecode, rival.upgrade):
-            return False
-        are_twins = any(self._graph.type_of(a) != self._graph.type_of(b) for a, b in _pair_ends(hop, rival))
-        try:
-            return self._summarise(hop, are_twins) != self._summarise(rival, are_twins)
-        except MorphError:
-            return True
-
-    def _summarise(self, hop: Transform, is_of_twin: bool) -> dict[object, object]:
-        """What a program means. Only the text tells computations apart, and that of twins differs anyway."""
-        program, summary = self._graph.program(hop), dict[object, object]()
-        effects, inputs = programs_to_effects([program]), record_to_leaves(self._graph.known(hop.source))
-        for path in record_to_leaves(self._graph.known(hop.target)):
-            effect = effect_to_assignment(effects[path]) or effects[path]
-            scale = f"{effect.factor:.12g} {effect.offset:.12g}" if isinstance(effect, Linear) else ""
-            text = program.source.split() if isinstance(effect, Computed) and not is_of_twin else ()
-            summary[path] = effect.sources & inputs.keys(), scale, text
-        return summary
+        return bool(find_differences(self._graph, (hop,), (rival,)))
 
     def _cut_loops(self, route: Route) -> Route:
         """A route without the steps between two versions of one type that give every field back, or only lose it."""
@@ -187,9 +169,31 @@ class Passages:
             raise FlawedStepError(hop, Problem("MORPH_BAD_TRANSFORM", reason, str(hop)), is_wrong=False)
 
 
+def find_differences(graph: TransformGraph, route: Route, rival: Route) -> list[Path]:
+    """The fields to which two routes between the same versions may give different values."""
+    if [(hop.ecode, hop.upgrade) for hop in route] == [(hop.ecode, hop.upgrade) for hop in rival]:
+        return []
+    ends = (route[0].source, rival[0].source), (route[-1].target, rival[-1].target)
+    are_twins = any(graph.type_of(a) != graph.type_of(b) for a, b in ends)
+    try:
+        ours, theirs = _summarise(graph, route, are_twins), _summarise(graph, rival, are_twins)
+    except MorphError:
+        return list(record_to_leaves(graph.known(route[-1].target)))
+    return [path for path in ours | theirs if ours.get(path) != theirs.get(path)]
+
+
+def _summarise(graph: TransformGraph, route: Route, is_of_twin: bool) -> dict[Path, object]:
+    """What programs mean. Only the text tells computations apart, and that of twins differs anyway."""
+    effects, inputs = graph.effects(route), record_to_leaves(graph.known(route[0].source))
+    words = [word for hop in route for word in graph.program(hop).source.split()]
+    summary: dict[Path, object] = {}
+    for path in record_to_leaves(graph.known(route[-1].target)):
+        effect = effect_to_assignment(effects[path]) or effects[path]
+        scale = f"{effect.factor:.12g} {effect.offset:.12g}" if isinstance(effect, Linear) else ""
+        text = words if isinstance(effect, Computed) and not is_of_twin else ()
+        summary[path] = effect.sources & inputs.keys(), scale, text
+    return summary
+
+
 def _carrier(hop: Transform) -> Key:
     return hop.target if hop.is_derived else hop.source
-
-
-def _pair_ends(hop: Transform, other: Transform) -> tuple[tuple[Key, Key], ...]:
-    return (hop.source, other.source), (hop.target, other.target)

@@ -183,7 +183,8 @@ class PbioDeserializer:
         reader = self._readers.get(form.id)
         if reader is None:
             planner = ReadPlanner(
-                ReadRequest.of_type(next(iter(self._own_formats), type_)), Catalogue(self._own_formats, self._formats)
+                ReadRequest.of_type(next(iter(self._own_formats), type_), strict=None),
+                Catalogue(self._own_formats, self._formats),
             )
             plan = planner.plan(
                 InputSummary([form], self._find_steps(form, type_), units=self._units, earlier=self._first)

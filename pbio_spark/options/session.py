@@ -28,7 +28,7 @@ def settings_to_defaults(table: type[Any], settings: Mapping[str, str]) -> dict[
 
 
 def setting_to_strict(text: str | None) -> bool | None:
-    """The value of `spark.pbio.strict`; None if it is not set. Raises PBIO_BAD_OPTION, since Spark does not check it."""
+    """The value of `spark.pbio.strict`; None if it is not set. Raises PBIO_BAD_OPTION."""
     if text is None or not text.strip():
         return None
     try:

@@ -6,6 +6,7 @@ Planning:
     planner          `ReadPlanner`: a request and formats -> a plan
     catalogue        the known formats, and the names of their types; `version_names` are `latest` and `name@N`
     planning         the planner's steps
+    doubts           where a column may not mean what the reader takes it for
     names            renamed columns, and columns that a schema lacks
     plan             `ReadPlan`, which tasks get
 

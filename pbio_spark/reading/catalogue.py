@@ -209,7 +209,7 @@ class Catalogue:
             )
             return [max(twins, key=lambda form: (count_nullable(form.record), carries_transforms(form)))]
         if not (matches := find_called(name, history)):
-            key, doubt = find_numbered(name, history)
+            key, doubt = find_numbered(name, history, known)
             if doubt is not None:
                 self.warnings[name] = doubt
             return [by_key[key]]

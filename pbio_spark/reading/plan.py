@@ -18,7 +18,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.pushdown.predicates import TRUE, Predicate
 from pbio_spark.pushdown.pruning import Pushdown
-from pbio_spark.reading.request import BatchLimits, ErrorPolicy, Selection, Strictness
+from pbio_spark.reading.request import BatchLimits, ErrorPolicy, Selection, Strictness, Wording
 from pbio_spark.values.rows import columns_to_batch
 from pbio_spark.wire.hints.sidecar import SplitPoint
 
@@ -77,6 +77,7 @@ class ReadPlan:
         stored: by format ID, what the predicate requires of stored fields.
         told: the warnings that its query has given.
         strict: what becomes of a doubt; see `ReadRequest`.
+        wording: how the reader has asked.
         reported: the doubts of which its query has warned.
         sweep: the kernel for long runs of records, if the input is large enough.
         router: the routes that planning has found; it stays in its process.
@@ -96,6 +97,7 @@ class ReadPlan:
     sweep: Kernel | None = None
     router: Router | None = field(default=None, compare=False, repr=False)
     strict: Strictness = "silent"
+    wording: Wording = field(default_factory=Wording)
     reported: set[Doubt] = field(default_factory=set, compare=False)
 
     @property

@@ -7,7 +7,8 @@ Every read of records is planned here: files, streams, channels, subscriptions, 
 3. Each format gets one plan: the steps from its version to those of the columns, judged by MaxMatch if the reader
    names a type (`resolve`).
 4. Each route is compiled to a converter, which is machine code (`compile`).
-5. Columns that nothing fills are reported, once for a query (`unfilled`).
+5. Columns that nothing fills are reported, once for a query (`unfilled`); so
+   are doubts about meanings (`doubts`).
 6. The plan is pruned to the columns and rows that the query needs.
 
 The result, a `ReadPlan`, pickles with its converters. Spark sends it to the executors, which compile nothing unless a
@@ -37,13 +38,15 @@ import pyarrow as pa
 from ecode.types import Record
 from morph import Rejection, Route
 from morph.planning.plans import FormatPlan
-from morph.units import NO_UNITS, Path, UnitConflict, Units, has_units
+from morph.units import NO_UNITS, Path, Units, has_units
 from pbio_spark.columns import AnyConverter, RecordRoute, SharedPlans, schema_to_symbols
 from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.merge import merge
 from pbio_spark.reading.catalogue import Catalogue, ReaderType, order_versions
+from pbio_spark.reading.doubts.names import NO_FILES, FileHistories, find_name_doubts
+from pbio_spark.reading.doubts.report import check_meanings, report_doubts
 from pbio_spark.reading.names import warn_of_new_columns
 from pbio_spark.reading.plan import Misfit, ReadPlan, rejection_to_error
 from pbio_spark.reading.planning.bind import bind_request, find_reader_types
@@ -52,14 +55,12 @@ from pbio_spark.reading.planning.compile import (
     compile_converter,
     find_router,
     plan_to_shared,
-    report_doubts,
     route_in_plan,
     with_converters,
     with_pushdown,
     with_router,
     with_units,
 )
-from pbio_spark.reading.planning.implied_units import find_implied_conversions
 from pbio_spark.reading.planning.resolve import find_references, make_planner, merge_formats
 from pbio_spark.reading.planning.unfilled import Unfilled
 from pbio_spark.reading.request import BoundRequest, ReadRequest, Selection
@@ -91,6 +92,7 @@ class InputSummary:
         kept: what `find_references` gave for a stream before these records.
         channel: the type of the channel that the records come from.
         awaits_events: whether events of the channel's type are still to come, so that its fields count as filled.
+        files: the histories of the single files, if the records are those of a batch of files.
     """
 
     formats: Sequence[Format] = ()
@@ -102,15 +104,20 @@ class InputSummary:
     channel: Format | None = None
     awaits_events: bool = False
     kept: tuple[tuple[Path, str], ...] = ()
+    files: FileHistories = NO_FILES
 
 
 @dataclass(slots=True)
 class _Compiled:
-    """What has been compiled for one input: the plan of all columns, its pruned form, and that of a channel's type."""
+    """What has been compiled for one input: the plan of all columns, its pruned form, and that of a channel's type.
+
+    `checked` has the formats that were last searched for doubts, and those that were known then.
+    """
 
     whole: ReadPlan
     pruned: ReadPlan | None = None
     of_channel_type: ReadPlan | None = None
+    checked: object = None
 
 
 class ReadPlanner:
@@ -130,7 +137,6 @@ class ReadPlanner:
         self._told: set[str] = set()
         self._reported: set[Doubt] = set()
         self._misfits: set[str] = set()
-        self._conversions: set[UnitConflict] = set()
 
     def resolve(self, form: Format, channel: Format | None = None) -> RecordRoute | Rejection:
         """MaxMatch's answer for one format; nothing is compiled to machine code. Raises what `find_route` raises."""
@@ -151,7 +157,8 @@ class ReadPlanner:
         compiled = [self._compile(summary) for summary in summaries]
         self._report_misfits(summaries)
         self._report_unfilled(summaries)
-        self._report_implied_units(summaries)
+        for summary in summaries:
+            self._report_doubts(summary)
         return [self._prune(*pair) for pair in zip(compiled, summaries, strict=True)]
 
     def find_types(self, formats: Sequence[Format]) -> list[ReaderType]:
@@ -219,7 +226,6 @@ class ReadPlanner:
             compiled.whole = replace(compiled.whole, formats=catalogue.formats)
         compiled.whole = with_router(compiled.whole)
         self._compiled[channel] = compiled
-        report_doubts(compiled.whole, catalogue.warnings.values())
         return compiled
 
     def _start_plan(self, bound: BoundRequest | None, units: Units) -> ReadPlan:
@@ -234,6 +240,7 @@ class ReadPlanner:
             walk=walk_kernel(),
             told=self._told,
             strict=request.strict,
+            wording=request.wording,
             reported=self._reported,
         )
 
@@ -298,23 +305,22 @@ class ReadPlanner:
         self._unfilled.is_open = self.request.is_open or not summaries
         self._unfilled.check(read, plans, summaries[0].counts if summaries else None, has_all=not awaited)
 
-    def _report_implied_units(self, summaries: Sequence[InputSummary]) -> None:
-        """Warn once of each conversion to a unit that depends on the other columns or on the versions at hand."""
-        if not self.request.is_projection or self.request.reader_types:
+    def _report_doubts(self, summary: InputSummary) -> None:
+        """Warn of the doubts about names and meanings. Raises the first if the request is strict."""
+        request, compiled = self.request, self._compiled[summary.channel]
+        plan = compiled.whole
+        inputs = tuple(summary.formats), plan.formats
+        if request.strict == "silent" or compiled.checked == inputs:
             return
-        for summary in summaries:
-            for conversion in find_implied_conversions(self._compiled[summary.channel].whole, summary.formats):
-                if conversion not in self._conversions:
-                    self._conversions.add(conversion)
-                    log.warning(
-                        "the column %r is converted from %r to %r, a unit that the schema does not state: with other "
-                        "columns or versions, a query may give another one. To keep it, put {'units': %r} in the "
-                        "column's metadata, or name a version that has this unit with readerFormat",
-                        ".".join(conversion.path),
-                        conversion.found,
-                        conversion.wanted,
-                        conversion.wanted,
-                    )
+        report_doubts(plan, self.catalogue.warnings.values())
+        if not request.is_stream or summary.channel is not None:  # a stream of files checks them when it fixes them
+            ends = (end for text in request.transforms for end in (text.source, text.target))
+            for name in (*request.type_names, *ends):
+                report_doubts(plan, find_name_doubts(name, self.catalogue, summary.formats, summary.files))
+        schema = plan.selection.schema
+        needed = schema if request.pushdown is None else request.pushdown.needed(schema)
+        check_meanings(plan, summary.formats, needed, summary.files)
+        compiled.checked = inputs
 
     def _plan_channel_type(self, channel: Format) -> ReadPlan:
         compiled = self._compiled[channel]
@@ -351,7 +357,9 @@ def plan_in_task(
     with _in_task:
         shared = shared or plan_to_shared(plan)
         plan = with_units(plan, [form])
-        return plan, compile_converter(plan, form, shared, fused=False), shared
+        converter = compile_converter(plan, form, shared, fused=False)
+        check_meanings(replace(plan, converters={form.id: converter}), [form], selection.schema)
+        return plan, converter, shared
 
 
 def _has_same_routes(earlier: ReadPlan, plan: ReadPlan) -> bool:

@@ -134,6 +134,17 @@ class ProgramContext:
 
 
 @dataclass(frozen=True, slots=True)
+class Wording:
+    """How a reader has asked, which decides what is in doubt. The attributes are those of its `ReadRequest`."""
+
+    has_types: bool = False
+    type_names: tuple[str, ...] = ()
+    transforms: tuple[TransformText, ...] = ()
+    is_projection: bool = False
+    is_stream: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class ReadRequest:
     """Everything that a reader states, whether it is a query, a subscriber or a channel that checks its events.
 
@@ -180,6 +191,10 @@ class ReadRequest:
     def is_plain(self) -> bool:
         """Whether the reader names no columns, types or programs, and so takes the records as they are."""
         return not (self.is_projection or self.reader_types or self.transforms or self.filter or self.transform)
+
+    @property
+    def wording(self) -> Wording:
+        return Wording(bool(self.reader_types), self.type_names, self.transforms, self.is_projection, self.is_stream)
 
     @classmethod
     def of_type(cls, type_: Record | Format, **attributes: Any) -> ReadRequest:

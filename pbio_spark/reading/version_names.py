@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Sequence
 from itertools import combinations
 
@@ -14,10 +15,14 @@ from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec
 from morph.twins import count_nullable
 from morph.units import NO_UNITS
-from morph.versions import Version
+from morph.versions import IMPLIED, Version
 from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.body.opt_info import NOTES
+from pbio_spark.formats.history import base_id
 from pbio_spark.formats.merge import extends
+from pbio_spark.versions import FIELD_NOTES
 
 LATEST, OLDEST = "latest", "oldest"
 
@@ -94,7 +99,7 @@ def find_called(name: str, history: History) -> list[Version]:
     return [version for version in history.versions if name in (version.name, valid_text(version.name))]
 
 
-def find_numbered(label: str, history: History) -> tuple[Key, Doubt | None]:
+def find_numbered(label: str, history: History, formats: Collection[Format]) -> tuple[Key, Doubt | None]:
     """A format of a labelled version, and a doubt if the label may have meant another. Raises PBIO_UNKNOWN_FORMAT."""
     labelled = {valid_text(history.label(version)): version for version in history.versions}
     positions = {valid_text(f"{name}@{number}"): key for (name, number), key in history.positions.items()}
@@ -106,10 +111,12 @@ def find_numbered(label: str, history: History) -> tuple[Key, Doubt | None]:
         key = min(version.keys, key=lambda twin: count_nullable(history.graph.known(twin)))
         if before is None or history.graph.type_of(before) in map(history.graph.type_of, version.keys):
             return key, None
+        if any(map(_is_beyond_1_1, formats)):
+            return key, None
         earlier = history.labels[before]
         reason = f"for these files, releases up to 1.1.0 meant by {label} the version that is now {earlier}"
         hint = f"to read as they did, name the ID {before}; to mean today's {label}, name the ID {key}"
-        return key, Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label, earlier))
+        return key, Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label, earlier), is_advice=True)
     if unfixed := before or (version and version.key):
         reason = f"no history fixes the number of {label}, so other files may change what it means"
         hint = f"to keep its meaning, name the ID {unfixed}"
@@ -122,6 +129,14 @@ def find_numbered(label: str, history: History) -> tuple[Key, Doubt | None]:
         or f"name a version, {LATEST} or {OLDEST}; describe the record type as JSON, "
         '{"name": {"field": "type"}}; or name a formatStore',
     )
+
+
+def _is_beyond_1_1(form: Format) -> bool:
+    """Whether releases up to 1.1.0 refuse a format, or cannot have written it."""
+    notes = (json.loads(block.data) for block in form.structs[0].opt_info if block.type == NOTES)
+    has_later_notes = any(FIELD_NOTES.version_of(each) > 1 for each in notes)
+    is_implied = any(step.ecode.endswith(IMPLIED) for step in form.transforms)
+    return has_later_notes or is_implied or base_id(form) is not None
 
 
 def show_versions(versions: Sequence[Version], history: History) -> str:

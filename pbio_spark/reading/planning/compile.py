@@ -23,7 +23,6 @@ from pbio_spark.columns import (
     split_columns,
     stored_predicate,
 )
-from pbio_spark.doubts import Doubt, report_doubt
 from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
@@ -231,13 +230,6 @@ def choose_route(
     route = route_in_plan(plan, form, unusable)
     warn_once(plan, () if isinstance(route, Rejection) else route.warnings)
     return route
-
-
-def report_doubts(plan: ReadPlan, doubts: Iterable[Doubt], logger: logging.Logger = log) -> None:
-    """Warn of each doubt once for a plan's query. If the query is strict, raise the first."""
-    if plan.strict != "silent":
-        for doubt in doubts:
-            report_doubt(doubt, plan.strict, reported=plan.reported, log=logger)
 
 
 def warn_once(plan: ReadPlan, warnings: Iterable[str]) -> None:

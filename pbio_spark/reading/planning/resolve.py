@@ -17,6 +17,7 @@ from morph.effects import Unwritten, effect_to_assignment
 from morph.grafts import Donor, graft
 from morph.history import History
 from morph.planning.binding import field_to_kind, fold, record_to_folded
+from morph.planning.passages import CIRCLE, RIVALS
 from morph.planning.pins import find_new_fields
 from morph.planning.planner import FormatPlanner
 from morph.planning.plans import FormatPlan
@@ -62,6 +63,11 @@ class Router:
     def planner(self) -> FormatPlanner | None:
         return make_planner(self.request, Catalogue(self.formats, self.store))
 
+    def planner_for(self, formats: Sequence[Format]) -> FormatPlanner | None:
+        """A planner that knows some formats, of which a task may have found the first records."""
+        unknown = [form for form in formats if form not in self._known]
+        return replace(self, formats=(*self.formats, *unknown)).planner if unknown else self.planner
+
     def find_route(self, form: Format, unusable: Mapping[Transform, Problem] = NO_PROBLEMS) -> RecordRoute | Rejection:
         """With `unusable`, the transforms that could not be compiled, another route replaces the format's.
 
@@ -73,20 +79,21 @@ class Router:
 
     def _search(self, form: Format, unusable: Mapping[Transform, Problem]) -> RecordRoute | Rejection:
         reader, route = self.request.reader, RecordRoute()
-        planner = self.planner if form in self._known else replace(self, formats=(*self.formats, form)).planner
+        planner = self.planner_for([form])
         if planner is not None:
             plan, _, problems, match = planner.plan(form.id.hex(), unusable)
             if isinstance(match, Rejection):
                 return match
             if reader.pins and (fields := find_new_fields(plan)):  # of a format that only a task has found
                 raise new_columns(fields).at(format=f"{form.name} ({form.id.hex()})")
+            problems = tuple(problem for problem in problems if not _is_doubt(problem))
             if match is None:
                 warnings = [f"{form.name} {form.id.hex()}: {problem}" for problem in problems]
                 warnings += () if reader.pins else _warn_of_hidden(form, plan)
             else:
                 warnings = [f"{match.with_versions(match.incoming)}: {match.with_versions(p)}" for p in problems]
             route, target = _plan_to_route(plan, planner.history), None if match is None else match.wanted
-            route = replace(route, target=target, warnings=(*warnings, *planner.binder.doubts))
+            route = replace(route, target=target, warnings=tuple(warnings))
         return self._add_reader_programs(form, route)
 
     def _add_reader_programs(self, form: Format, route: RecordRoute) -> RecordRoute:
@@ -114,6 +121,12 @@ def make_planner(request: BoundRequest, catalogue: Catalogue) -> FormatPlanner |
     kept = tuple(pair for pair in reader.kept if history.graph.record(pair[1]) is not None)
     reader = replace(reader, kept=kept, sees_all=request.input_type is not None)
     return FormatPlanner(history, reader, _can_merge, reader.columns or request.input_type or request.table)
+
+
+def _is_doubt(problem: Problem) -> bool:
+    """Whether `reading.doubts` reports a problem, which leaves the meaning of a column open."""
+    is_between_formats = problem.reason == CIRCLE or problem.reason.startswith(RIVALS)
+    return is_between_formats or problem.code == "MORPH_MISSING_BODY"
 
 
 def _plan_to_route(plan: FormatPlan, history: History) -> RecordRoute:

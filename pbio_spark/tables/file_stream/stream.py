@@ -13,6 +13,7 @@ from typing import BinaryIO
 import pyarrow as pa
 
 from morph.units import Path
+from pbio_spark.doubts import report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_to_units
@@ -22,6 +23,7 @@ from pbio_spark.formats.history import prior_ids
 from pbio_spark.options.options import Options
 from pbio_spark.pushdown.pruning import leaves
 from pbio_spark.reading.catalogue import Catalogue, order_versions
+from pbio_spark.reading.doubts.names import FileHistories, counts_from_root, find_name_doubts
 from pbio_spark.reading.plan import ReadPlan
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.storage.locations import among
@@ -29,7 +31,7 @@ from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.base import UNREAD, Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.file_stream.follower import FileFollower, refuse_loss
 from pbio_spark.tables.file_stream.matching import Comparer, match
-from pbio_spark.tables.file_stream.meanings import find_meanings, warn_of_changes, warn_of_claims
+from pbio_spark.tables.file_stream.meanings import find_changes, find_meanings, find_wrong_tags, warn_of_lost_columns
 from pbio_spark.tables.file_stream.migration import migrate
 from pbio_spark.tables.file_stream.progress import (
     FileProgress,
@@ -125,8 +127,10 @@ class FileStream(Follower):
             self._tracker.admit(InputTypes(summary.formats, tuple(summary.described), folders))
         latest = self._add_what_lasts(before, latest)
         if self._latest is None or latest.units.wanted != before.units.wanted:
-            warn_of_changes(before, latest, self._catalogue.formats)
-            warn_of_claims(self._schema, latest, self._catalogue.formats)
+            known = self._catalogue.formats
+            warn_of_lost_columns(before, latest)
+            for doubt in (*find_changes(before, latest, known), *find_wrong_tags(self._schema, latest, known)):
+                report_doubt(doubt, self._options.strict)
         self._renamed = self._report_renamed(before)
         renamed = (*before.renamed, *(form.id.hex() for form in self._renamed))
         self._latest = progress_to_json(replace(latest, renamed=renamed))
@@ -231,6 +235,7 @@ class FileStream(Follower):
             summary = replace(summary, described=(*summary.described, *self._look_ahead()))
         self._catalogue.add((*before.bodies, *summary.described))
         fixed = self._fix_types(before) if summary.formats or before.reader_types else {}
+        self._check_names([name for name in fixed if name not in dict(before.reader_types)])
         kept, stored = dict.fromkeys(before.bodies), () if self._tracker is None else self._tracker.schema.formats
         new = (form for form in (*summary.described, *fixed.values(), *stored) if form not in kept and _is_hashed(form))
         arrived = order_versions((), summary.formats, self._catalogue.formats)
@@ -276,10 +281,22 @@ class FileStream(Follower):
 
     def _look_up_types(self) -> dict[str, Format]:
         """What the names in `readerFormat` mean among all files, of which a limit may leave some for later batches."""
+        catalogue, read, _ = self._survey_files()
+        return self._types.look_up(catalogue, read)
+
+    def _check_names(self, names: Sequence[str]) -> None:
+        """Report the doubts about names in `readerFormat`, which no offset has fixed yet."""
+        if any(map(counts_from_root, names)):
+            surveyed = self._survey_files()
+            for doubt in (doubt for name in names for doubt in find_name_doubts(name, *surveyed)):
+                report_doubt(doubt, self._options.strict)
+
+    def _survey_files(self) -> tuple[Catalogue, list[Format], FileHistories]:
+        """The formats that today's files describe, the wanted ones with records, and the history of each file."""
         options, indexes = self._options, index_heads(self._list_files(), self._options)
         catalogue = options_to_catalogue(options, (*indexes_to_formats(indexes), *self._catalogue.formats))
         read = (*formats_with_records(indexes), *self._follower.summary.formats)
-        return self._types.look_up(catalogue, [form for form in read if is_wanted(form, options)])
+        return catalogue, [form for form in read if is_wanted(form, options)], FileHistories(indexes)
 
     def _list_files(self) -> list[ListedFile]:
         return list_with_layouts(self._paths, self._options, lambda path: True)

@@ -12,6 +12,7 @@ import pyarrow as pa
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options, declared_formats, refuse_inference
 from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.reading.doubts.names import FileHistories
 from pbio_spark.reading.plan import METADATA_TYPE, ReadPlan
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.request import ReadRequest
@@ -136,4 +137,6 @@ def plan_read(scan: FileScan, schema: pa.Schema, *, is_projection: bool, pushdow
 def _plan(scan: FileScan, request: ReadRequest) -> ReadPlan:
     size, counts = sum(file.size for file in scan.files), scan.counts if scan.is_whole else None
     planner = ReadPlanner(request, options_to_catalogue(scan.options))
-    return planner.plan(InputSummary(scan.formats, scan.described, size, counts))
+    return planner.plan(
+        InputSummary(scan.formats, scan.described, size, counts, files=FileHistories(scan.file_indexes))
+    )

@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 
 from ecode.types import Record
 from morph.versions import record_to_shape
-from pbio_spark.doubts import report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.transform_text import TransformText
@@ -37,10 +36,7 @@ class ReaderTypes:
         """What the names mean now. Raises what `Catalogue.find` raises."""
         request = ReadRequest(reader_types=(*self.names,), transforms=self.transforms)
         types = ReadPlanner(request, catalogue).find_types(read)
-        formats = {name: type_.format for name, type_ in zip(self.names, types, strict=True) if type_.format}
-        for doubt in catalogue.warnings.values():
-            report_doubt(doubt, None)
-        return formats
+        return {name: type_.format for name, type_ in zip(self.names, types, strict=True) if type_.format}
 
     def fix(
         self, stored: Mapping[str, str], catalogue: Catalogue, look_up: Callable[[], Mapping[str, Format]]

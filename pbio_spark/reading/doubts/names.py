@@ -1,0 +1,118 @@
+"""The doubts about a name in `readerFormat` or `transforms`: a number or `oldest` that may mean another version."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property
+
+from morph.errors import MorphError
+from morph.history import History
+from morph.namesakes import means_same
+from morph.units import record_to_leaves
+from morph.versions import Version
+from pbio_spark.doubts import Doubt
+from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.history import prior_ids
+from pbio_spark.formats.spellings import DEFAULT_NAME
+from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.reading.version_names import OLDEST
+from pbio_spark.wire.hints.sidecar import FileIndex
+
+
+@dataclass(frozen=True)
+class FileHistories:
+    """What each file of a read describes, and which of their formats have records."""
+
+    indexes: Sequence[FileIndex] = ()
+
+    @cached_property
+    def described(self) -> list[tuple[Format, ...]]:
+        """The formats of each file. Files with the same formats count once."""
+        return list(dict.fromkeys(tuple(index.formats) for index in self.indexes))
+
+    @cached_property
+    def with_records(self) -> set[Format]:
+        pairs = (zip(index.formats, index.counts, strict=True) for index in self.indexes)
+        return {form for of_file in pairs for form, count in of_file if count}
+
+
+NO_FILES = FileHistories()
+
+
+def counts_from_root(name: str) -> bool:
+    """Whether a name is a number or `oldest`."""
+    return name.lower() == OLDEST or (name.rpartition("@")[2].isdigit() and "@" in name)
+
+
+def find_name_doubts(name: str, catalogue: Catalogue, read: Sequence[Format], files: FileHistories) -> list[Doubt]:
+    """The doubts about one name. A name that means nothing has none, since its lookup raises an error elsewhere."""
+    if not counts_from_root(name):
+        return []
+    trial = Catalogue(catalogue.formats, catalogue.store)
+    try:
+        key = trial.find(name, read).id.hex()
+    except PbioError:
+        return []
+    doubts = list(trial.warnings.values())
+    history, _ = trial.find_history()
+    if all(doubt.is_advice for doubt in doubts) and history.version_of(key) in history.chained:
+        doubts += _doubt_cut(name, key, history, trial, files) or _doubt_copy(name, key, history, files)
+    return doubts
+
+
+def _doubt_cut(name: str, key: str, history: History, catalogue: Catalogue, files: FileHistories) -> list[Doubt]:
+    """Numbers count from the root. If a file lacks the root, they shift once the files that have it are gone."""
+    named = history.version_of(key)
+    family = history.find_family([named])
+    stored = list(catalogue.store or ())
+    for formats in files.described:
+        for start in _find_starts(formats, stored, history):
+            is_counted = name.lower() == OLDEST or any(older.name == named.name for older in start.ancestors)
+            if start in family and is_counted:
+                label = history.label(named)
+                reason = (
+                    f"{name} will mean another version when older files expire, since the history of some files begins "
+                    f"at {history.label(start)}"
+                )
+                hint = (
+                    f"to keep its meaning, give readerFormat={key}, or that ID wherever {name} stands; or give a "
+                    "formatStore that has the whole history"
+                )
+                return [Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label, history.label(start)))]
+    return []
+
+
+def _find_starts(formats: Sequence[Format], stored: Sequence[Format], history: History) -> Iterator[Version]:
+    """The versions that have a parent, to which neither the formats of a file nor those of the store lead."""
+    continued = {history.version_of(form.id.hex()) for form in (*formats, *stored) if prior_ids(form)}
+    for form in formats:
+        version = history.version_of(form.id.hex())
+        if version.parents and version not in continued:
+            yield version
+
+
+def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> list[Doubt]:
+    """A copy in a new folder is called `record`, and brings its history. Up to release 1.2.0 it brought none, so its
+    rows were `record@1`. Nothing tells such a copy from a history of that name whose first records have expired."""
+    first = history.version_of(key)
+    if first.name != DEFAULT_NAME or first.parents:
+        return []
+    written = {history.version_of(form.id.hex()): form for form in files.with_records if form.name == DEFAULT_NAME}
+    if not written or not all(first in version.stem.ancestors for version in written):
+        return []
+    copied = min(written, key=history.age_of)
+    with suppress(MorphError):  # the route reports it
+        has_same_names = record_to_leaves(first.shape).keys() == record_to_leaves(copied.shape).keys()
+        if has_same_names and means_same(history.graph, history.find_routes(copied.key)[first]):
+            return []
+    labels = history.label(copied), history.label(first)
+    reason = (
+        f"{name} means {labels[1]}, which no record has. The rows were written as {labels[0]}, with other names or "
+        "meanings, perhaps as a copy that brought its history along"
+    )
+    own = labels[0] if copied in history.fixed_numbers else written[copied].id.hex()
+    hint = f"for the rows as they were written, give readerFormat={own}; for {labels[1]}, give readerFormat={key}"
+    return [Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=labels)]

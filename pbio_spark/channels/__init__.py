@@ -119,6 +119,7 @@ if TYPE_CHECKING:
     from pbio_spark.channels.upkeep.check import leftovers as leftovers
     from pbio_spark.channels.upkeep.check import problems as problems
     from pbio_spark.channels.versions import describe_event as describe_event
+    from pbio_spark.channels.versions import find_labelled as find_labelled
     from pbio_spark.channels.versions import find_redefined as find_redefined
 else:
     __all__, __getattr__, __dir__ = lazy_exports(__name__)

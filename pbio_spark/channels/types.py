@@ -3,23 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import Any, Protocol, TypeAlias, cast
 
-from ecode.types import Notes, Record
+from ecode.types import Record
 from morph import Policy
-from morph.comparison.convertible import TypeShape, shape
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.metadata import NOTE_KEYS, notes_to_metadata
-from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
 from pbio_spark.formats.body.opt_info import Nulls, nulls_in
-from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.python_types import is_python_type
-from pbio_spark.formats.spellings import DEFAULT_NAME, RecordType, is_spelling, type_to_format
+from pbio_spark.formats.spellings import RecordType, is_spelling, type_to_format
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.versioning.schema_names import EVENT_NAME, are_of_one_schema, name_as_channel
 
 
 class SparkSchema(Protocol):
@@ -31,9 +27,6 @@ class SparkSchema(Protocol):
 
 AnyType: TypeAlias = "RecordType | SparkSchema"
 """What the type of events may be given as. In a space, a string may also be `name@version` or a format ID."""
-
-_NAME = "event"
-"""Of the type that a schema gives."""
 
 WHOLE = Policy(mismatch_threshold=0.0, same_name=False, unwritten_is_missing=False)
 """What a channel requires of an event: all fields of its type, directly or by the transforms of the event's format.
@@ -72,16 +65,13 @@ def event_format(type_: AnyType, nulls: Nulls = "mask") -> Format:
             hint = 'a record type is JSON, {"stock": {"price": "float64"}}; StructType.fromDDL(...) makes a schema'
         raise PbioError("PBIO_BAD_OPTION", f"not a type of events: {str(type_)[:80]!r}", hint=hint)
     spelling = type_ if is_spelling(type_) else spark_json_to_arrow(cast("SparkSchema", type_).jsonValue())
-    return type_to_format(cast("RecordType", spelling), name=_NAME, nulls=nulls)
+    return type_to_format(cast("RecordType", spelling), name=EVENT_NAME, nulls=nulls)
 
 
 def successor_format(type_: AnyType, lineage: tuple[str, ...], formats: FormatStore) -> Format:
-    """`event_format` for a later version. Schemas that went through `evolve` get a channel's name and nulls back."""
+    """`event_format` for a later version of a channel's type."""
     form = event_format(type_)
-    is_of_schemas = form.name == DEFAULT_NAME and form.history and stored_format(lineage[-1], formats).name == _NAME
-    if not is_of_schemas or form.id.hex() in lineage:
-        return form
-    return evolve(form, event_format(record_to_arrow(form.record)), changes={})
+    return form if form.id.hex() in lineage else name_as_channel(form, stored_format(lineage[-1], formats))
 
 
 def is_event_type(value: object) -> bool:
@@ -90,25 +80,8 @@ def is_event_type(value: object) -> bool:
 
 
 def is_format_of(type_: AnyType, stored: Format, *, is_of_first_release: bool) -> bool:
-    """Whether a channel's format is the one that its release makes for a type.
-
-    Releases differ in the hidden fields that they give a schema (0.1.0 has none for nulls) and in stored names; up to
-    0.9.0 they take no notes from its metadata.
-    """
+    """Whether a channel's format is the one that its release makes for a type; 0.1.0 made no masks for nulls."""
     made = event_format(type_, nulls_in(stored.record) if is_of_first_release else "mask")
     if isinstance(type_, Format | Record | Mapping | str) or is_python_type(type_):
         return (made.record, made.machine, made.transforms) == (stored.record, stored.machine, stored.transforms)
-    is_noted = all(
-        any(notes_to_metadata(replace(f.notes, comment=None)) for s in of.record.structs for f in s.fields)
-        for of in (made, stored)
-    )
-    return made.name == stored.name and _shown(made.record, is_noted) == _shown(stored.record, is_noted)
-
-
-def _shown(record: Record, is_noted: bool) -> list[list[tuple[str, TypeShape, Notes]]]:
-    """The fields of each structure, without those that only serve others."""
-    unsaid: dict[str, Any] = dict.fromkeys(("comment",) if is_noted else NOTE_KEYS)
-    return [
-        [(f.name, shape(f.type), replace(f.notes, **unsaid)) for f in s.fields if not f.notes.hidden]
-        for s in record.structs
-    ]
+    return are_of_one_schema(made, stored)

@@ -1,35 +1,28 @@
-"""`ChannelVersions`: the types that a channel has had, as one history.
+"""`ChannelVersions`: a channel is a history, and the ordered list of the versions that it has adopted.
 
-An evolution without a program is a step too, and so is the way from an unlinked type of events to the version that it
-fills. Such a step is carried by a twin of the bare format, which readers get beside it, and which no space stores.
+The history is that of `versioning`, as for a folder. Beside the declared steps it has implied ones: for an evolution
+without a transform, and from an unlinked type of events to the version that it fills.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
-from contextlib import suppress
-from dataclasses import replace
+from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import cache, cached_property, lru_cache
-from itertools import pairwise
 
-from morph import MorphError, Route
-from morph.history import History
+from morph import Route
 from morph.matcher import Matcher
-from morph.namesakes import Kinship, find_kinships
 from morph.resolution import Verdict
-from morph.shortform.writer import ProgramDraft
 from morph.units import NO_UNITS, Path, record_to_leaves
-from morph.versions import Version, record_to_shape
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.types import WHOLE, AnyType, event_format, is_format_of, stored_format, successor_format
-from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.evolve import with_implied_step
-from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
-from pbio_spark.formats.history import prior_ids, with_history
-from pbio_spark.formats.spellings import DEFAULT_NAME
+from pbio_spark.formats.formats_to_graph import carries_transforms
+from pbio_spark.formats.history import with_history
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.versioning.history import KnownVersions
+from pbio_spark.versioning.implied import find_root, imply_step, link_lineage, only_adds
+from pbio_spark.versioning.schema_names import has_type
 
 
 class ChannelVersions:
@@ -42,7 +35,7 @@ class ChannelVersions:
     def __init__(self, formats: Iterable[Format], store: FormatStore) -> None:
         self.formats, self._store = tuple(formats), store
         self._numbers = {version.id: number for number, version in enumerate(self.formats, 1)}
-        self._adds_to = cache(lambda number: _only_adds(*self.formats[number - 1 : number + 1]))
+        self._adds_to = cache(lambda number: only_adds(*self.formats[number - 1 : number + 1]))
 
     def number(self, version: Format) -> int:
         """From 1."""
@@ -51,24 +44,31 @@ class ChannelVersions:
     def label(self, version: Format) -> str:
         return f"{self.number(version)} ({version.id.hex()})"
 
+    def name(self, form: Format) -> str:
+        """What a program can call a format by: `name@N` if that means it in the space, and otherwise its ID."""
+        stored = KnownVersions((*self._store, form))
+        return stored.name(form)
+
     @cached_property
-    def history(self) -> History:
-        return formats_to_history(self._linked)
+    def known(self) -> KnownVersions:
+        """The versions, their ancestors, and the implied steps between them."""
+        return KnownVersions(link_lineage([self._with_history(form) for form in self.formats]))
 
     @cached_property
     def ancestors(self) -> dict[Format, int]:
         """The formats that the versions' transforms lead to, each with the place of the first version that does."""
         places: dict[Format, int] = {}
         for place, version in enumerate(self.formats):
-            for older in reversed(self._with_priors(version)[1:]):
+            for older in reversed(self._with_history(version).history):
                 places.setdefault(older, place)
         return places
 
     def describe(self, events: Iterable[Format] = (), *, has_steps: bool = False) -> tuple[Format, ...]:
         """The formats that a reader must know for events of some formats; `has_steps` if it brings transforms."""
-        if len(self.formats) == 1 and not (has_steps or carries_transforms(self.formats[0])):
-            return ()
-        return *self._linked, *filter(None, map(self._join, events))
+        events = tuple(events)
+        if len(self.formats) == 1 and not (has_steps or any(map(carries_transforms, (*self.formats, *events)))):
+            return ()  # without any step, fields match by name
+        return *self.known.formats, *filter(None, map(self._join, events))
 
     def find(self, form: Format) -> Format | None:
         """The version that a format is; for a bare type, the earliest that has it."""
@@ -97,15 +97,15 @@ class ChannelVersions:
         """Whether events take the steps to each version, or need none."""
         return self.only_adds(self.formats[0], self.formats[-1]) or bool(self.find_relative(form) or self._join(form))
 
-    def find_route(self, source: Format, target: Format) -> Route | None:
-        return self.history.find_routes(source.id.hex()).get(self.history.version_of(target.id.hex()))
+    def list_redefined(self, first: Format, second: Format, paths: Collection[Path] | None = None) -> list[Path]:
+        """The fields, of all or of some, that have one name and two meanings in two versions, such as two units.
 
-    def find_redefined(self, first: Format, second: Format, paths: Collection[Path] | None = None) -> list[str]:
-        """The fields, of all or of some, that have one name and two meanings in two versions, such as two units."""
-        if (paths is not None and not paths) or self.only_adds(*sorted((first, second), key=self.number)):
+        Subscribers get no value across a version that lacks a field, so such a gap changes its meaning too.
+        """
+        if self.only_adds(*sorted((first, second), key=self.number)):
             return []
-        kinships = find_kinships(self.history.graph, self.find_route(second, first) or (), paths)
-        return sorted(".".join(path) for path, kinship in kinships.items() if kinship is not Kinship.SAME)
+        compared = record_to_leaves(first.record) if paths is None else paths
+        return sorted(self.known.list_redefined(second, first, compared, counts_gaps=True))
 
     def only_adds(self, old: Format, new: Format) -> bool:
         """Whether the evolutions from one version to a later one do nothing but add empty fields."""
@@ -116,53 +116,30 @@ class ChannelVersions:
     def _matcher(self) -> Matcher:
         return Matcher({version.id.hex(): version.record for version in self.formats}, WHOLE)
 
-    @cached_property
-    def _linked(self) -> tuple[Format, ...]:
-        """The versions, what their transforms lead to, and the steps of the evolutions that declare none."""
-        stored = dict[Format, None]()
-        for form in reversed(self.formats):
-            stored |= {} if form in stored else dict.fromkeys(self._with_priors(form))
-        formats = [replace(form, history=()) for form in reversed(stored)]
-        history, ancestors = formats_to_history(tuple(formats)), set[Version]()
-        family = set(history.find_family([history.version_of(self.formats[0].id.hex())]))
-        for number, (old, new) in enumerate(pairwise(self.formats), 1):
-            ancestors |= history.version_of(old.id.hex()).ancestors
-            version = history.version_of(new.id.hex())
-            # Without its link, a new root seems to be an ancestor if a step returns from it to the first type.
-            is_misplaced = version in ancestors or _has_type(self.find_root(new), old)
-            if version not in family or (is_misplaced and self._has_new_root(number)):
-                family.update(history.find_family([version]))
-                formats += filter(None, [_link(old, self.find_root(new))])
-        return tuple(formats)
-
     def _number_root(self, form: Format) -> int:
         """Of the earliest version that has the type at which the transforms of a format end; or 0."""
         root = self.find_root(form)
-        return next((self.number(version) for version in self.formats if _has_type(root, version)), 0)
-
-    def _has_new_root(self, place: int) -> bool:
-        earlier = {record_to_shape(form.record) for older in self.formats[:place] for form in self._with_priors(older)}
-        return record_to_shape(self.find_root(self.formats[place]).record) not in earlier
+        return next((self.number(version) for version in self.formats if has_type(root, version)), 0)
 
     def find_root(self, form: Format) -> Format:
-        """The bare format at which the transforms of one end."""
-        return self._with_priors(form)[-1]
+        """The format at which the history of a format begins."""
+        return find_root(self._with_history(form))
 
     def _join(self, form: Format) -> Format | None:
         """The step of an unlinked type to the fullest version that it fills, in the meaning of the earliest."""
         if self.find_relative(form) or not (filled := self.find_filled(root := self.find_root(form))):
             return None
-        alike = (version for version in reversed(filled) if not self.find_redefined(filled[0], version))
-        return _link(max(alike, key=lambda version: len(record_to_leaves(version.record))), root)
+        alike = (version for version in reversed(filled) if not self.list_redefined(filled[0], version))
+        return imply_step(max(alike, key=lambda version: len(record_to_leaves(version.record))), root)
 
     def _find_routes(self, form: Format) -> dict[Format, Route]:
-        history = formats_to_history(tuple(dict.fromkeys((*self._linked, *self._with_priors(form)))))
+        history = KnownVersions((*self.known.formats, self._with_history(form))).history
         routes = history.find_routes(form.id.hex())
         places = {version: history.version_of(version.id.hex()) for version in self.formats}
         return {version: routes[place] for version, place in places.items() if place in routes}
 
-    def _with_priors(self, form: Format) -> tuple[Format, ...]:
-        return form, *with_history(form, self._store.get).history
+    def _with_history(self, form: Format) -> Format:
+        return with_history(form, self._store.get)
 
 
 @lru_cache(maxsize=256)
@@ -184,8 +161,23 @@ def find_version(
     for skipped in (form, event_format(type_)):
         if skipped in versions.ancestors:
             return skipped
-    bare = (older for older in versions.ancestors if not carries_transforms(form) and _has_type(older, form))
+    bare = (older for older in versions.ancestors if not carries_transforms(form) and has_type(older, form))
     return versions.find(form) or next(bare, None)
+
+
+def find_labelled(label: str, infos: Iterable[ChannelInfo], store: FormatStore, carried: Sequence[Format]) -> Format:
+    """The format that a writer means by a label, with its history. Raises what `Catalogue.find` raises.
+
+    The space decides where its history fixes a number. Otherwise the channels do, and then the histories that the rows
+    carry: the space may have unrelated types of one name, or lack a version.
+    """
+    own = [with_history(stored_format(info.format, store), store.get) for info in infos]
+    if "@" in label:
+        for known in map(KnownVersions, ([*store], own, [*own, *carried], [*carried])):
+            if any(known.history.label(version) == label for version in known.history.fixed_numbers):
+                return known.with_stored_ancestors(Catalogue(known.formats).find(label))
+    catalogue = Catalogue(carried if label in (form.id.hex() for form in carried) else (), store)
+    return KnownVersions(catalogue.with_stored()).with_stored_ancestors(catalogue.find(label, own))
 
 
 def as_read(info: ChannelInfo, version: str | None) -> ChannelInfo:
@@ -196,14 +188,7 @@ def as_read(info: ChannelInfo, version: str | None) -> ChannelInfo:
 def is_successor(form: Format, info: ChannelInfo, store: FormatStore) -> bool:
     """Whether the transforms of a format lead to a channel's type."""
     own = stored_format(info.format, store)
-    return any(_has_type(older, own) for older in with_history(form, store.get).history)
-
-
-def _has_type(older: Format, form: Format) -> bool:
-    """Also if both are made of one schema, to which `evolve` gives another name than a channel does."""
-    if older.name == DEFAULT_NAME != form.name:
-        return is_format_of(record_to_arrow(older.record), form, is_of_first_release=False)
-    return older.record == form.record
+    return any(has_type(older, own) for older in with_history(form, store.get).history)
 
 
 def describe_event(
@@ -223,31 +208,12 @@ def describe_event(
 def find_redefined(info: ChannelInfo, earlier: str, store: FormatStore) -> list[str]:
     """The fields that have another meaning in a channel's type than in its version with the ID `earlier`."""
     pair = stored_format(earlier, store), stored_format(info.format, store)
-    return load_versions(info.lineage, store).find_redefined(*pair)
+    return [".".join(path) for path in load_versions(info.lineage, store).list_redefined(*pair)]
 
 
 def needs_step(old: Format, new: Format, store: FormatStore) -> bool:
     """Whether programs of one type would misread another by name, as a unit or a declared step shows."""
-    if _only_adds(old, new):
+    if only_adds(old, new):
         return False
     is_linked = carries_transforms(new) and ChannelVersions([old], store).find_relative(new)
     return bool(is_linked or NO_UNITS.stated_by(old.record).conflict(new.record))
-
-
-@lru_cache(maxsize=1024)
-def _link(old: Format, bare: Format) -> Format | None:
-    """The twin of a format that takes its fields to another by name; None if no program can."""
-    with suppress(PbioError, MorphError):
-        return replace(with_implied_step(bare, replace(old, history=())), history=())
-    return None
-
-
-@lru_cache(maxsize=1024)
-def _only_adds(old: Format, new: Format) -> bool:
-    """By the text of a step, which is much cheaper than its analysis."""
-    if not record_to_leaves(old.record).items() <= record_to_leaves(new.record).items():
-        return False
-    if new == old or not carries_transforms(new):
-        return True
-    steps = [(step.ecode, step.upgrade) for step in new.transforms] if prior_ids(new) == [old.id] else None
-    return steps == [(ProgramDraft(new.record, old.record, {}).render(), ())]

@@ -1,4 +1,7 @@
-"""`KnownVersions`: the formats of a folder or a store as versions, from which a new format inherits.
+"""`KnownVersions`: formats as one history. They are those of a folder, of a store, or of a channel's lineage.
+
+It says which version a format is, whether a field has changed its meaning between two versions, and how a new format
+inherits the steps of its version:
 
 >>> v1, v2 = {"load": {"n": "int32"}}, {"load": {"m": "int32"}}
 >>> evolved, bare = evolve(v1, v2, changes={"n": "m"}), Format.of(v2, "sparc")
@@ -8,7 +11,7 @@ True
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
@@ -21,13 +24,13 @@ from morph.namesakes import Kinship, find_kinships
 from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec
 from morph.transforms import Route, record_to_meaning
-from morph.units import Path, record_to_leaves
+from morph.units import Path, record_to_leaves, units_differ
 from morph.versions import Version
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.evolve import evolve, with_base, with_transforms
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
-from pbio_spark.formats.history import base_id, prior_ids
+from pbio_spark.formats.history import base_id, prior_ids, with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spellings import with_name
 
@@ -57,6 +60,24 @@ class KnownVersions:
         is_known = form.id in self.by_id
         return self.history.version_of(form.id.hex()) if is_known else self.history.find_version(form.record)
 
+    def locate(self, form: Format) -> Version:
+        """The version of a known format."""
+        return self.history.version_of(form.id.hex())
+
+    def label(self, form: Format) -> str:
+        """The version of a known format as `name@N`. An extension has the number of the version that it extends."""
+        return self.history.label(self.locate(form).stem)
+
+    def name(self, form: Format) -> str:
+        """What an option can call a known format by: `name@N` if the history fixes that number, or else its ID."""
+        return self.label(form) if self.locate(form) in self.history.fixed_numbers else form.id.hex()
+
+    def select_relatives(self, formats: Iterable[Format]) -> KnownVersions:
+        """Some known formats, and those that steps link to them."""
+        formats = tuple(formats)
+        family = set(self.history.find_family(map(self.locate, formats))) if formats else set()
+        return KnownVersions(replace(form, history=()) for form in self.formats if self.locate(form) in family)
+
     def formats_of(self, version: Version) -> list[Format]:
         return [self.by_id[bytes.fromhex(key)] for key in version.keys]
 
@@ -76,6 +97,10 @@ class KnownVersions:
                     formats.append(by_id[older_id])
         return replace(form, history=tuple(formats[1:]))
 
+    def with_stored_ancestors(self, form: Format) -> Format:
+        """The format with those that its own steps lead to, which are all that a store keeps with it."""
+        return with_history(form, self.by_id.get)
+
     def inherit(self, bare: Format, model: Format) -> Format:
         """A format without transforms as the version of another, which has the same type but for machine and nulls."""
         carriers, meaning = self.find_carriers(model), record_to_meaning(bare.record)
@@ -94,34 +119,55 @@ class KnownVersions:
         """The version as which readers take a format: an unlinked type joins the nearest one, if that is clear."""
         return Binder(self.history, ReaderSpec()).find_joined(key)
 
+    def list_redefined(
+        self, first: Format, second: Format, paths: Iterable[Path], *, counts_gaps: bool = False
+    ) -> list[Path]:
+        """Those of some fields that have one name and two meanings in two formats, by their units or by a step.
+
+        Args:
+            counts_gaps: whether a field that was dropped and added again has another meaning, too.
+        """
+        return self._list_redefined(self.locate(first), self.locate(second), paths, counts_gaps=counts_gaps)
+
     def find_redefined(self, version: Version, other: Version, paths: Iterable[Path]) -> Path | None:
-        """The first of some fields that has one name and two meanings in two versions, by its unit or by a step."""
-        ours, theirs = record_to_leaves(version.shape), record_to_leaves(other.shape)
-        shared = [path for path in paths if path in ours and path in theirs and version is not other]
-        if shared and version not in self._routes:
+        """The first field that `list_redefined` gives for two versions."""
+        return next(iter(self._list_redefined(version, other, paths, counts_gaps=False)), None)
+
+    def _list_redefined(
+        self, version: Version, other: Version, paths: Iterable[Path], *, counts_gaps: bool
+    ) -> list[Path]:
+        ours = record_to_leaves(version.shape)
+        theirs = record_to_leaves(other.shape)
+        shared = [path for path in paths if path in ours and path in theirs]
+        if version is other or not shared:
+            return []
+        if version not in self._routes:
             self._routes[version] = self.history.find_routes(version.key)
         kinships = {}
         with suppress(MorphError):  # readers report the program
-            kinships = find_kinships(self.history.graph, self._routes[version].get(other, ()), shared) if shared else {}
-        for path in shared:
-            units = {ours[path].notes.units, theirs[path].notes.units} - {None}
-            if len(units) > 1 or kinships.get(path) in (Kinship.REDEFINED, Kinship.REBUILT):
-                return path
-        return None
+            kinships = find_kinships(self.history.graph, self._routes[version].get(other, ()), shared)
+        unchanged = (Kinship.SAME,) if counts_gaps else (Kinship.SAME, Kinship.INTERRUPTED)
+        return [
+            path
+            for path in shared
+            if kinships.get(path, Kinship.SAME) not in unchanged
+            or units_differ(ours[path].notes.units, theirs[path].notes.units)
+        ]
 
-    def rename(self, name: str) -> dict[bytes, Format]:
-        """By their IDs, the formats as the same history of records with another name; none if that cannot be."""
+    def rename(self, name: str, root: Version | None = None) -> dict[bytes, Format]:
+        """By their IDs, the formats as the same history of records with another name; none if that cannot be.
+
+        Args:
+            root: the version at which the new history begins. Only it and its descendants are kept.
+        """
         renamed: dict[bytes, Format] = {}
         try:
             for form in (self.by_id[bytes.fromhex(key)] for key in self.history.labels):  # ancestors come first
-                record = with_name(form.record, name)
-                steps = [replace(step, prior=renamed[step.prior].id) for step in form.transforms]
-                for step in (step for step in form.transforms if form.name in step.ecode):
-                    compile_transform(step.ecode, record, renamed[step.prior].record)
-                copy = with_transforms(record_to_format(record), steps, tuple(renamed.values()))
-                renamed[form.id] = replace(
-                    with_base(copy, renamed[base]) if (base := base_id(form)) else copy, history=()
-                )
+                version = self.locate(form)
+                if version is root:
+                    renamed[form.id] = record_to_format(with_name(form.record, name))
+                elif root is None or root in version.ancestors:
+                    renamed[form.id] = _rename_format(form, name, renamed, may_skip_steps=root is not None)
         except (PbioError, MorphError, KeyError):
             return {}
         return renamed if all(form.name == name for form in renamed.values()) else {}
@@ -142,3 +188,19 @@ class KnownVersions:
         except MorphError:
             return False
         return not any(isinstance(effect, Computed) and effect.sources for effect in effects)
+
+
+def _rename_format(form: Format, name: str, renamed: Mapping[bytes, Format], *, may_skip_steps: bool) -> Format:
+    """Its steps lead to the renamed formats. Raises KeyError if one is missing, and what a program raises."""
+    record = with_name(form.record, name)
+    steps = []
+    for step in form.transforms:
+        if step.prior in renamed or not may_skip_steps:
+            prior = renamed[step.prior]
+            if form.name in step.ecode:
+                compile_transform(step.ecode, record, prior.record)
+            steps.append(replace(step, prior=prior.id))
+    copy = with_transforms(record_to_format(record), steps, tuple(renamed.values()))
+    if base := base_id(form):
+        copy = with_base(copy, renamed[base])
+    return replace(copy, history=())

@@ -32,6 +32,7 @@ from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import FilePart, ReadPlan, rejection_to_error
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.request import ReadRequest, Selection
+from pbio_spark.versioning.choice import Ambiguity
 
 _FOREIGN_PLANS = 64
 _LINK = "give their format a transform to its version: pbio_spark.evolve(version, format, changes={})"
@@ -134,8 +135,8 @@ class Admission:
             filled = versions.find_filled(versions.find_root(form)) or versions.find_filled(form)
             version, *others = filled or versions.formats[-1:]
             for other in others:
-                if paths := versions.find_redefined(version, other):
-                    raise ambiguity_to_error(channel, versions, (version, other), paths, _LINK)
+                if paths := versions.list_redefined(version, other):
+                    raise ambiguity_to_error(channel, versions, Ambiguity(tuple(paths), version, other), _LINK)
         catalogue = Catalogue([form, version, *versions.describe([form])], self.formats)
         route = ReadPlanner(ReadRequest.of_type(version, policy=WHOLE), catalogue).resolve(form)
         if isinstance(route, Rejection):
@@ -166,12 +167,11 @@ def plan_as(version: Format, versions: ChannelVersions, forms: Sequence[Format],
     return planner.plan(InputSummary(forms, versions.describe(forms), channel=version))
 
 
-def ambiguity_to_error(
-    channel: str, versions: ChannelVersions, pair: tuple[Format, Format], paths: list[str], hint: str
-) -> PbioError:
-    first, second = map(versions.label, sorted(pair, key=versions.number))
+def ambiguity_to_error(channel: str, versions: ChannelVersions, ambiguity: Ambiguity, hint: str) -> PbioError:
+    first, second = map(versions.label, sorted((ambiguity.first, ambiguity.second), key=versions.number))
+    fields = some([".".join(path) for path in ambiguity.paths])
     reason = f"the events fit the versions {first} and {second} of the type of the channel {channel!r}, in which "
-    return PbioError("PBIO_REJECTED", f"{reason}{some(paths)} has different meanings", hint=hint)
+    return PbioError("PBIO_REJECTED", f"{reason}{fields} has different meanings", hint=hint)
 
 
 def some(paths: list[str]) -> str:

@@ -1,4 +1,11 @@
-"""Rows without a format -> the version of their channel's type that they mean. No row changes that for later ones."""
+"""Rows without a format -> the version of their channel's type that they mean.
+
+`choose_version` finds the versions that fit, as it does for a folder. This module adds the policy of a channel:
+
+* The handle says which versions are likely, and which one its program has used. No row changes that for later ones.
+* If two meanings remain, the rows are refused.
+* If the chosen version cannot hold a value, the row is stored in another of the same meaning that can.
+"""
 
 from __future__ import annotations
 
@@ -7,13 +14,11 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 from itertools import groupby
-from typing import Any, NamedTuple
+from typing import Any
 
 import numpy as np
 import pyarrow as pa
 
-from ecode.types import Basic, Kind
-from morph.twins import is_nullable
 from morph.units import Path, record_to_fields
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.admission import ambiguity_to_error
@@ -21,12 +26,23 @@ from pbio_spark.channels.versions import ChannelVersions
 from pbio_spark.columns import Encoded, RowWriter
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import find_claim
+from pbio_spark.formats.arrow.claims import Trust, find_claim, find_trust, without_plain_tags
 from pbio_spark.formats.arrow.metadata import schema_key, schema_to_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.reading.planning.column_paths import schema_to_paths
+from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.values.units import class_to_units
+from pbio_spark.versioning.choice import (
+    Ambiguity,
+    Choice,
+    Preferred,
+    VersionList,
+    choose_version,
+    find_ambiguity,
+    is_complete,
+)
+from pbio_spark.versioning.evidence import RowEvidence, list_columns
+from pbio_spark.versioning.tags import ColumnTags
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,13 +63,6 @@ class HandleVersion:
     knows_earlier: bool = False
 
 
-class _Choice(NamedTuple):
-    """The versions that rows with some keys may have, the best first, and whether they differ in meaning."""
-
-    versions: tuple[Format, ...]
-    is_doubtful: bool = False
-
-
 class RowVersions:
     """Encodes the rows of one handle, for the versions that its channel has at one time. Threads may share one.
 
@@ -71,31 +80,31 @@ class RowVersions:
         by_id = {version.id.hex(): version for version in versions.formats}
         self.own = by_id.get(binding.version, versions.formats[-1])
         self._channel, self._versions, self._writer_of = info.name, versions, writer_of
-        self._meant = by_id.get(binding.meant or "")
         is_open = binding.knows_earlier or not binding.is_named
         earlier = versions.formats[: versions.number(self.own) - 1] if is_open else ()
-        self._known = *(version for version in earlier if version.id.hex() not in info.skipped), self.own
-        """The versions for which the program may have been written."""
-        self._choose = lru_cache(maxsize=1024)(self._rank)
+        likely = (*(version for version in earlier if version.id.hex() not in info.skipped), self.own)
+        self._preferred = Preferred(likely, by_id.get(binding.meant or ""), takes_fullest=True)
+        self._latest_first = VersionList(versions.formats[::-1], versions.list_redefined)
+        self._choose = lru_cache(maxsize=1024)(self._choose_for_keys)
         self._by_schema: dict[bytes, Format] = {}
 
     @cached_property
     def _quick_item(self) -> Callable[[Any], bytearray | None]:
-        return self._writer_of(self.own).quick_item if len(self._known) == 1 else lambda _: None
+        return self._writer_of(self.own).quick_item if len(self._preferred.likely) == 1 else lambda _: None
 
     def encode(self, row: Any) -> tuple[Format, bytes | bytearray]:
         """The version of a row, and its data item. Raises PBIO_REJECTED, and what `RowWriter.item` raises."""
         if (quick := self._quick_item(row)) is not None:
             return self.own, quick
-        versions, is_doubtful = self._choose_for(row)
+        choice = self._choose_for(row)
         items, errors = {}, []
-        for version in versions:
+        for version in choice.versions:
             try:
                 items[version] = item = self._writer_of(version).item(row)
             except PbioError as error:
                 errors.append(error)
             else:
-                if not is_doubtful:
+                if choice.ambiguity is None:
                     return version, item
         if not items:
             raise errors[0]
@@ -108,7 +117,7 @@ class RowVersions:
             return [(self.own, self._writer_of(self.own).items(rows))]
         choices = set(map(self._choose_for, rows))
         best, *others = {choice.versions[0] for choice in choices}
-        if not others and not any(choice.is_doubtful for choice in choices):
+        if not others and not any(choice.ambiguity for choice in choices):
             with suppress(PbioError):  # another version may hold the value
                 return [(best, self._writer_of(best).items(rows))]
         runs = groupby(self._encode_each(rows), key=lambda pair: pair[0])
@@ -124,86 +133,105 @@ class RowVersions:
 
     def of_keys(self, keys: tuple[Any, ...], units: Collection[tuple[Path, str]] = ()) -> Format:
         """The version of a row whose values are still text, and may state their units. Raises PBIO_REJECTED."""
-        versions, is_doubtful = self._choose(keys)
-        if not is_doubtful:
-            return versions[0]
-        noted = [
-            version for version in versions if all(_list_units(version).get(path, unit) == unit for path, unit in units)
-        ] or versions
-        converted = {path for path, _ in units if all(path in _list_units(version) for version in noted)}
+        choice = self._choose(keys)
+        if choice.ambiguity is None:
+            return choice.versions[0]
+        evidence = RowEvidence((), tuple(units))
+        noted = [form for form in choice.versions if not evidence.has_other_unit(form.record)] or choice.versions
+        converted = {path for path, _ in units if all(_states_unit(form, path) for form in noted)}
         return self._decide(noted, _keys_to_paths(keys) - converted)
 
     def of_columns(self, schema: pa.Schema) -> Format:
         """Columns may be more than the fields of their version, but not fewer. Raises PBIO_REJECTED."""
         if (key := schema_key(schema)) not in self._by_schema:
-            self._by_schema[key] = self._fit_columns(schema)
+            self._by_schema[key] = self._choose_for_columns(schema)
         return self._by_schema[key]
 
-    def _fit_columns(self, schema: pa.Schema) -> Format:
-        units, columns, claim = schema_to_units(schema), set(schema_to_paths(schema)), find_claim(schema)
-        versions = [version for version in reversed(self._versions.formats) if not units.conflict(version.record)]
-        versions = [version for version in versions if version.id == claim] or versions
-        filled = [version for version in versions if _list_columns(version) <= columns]
-        most = max((len(_list_columns(version)) for version in filled), default=0)
-        fullest = [version for version in filled if len(_list_columns(version)) == most]
-        fullest.sort(key=lambda version: (_count_other_types(schema, version), version != self.own))
-        if not fullest:
+    def _choose_for_columns(self, schema: pa.Schema) -> Format:
+        rows = self._columns_to_evidence(schema)
+        choice = choose_version(rows, self._latest_first, self._preferred)
+        if not choice.fitting:
             return self.own
-        fits_own = self.own in versions and any(_list_columns(v) <= _list_columns(self.own) for v in fullest)
-        meant = self.own if fits_own and len(self._known) == 1 else self._decide(self._prefer_known(fullest), None)
-        for version in fullest:
-            if not (redefined := self._versions.find_redefined(meant, version)):
-                return version
-        hint = "give all columns of the version that you mean, or name it with format="
-        raise ambiguity_to_error(self._channel, self._versions, (meant, version), redefined, hint)
+        tagged = dict(rows.tags).values()
+        fitting = sorted(
+            choice.fitting, key=lambda form: (form not in tagged, _count_other_types(schema, form), form != self.own)
+        )
+        if self._means_own(rows, fitting):
+            meant = self.own
+        elif choice.ambiguity is None:
+            meant = next(form for form in fitting if form in choice.versions)
+        else:
+            meant = self._decide_by_tags(schema, fitting, choice.ambiguity)
+        for form in fitting:
+            if not (redefined := self._versions.list_redefined(meant, form)):
+                return form
+        hint = f"give all columns of the version that you mean, or {self._suggest_name(form)}"
+        raise ambiguity_to_error(self._channel, self._versions, Ambiguity(tuple(redefined), meant, form), hint)
 
-    def _choose_for(self, row: Any) -> _Choice:
+    def _columns_to_evidence(self, schema: pa.Schema) -> RowEvidence:
+        """A tag counts here if the reader named the version, and the channel has it. `heed_tags` judges the others."""
+        paths: dict[Path, None] = {
+            (name,): None for form in self._versions.formats for name in form.record.structs[0].controls
+        }
+        for column in schema:
+            with suppress(PbioError):  # no record can hold it; that is an error only if it is a field
+                paths |= dict.fromkeys(record_to_fields(columns_to_record(pa.schema([column]), self.own.name)))
+            paths[column.name,] = None
+        tag_id = find_claim(without_plain_tags(schema))
+        tags = tuple(((name,), form) for form in self._versions.formats if form.id == tag_id for name in schema.names)
+        return RowEvidence(tuple(paths), schema_to_units(schema).wanted, tags)
+
+    def _means_own(self, rows: RowEvidence, fitting: Sequence[Format]) -> bool:
+        """Whether the handle names one version, which has the columns and perhaps more."""
+        is_contradicted = rows.has_other_unit(self.own.record) or any(tag != self.own for _, tag in rows.tags)
+        has_columns = any(list_columns(form.record) <= list_columns(self.own.record) for form in fitting)
+        return len(self._preferred.likely) == 1 and has_columns and not is_contradicted
+
+    def _decide_by_tags(self, schema: pa.Schema, fitting: Sequence[Format], ambiguity: Ambiguity) -> Format:
+        """The version that the tags of the ambiguous columns leave. Raises PBIO_REJECTED."""
+        tags, described = ColumnTags(schema), self._versions.known.formats
+        current = {path for path in tags.formats if find_trust(schema.field(path[0])) is not Trust.MAY_BE_OUTDATED}
+        if all(path[:1] in current for path in ambiguity.paths) and tags.is_related(self.own, described):
+            agreeing = [form for form in fitting if tags.find_conflict(form, described) is None]
+            untagged = [path for path in self._paths if path[:1] not in current]
+            if agreeing:
+                return self._decide(agreeing, untagged)
+            if tags.are_untouched:  # they will be converted from their own version
+                return self._decide(fitting, untagged)
+        raise self._refuse(ambiguity)
+
+    def _choose_for(self, row: Any) -> Choice:
         if type(row) is dict and not self._structures:
             return self._choose(tuple(row))
         fields = dict(self._walk(row, ()))
-        return self._choose(tuple(fields), frozenset((path, unit) for path, unit in fields.items() if unit))
+        return self._choose(tuple(fields), tuple((path, unit) for path, unit in fields.items() if unit))
 
-    def _rank(self, keys: tuple[Any, ...], units: frozenset[tuple[Path, str]] = frozenset()) -> _Choice:
-        """A version fits if it has all keys. Those after the first are for values that it cannot hold.
-
-        A row that states units means a version with these units, if there is one; otherwise its writer converts it.
-        """
+    def _choose_for_keys(self, keys: tuple[Any, ...], units: tuple[tuple[Path, str], ...] = ()) -> Choice:
+        """Without an ambiguity, the versions after the first are for values that it cannot hold."""
         if len(self._versions.formats) == 1:
-            return _Choice((self.own,))
-        paths = _keys_to_paths(keys) & self._paths  # the writer judges the others
-        fitting = [form for form in reversed(self._versions.formats) if paths <= record_to_fields(form.record).keys()]
-        if not fitting:
-            return _Choice((self.own,))
-        complete = [version for version in fitting if _list_required(version) <= paths]
-        if units and (stated := [version for version in complete if units <= _list_units(version).items()]):
-            fitting = complete = stated
-        likely = self._prefer_known(fitting)
-        likely = [version for version in likely if version in complete] or likely
-        if not self._filled <= paths:  # only a row of a version without such a field gets its value
-            likely.sort(key=lambda version: len(self._filled & record_to_fields(version.record).keys()))
-        is_doubtful = any(self._versions.find_redefined(likely[0], version, paths) for version in likely)
-        if is_doubtful and self._meant not in likely:
-            return _Choice(tuple(likely), is_doubtful)
-        best = self._meant if is_doubtful and self._meant else likely[0]
-        alike = [
-            version
-            for version in dict.fromkeys((best, *complete))
-            if not self._versions.find_redefined(best, version, paths)
-        ]
-        return _Choice(tuple(version for version in alike if version in complete) or (best,))
+            return Choice((self.own,), ())
+        paths = tuple(sorted(_keys_to_paths(keys) & self._paths))  # the writer judges the others
+        choice = choose_version(RowEvidence(paths, units, is_partial=True), self._latest_first, self._preferred)
+        if choice.ambiguity is not None or not choice.versions:
+            return choice._replace(versions=choice.versions or (self.own,))
+        best = choice.versions[0]
+        complete = [form for form in dict.fromkeys((best, *choice.fitting)) if is_complete(paths, form)]
+        alike = tuple(form for form in complete if not self._versions.list_redefined(best, form, paths))
+        return choice._replace(versions=alike or (best,))
 
-    def _prefer_known(self, versions: list[Format]) -> list[Format]:
-        return [version for version in versions if version in self._known] or versions
-
-    def _decide(self, versions: Sequence[Format], paths: Collection[Path] | None) -> Format:
+    def _decide(self, versions: Sequence[Format], paths: Collection[Path]) -> Format:
         """The first of some versions, if they agree in meaning. Raises PBIO_REJECTED."""
-        for other in versions[1:]:
-            if redefined := self._versions.find_redefined(versions[0], other, paths):
-                if self._meant is not None and self._meant in versions:
-                    return self._meant
-                hint = "name the version with format=, or give the columns their units, in Spark with withMetadata"
-                raise ambiguity_to_error(self._channel, self._versions, (versions[0], other), redefined, hint)
+        if ambiguity := find_ambiguity(paths, self._latest_first, versions):
+            raise self._refuse(ambiguity)
         return versions[0]
+
+    def _refuse(self, ambiguity: Ambiguity) -> PbioError:
+        earlier = min(ambiguity.first, ambiguity.second, key=self._versions.number)
+        hint = f"{self._suggest_name(earlier)}; or give the columns their units, in Spark with withMetadata"
+        return ambiguity_to_error(self._channel, self._versions, ambiguity, hint)
+
+    def _suggest_name(self, form: Format) -> str:
+        return f"name the version with format=, in Spark with writeFormat, such as {self._versions.name(form)}"
 
     @cached_property
     def _paths(self) -> set[Path]:
@@ -212,16 +240,6 @@ class RowVersions:
     @cached_property
     def _structures(self) -> set[Path]:
         return {path[:-1] for path in self._paths if len(path) > 1}
-
-    @cached_property
-    def _filled(self) -> set[Path]:
-        """The fields that a default or an upgrade fills for the events of earlier versions."""
-        later = self._versions.formats[1:]
-        fields = (pair for version in later for pair in record_to_fields(version.record).items())
-        upgraded = (name for version in later for step in version.transforms for name, _ in step.upgrade)
-        return {path for path, field in fields if field.notes.default is not None} | {
-            tuple(name.split(".")) for name in upgraded
-        }
 
     def list_keys(self, row: Any) -> tuple[Any, ...]:
         """The names of a row's fields; their paths if any version has structures."""
@@ -250,23 +268,9 @@ def _join(items: list[bytes | bytearray]) -> Encoded:
     return Encoded(pa.py_buffer(b"".join(items)), np.cumsum([0, *map(len, items)]))
 
 
-@lru_cache(maxsize=256)
-def _list_required(version: Format) -> set[Path]:
-    """The outermost numbers that a row cannot leave out."""
-    top = version.record.structs[0]
-    numbers = (field for field in top.fields if isinstance(field.type, Basic) and field.type.kind is not Kind.STRING)
-    names = {field.name for field in numbers if not (field.notes.hidden or is_nullable(field))}
-    return {(name,) for name in names - top.controls}
-
-
-def _list_units(version: Format) -> dict[Path, str]:
-    return {path: field.notes.units for path, field in record_to_fields(version.record).items() if field.notes.units}
-
-
-@lru_cache(maxsize=256)
-def _list_columns(version: Format) -> set[str]:
-    """Without counts, which follow from their arrays."""
-    return set(schema_to_paths(record_to_arrow(version.record))) - version.record.structs[0].controls
+def _states_unit(form: Format, path: Path) -> bool:
+    field = record_to_fields(form.record).get(path)
+    return field is not None and bool(field.notes.units)
 
 
 def _count_other_types(schema: pa.Schema, version: Format) -> int:

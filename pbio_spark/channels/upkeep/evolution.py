@@ -35,6 +35,7 @@ from pbio_spark.reading.plan import ReadPlan, rejection_to_error
 from pbio_spark.reading.planner import ReadPlanner
 from pbio_spark.reading.planning.column_paths import is_below
 from pbio_spark.reading.request import ReadRequest
+from pbio_spark.versioning.schema_names import find_alias
 
 _OF_VALUES = ("PBIO_REJECTED", "PBIO_TRAP", "PBIO_VALUE_BEYOND_TYPE", "PBIO_UNEXPECTED_NULL", "PBIO_INCOMPATIBLE_TYPE")
 """The errors of events that are due to the new type, rather than to the space."""
@@ -125,7 +126,8 @@ class Evolution:
             return
         name, link = f"version {versions.label(old)}", "evolve(channel.format, new, changes=...)"
         # Without the implied step, which must convert nothing that a match by name would refuse.
-        down, up = self._resolve(new, old, versions.formats, WHOLE), self._resolve(old, new, versions.describe())
+        down = self._resolve(new, find_alias(old, new), versions.formats, WHOLE)
+        up = self._resolve(old, new, versions.describe())
         if isinstance(down, Rejection):
             reason = f"subscribers of {name} could not read the new events\n{replace(down, hint='').explain()}"
             raise self._refusal(reason, f"say what changes: {link}")

@@ -16,6 +16,7 @@ import json
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
+from enum import StrEnum, auto
 from typing import Final
 
 import msgspec
@@ -24,7 +25,7 @@ import pyarrow as pa
 from ecode.types import Record
 from morph.units import Path
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.arrow.metadata import SPARK_KEY, metadata_to_notes
+from pbio_spark.formats.arrow.metadata import SPARK_KEY, metadata_to_notes, notes_to_metadata
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.written import plain_schema
 from pbio_spark.formats.format import Format
@@ -37,32 +38,87 @@ HISTORY_KEY: Final = b"pbio.history"
 """`SIZE:DATA`: the IDs and bodies of formats in MessagePack, compressed by zstd, in base64."""
 STORED_KEY: Final = b"pbio.stored"
 """Marks the columns of a stream's stored schema. They are a type of their own, whichever version has their names."""
+FIELD_KEY: Final = b"pbio.field"
+"""The name under which a column was read, since a tag outlives a rename."""
+PLAIN_KEY: Final = b"pbio.plain"
+"""Marks a tag that does not decide how a copy is stored: that of a channel that was read without a number or ID."""
+MOVING_KEY: Final = b"pbio.moving"
+"""Marks a tag whose version the reader did not fix. After a restart, a stream may deliver an earlier version."""
+_TRUST_KEY: Final = b"pbio.trust"
+"""Set inside a write, by the entry that knows where its rows come from."""
 MOST_CARRIED = 48 << 10
 """The most bytes of histories in one schema, since schemas go into catalogs and Parquet files."""
 _MOST_UNPACKED = 64 << 20
 
 
-def with_claims(schema: pa.Schema, claimed: Mapping[str, Format], *, has_steps: bool = False) -> pa.Schema:
+class Trust(StrEnum):
+    """How far a write can rely on the tag of a column."""
+
+    UNTOUCHED = auto()
+    """The values are those that were read."""
+    MAY_BE_CHANGED = auto()
+    """An Arrow schema can outlive its values."""
+    MAY_BE_OUTDATED = auto()
+    """Spark infers the columns of a stream without its checkpoint, which may keep another version."""
+
+
+def with_claims(
+    schema: pa.Schema,
+    claimed: Mapping[str, Format],
+    *,
+    has_steps: bool = False,
+    is_plain: bool = False,
+    is_moving: bool = False,
+) -> pa.Schema:
     """The history is in up to three columns, since a job may compute any of them anew."""
-    metadata = {name: {CLAIM_KEY: claimed[name].id.hex()} for name in schema.names if name in claimed}
-    if not (names := list(metadata)):
+    marks = {EVOLVED_KEY: has_steps, PLAIN_KEY: is_plain, MOVING_KEY: is_moving}
+    shared = {key: "true" for key, is_set in marks.items() if is_set}
+    names = [name for name in schema.names if name in claimed]
+    if not names:
         return schema
-    formats = [form for newest in dict.fromkeys(claimed.values()) for form in (newest, *newest.history)]
-    for name in names if has_steps else ():
-        metadata[name][EVOLVED_KEY] = "true"
-    packed = msgspec.msgpack.encode({form.id: form.body for form in formats})
-    history = f"{len(packed)}:{b64encode(pa.compress(packed, 'zstd', asbytes=True)).decode()}"
+    metadata = {name: {CLAIM_KEY: claimed[name].id.hex(), FIELD_KEY: name, **shared} for name in names}
+    history = pack_formats(form for newest in dict.fromkeys(claimed.values()) for form in (newest, *newest.history))
     for name in (names[0], names[-1], names[len(names) // 2])[: MOST_CARRIED // len(history)]:
         metadata[name][HISTORY_KEY] = history
-    columns = (
-        column.with_metadata((column.metadata or {}) | metadata[column.name]) if column.name in metadata else column
-        for column in schema
-    )
+    return pa.schema((_with_metadata(column, metadata.get(column.name, {})) for column in schema), schema.metadata)
+
+
+def _with_metadata(column: pa.Field, metadata: Mapping[bytes, str]) -> pa.Field:
+    return column.with_metadata({**(column.metadata or {}), **metadata}) if metadata else column
+
+
+def mark_as_untouched(schema: pa.Schema, *, may_be_stream: bool = False) -> pa.Schema:
+    """For a write whose tagged columns cannot have been changed since their read."""
+
+    def mark(column: pa.Field) -> pa.Field:
+        is_unsure = may_be_stream and _read_metadata(column, MOVING_KEY)
+        return _with_metadata(column, {_TRUST_KEY: Trust.MAY_BE_OUTDATED if is_unsure else Trust.UNTOUCHED})
+
+    return pa.schema((mark(column) if _read_claim(column) else column for column in schema), schema.metadata)
+
+
+def find_trust(column: pa.Field) -> Trust:
+    text = _read_metadata(column, _TRUST_KEY)
+    return next((trust for trust in Trust if trust == text), Trust.MAY_BE_CHANGED)
+
+
+def has_own_name(column: pa.Field) -> bool:
+    """Whether a tagged column has the name that it was read with. The tags of release 1.3.0 do not say."""
+    return _read_metadata(column, FIELD_KEY) in ("", column.name)
+
+
+def without_plain_tags(schema: pa.Schema) -> pa.Schema:
+    """The columns with only those tags that decide how they are stored. Their notes stay."""
+
+    def strip(column: pa.Field) -> pa.Field:
+        return column.with_metadata(notes_to_metadata(metadata_to_notes(column)) or {})
+
+    columns = (strip(column) if _read_metadata(column, PLAIN_KEY) else column for column in schema)
     return pa.schema(columns, schema.metadata)
 
 
 def mark_as_stored(schema: pa.Schema) -> pa.Schema:
-    return pa.schema(column.with_metadata((column.metadata or {}) | {STORED_KEY: "true"}) for column in schema)
+    return pa.schema(_with_metadata(column, {STORED_KEY: "true"}) for column in schema)
 
 
 def are_stored(columns: Iterable[pa.Field]) -> bool:
@@ -74,18 +130,28 @@ def had_steps(columns: Iterable[pa.Field]) -> bool:
 
 
 def list_carried(columns: Iterable[pa.Field]) -> list[Format]:
-    """The formats that columns carry. A damaged history counts as none."""
-    carried: list[Format] = []
-    for history in dict.fromkeys(_read_metadata(column, HISTORY_KEY) for column in columns):
-        with suppress(ValueError, OSError, OverflowError, msgspec.DecodeError, PbioError):
-            size, data = history.split(":")
-            packed = pa.decompress(b64decode(data), min(abs(int(size)), _MOST_UNPACKED), "zstd", asbytes=True)
-            bodies = msgspec.msgpack.decode(packed, type=dict[bytes, bytes])
-            formats = [Format.from_body(body, format_id) for format_id, body in bodies.items()]
-            for form in formats:
-                form.verify_id()
-            carried += formats
-    return carried
+    """The formats that columns carry."""
+    histories = dict.fromkeys(_read_metadata(column, HISTORY_KEY) for column in columns)
+    return [form for history in histories for form in unpack_formats(history)]
+
+
+def pack_formats(formats: Iterable[Format]) -> str:
+    """The text of `HISTORY_KEY`."""
+    packed = msgspec.msgpack.encode({form.id: form.body for form in formats})
+    return f"{len(packed)}:{b64encode(pa.compress(packed, 'zstd', asbytes=True)).decode()}"
+
+
+def unpack_formats(history: str) -> list[Format]:
+    """A damaged history counts as none."""
+    with suppress(ValueError, OSError, OverflowError, msgspec.DecodeError, PbioError):
+        size, data = history.split(":")
+        packed = pa.decompress(b64decode(data), min(abs(int(size)), _MOST_UNPACKED), "zstd", asbytes=True)
+        bodies = msgspec.msgpack.decode(packed, type=dict[bytes, bytes])
+        formats = [Format.from_body(body, format_id) for format_id, body in bodies.items()]
+        for form in formats:
+            form.verify_id()
+        return formats
+    return []
 
 
 def list_claims(columns: Iterable[pa.Field]) -> list[tuple[Path, str]]:

@@ -1,0 +1,142 @@
+"""`ColumnTags`: whether the version tags of some columns conflict with the version in which they would be stored.
+
+The columns bring the history of their source. If it and the target's history have a version in common, the steps
+between them say whether a name has changed its meaning. Here percentages meet a target of fractions:
+
+>>> from pbio_spark.formats.arrow.claims import with_claims
+>>> from pbio_spark.formats.evolve import evolve
+>>> fraction = Format.of({"node": {"load": "float64"}})
+>>> percent = evolve(fraction, fraction, changes={"load": "load / 100.0"})
+>>> tags = ColumnTags(with_claims(pa.schema({"load": pa.float64()}), {"load": percent}))
+>>> tags.find_conflict(fraction, [fraction]).reason
+"the column 'load' was read as node@2, and has another meaning in node@1"
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import cached_property
+from typing import NamedTuple
+
+import pyarrow as pa
+
+from morph.units import Path, record_to_fields
+from pbio_spark.doubts import Doubt
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.claims import Trust, find_trust, has_own_name, list_carried, list_claims
+from pbio_spark.versioning.choice import VersionList, find_tag_conflict
+from pbio_spark.versioning.evidence import RowEvidence
+from pbio_spark.versioning.history import KnownVersions
+from pbio_spark.versioning.schema_names import are_one_name
+
+
+class TagConflict(NamedTuple):
+    """A column was read as a version in which it means something else than in the target.
+
+    Attributes:
+        tag: a format of the version that it was read as.
+        read_as, stored_as: the two versions, as `name@N`.
+        trust: whether its values can have changed since the read.
+        is_certain: False if the histories have different record names, so that only their fields link them.
+    """
+
+    path: Path
+    tag: Format
+    read_as: str
+    stored_as: str
+    trust: Trust
+    is_certain: bool = True
+
+    @property
+    def column(self) -> str:
+        return ".".join(self.path)
+
+    @property
+    def reason(self) -> str:
+        verb = "has" if self.is_certain else "may have"
+        return f"the column {self.column!r} was read as {self.read_as}, and {verb} another meaning in {self.stored_as}"
+
+    def to_doubt(self, hint: str) -> Doubt:
+        return Doubt("PBIO_TAG_CONFLICT", self.reason, hint, self.column, (self.read_as, self.stored_as))
+
+
+class ColumnTags:
+    """The versions that the columns of a schema were read as.
+
+    Attributes:
+        formats: by the path of a column, a format of its version. A column that was renamed has none.
+        known: their histories.
+    """
+
+    def __init__(self, schema: pa.Schema, described: Iterable[Format] = ()) -> None:
+        """`described` are further formats that the tags may name."""
+        self._schema = schema
+        keys = list_claims(filter(has_own_name, schema))
+        known = KnownVersions((*described, *list_carried(schema)) if keys else ())
+        tagged = ((path, known.by_id.get(bytes.fromhex(key))) for path, key in keys)
+        self.formats = {path: form for path, form in tagged if form and path in record_to_fields(form.record)}
+        self.known = known.select_relatives(self.formats.values())
+
+    @cached_property
+    def version(self) -> Format | None:
+        """A format of the version that all tags name, if they agree."""
+        formats = list(dict.fromkeys(self.formats.values()))
+        return formats[0] if len(set(map(self.known.locate, formats))) == 1 else None
+
+    @property
+    def are_untouched(self) -> bool:
+        return all(find_trust(self._schema.field(name)) is Trust.UNTOUCHED for (name,) in self.formats)
+
+    def is_related(self, form: Format, described: Iterable[Format]) -> bool:
+        """Whether steps lead from each tag to one of some formats."""
+        known, tags, target = self._meet(form, described)
+        family = known.history.find_family([known.locate(target)])
+        return all(known.locate(tag) in family for tag in tags.values())
+
+    def find_conflict(
+        self, form: Format, described: Iterable[Format], columns: Collection[str] | None = None
+    ) -> TagConflict | None:
+        """A column, of all or of some, that would change its meaning as a field of one of some formats."""
+        described = tuple(described)
+        if not self.formats or set(self.formats.values()) == {form}:
+            return None
+        known, tags, target = self._meet(form, described)
+        family = known.history.find_family([known.locate(target)])
+        compared = (pair for pair in tags.items() if columns is None or pair[0][0] in columns)
+        related = tuple((path, tag) for path, tag in compared if known.locate(tag) in family)
+        conflict = find_tag_conflict(RowEvidence((), tags=related), VersionList((), known.list_redefined), target)
+        if conflict is None:
+            return None
+        path = conflict.paths[0]
+        tag = self.formats[path[:1]]
+        held = KnownVersions((*described, form))
+        names = {one.name for one in held.select_relatives([form]).formats}
+        is_certain = any(are_one_name(own.name, name) for own in self.known.formats for name in names)
+        if form.id in self.known.by_id:  # the target may not know the beginning of its own history
+            held = self.known
+        trust = find_trust(self._schema.field(path[0]))
+        return TagConflict(path, tag, self.known.label(tag), held.label(form), trust, is_certain)
+
+    def find_difference(self, other: ColumnTags) -> TagConflict | None:
+        """A column that other rows have with another meaning."""
+        return self.find_conflict_with({name: form for (name,), form in other.formats.items()}, other.known.formats)
+
+    def find_conflict_with(self, meanings: Mapping[str, Format], described: Sequence[Format]) -> TagConflict | None:
+        """A column that means something else in the format which a mapping has for its name."""
+        for form in dict.fromkeys(meanings.values()):
+            columns = [name for name, other in meanings.items() if other == form]
+            if conflict := self.find_conflict(form, described, columns):
+                return conflict
+        return None
+
+    def _meet(self, form: Format, described: Iterable[Format]) -> tuple[KnownVersions, Mapping[Path, Format], Format]:
+        """Both histories as one, with the tags and the format in it. Unless steps link them, they get one name."""
+        held = KnownVersions((*described, form)).select_relatives([form])
+        known = KnownVersions((*held.formats, *self.known.formats))
+        family = known.history.find_family([known.locate(form)])
+        if any(known.locate(tag) in family for tag in self.formats.values()):
+            return known, self.formats, form
+        if not (renamed := known.rename(form.name)):
+            return known, self.formats, form
+        tags = {path: renamed[tag.id] for path, tag in self.formats.items()}
+        return KnownVersions(renamed.values()), tags, renamed[form.id]

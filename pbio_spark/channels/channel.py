@@ -8,6 +8,8 @@ from dataclasses import is_dataclass, replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal, Unpack, overload
 
+import pyarrow as pa
+
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.reports import DerivationVersion, versions_of
@@ -23,22 +25,22 @@ from pbio_spark.channels.publish.delivery import SYNC_TIMEOUT, seconds_to_wait
 from pbio_spark.channels.publish.publisher import Published
 from pbio_spark.channels.publish.row_versions import RowVersions
 from pbio_spark.channels.publish.sender import Sender, SenderOptions, sole_sender
-from pbio_spark.channels.publish.submission import SEQUENCES, Columns, Submission, check_submission
+from pbio_spark.channels.publish.submission import SEQUENCES, Columns, Submission, check_submission, read_rows
 from pbio_spark.channels.reader_versions import as_seen, find_modulator_input, find_output, warn_if_superseded
 from pbio_spark.channels.subscribe.consumer import Demodulator, Handlers
 from pbio_spark.channels.subscribe.eager import EagerSubscription
 from pbio_spark.channels.subscribe.options import Start, Subscribing, SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Subscription
 from pbio_spark.channels.types import AnyType, channel_format, event_format, is_event_type
-from pbio_spark.channels.versions import as_read
+from pbio_spark.channels.versions import as_read, find_labelled
 from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
+from pbio_spark.formats.arrow.claims import list_carried
 from pbio_spark.formats.history import with_history
+from pbio_spark.formats.spellings import is_label
 from pbio_spark.keywords import suggesting
 from pbio_spark.quantities import Duration, Size, to_bytes, to_seconds
-from pbio_spark.reading.catalogue import resolve_label
-from pbio_spark.values.frames import as_rows
 
 if TYPE_CHECKING:
     from pbio_spark.channels.derive.modulator import Modulator
@@ -121,11 +123,16 @@ class Channel:
             known = self._rows = info, self.space.preparer.row_versions(info, self.binding)
         return known[1]
 
-    def _to_format(self, type_: AnyType | None) -> Format | None:
-        """The format that the keyword `format` gives, in any spelling. Raises PBIO_BAD_TYPE, PBIO_UNKNOWN_FORMAT."""
+    def _to_format(self, type_: AnyType | None, schema: object = None) -> Format | None:
+        """The format that the keyword `format` gives, in any spelling. Raises PBIO_BAD_TYPE, PBIO_UNKNOWN_FORMAT.
+
+        The tags of an Arrow `schema` may describe a version that the space lacks.
+        """
         if type_ is None:
             return None
-        type_ = resolve_label(type_, self.space.formats)
+        if is_label(type_):
+            carried = list_carried(schema) if isinstance(schema, pa.Schema) else []
+            return find_labelled(type_, [self._info], self.space.formats, carried)
         if not is_event_type(type_):
             check_format(type_)
         return event_format(type_)
@@ -167,8 +174,8 @@ class Channel:
             if is_one and is_sound and columns is _NO_COLUMNS:
                 return self.space.live.submit(self, events, producer, seconds, format, sequence, event_time)
             self.space.live.catch_up(self._info)
-        form = self._to_format(format)
-        rows = as_rows(events, lambda: form or self.format, self.name)
+        form = self._to_format(format, getattr(events, "schema", None))
+        rows = read_rows(events, lambda: form or self.format, self.name)
         submission = Submission(self, rows, form, producer, sequence, event_time, columns)
         if self.is_live:
             prepared = self.space.preparer.prepare_all([submission], self._find)

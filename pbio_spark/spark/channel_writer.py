@@ -33,6 +33,7 @@ from pbio_spark.channels import (
     Submission,
     TaskWriter,
     application_for_channel,
+    find_labelled,
     remove_files,
     seconds_to_wait,
     stored_format,
@@ -40,15 +41,18 @@ from pbio_spark.channels import (
 )
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.claims import list_carried, mark_as_untouched
 from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import with_history
+from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.options.options import Options, machine_of, nulls_of, options_to_key
 from pbio_spark.spark.adapter.metrics import report_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.compat import DataSourceStreamArrowWriter
 from pbio_spark.spark.errors import says_reason_first
+from pbio_spark.spark.restarts import refuse_unless_restarted
 from pbio_spark.storage.locations import arguments_of
 from pbio_spark.tables.query.request import options_to_catalogue
 from pbio_spark.tables.write.steps import find_parent
@@ -98,7 +102,7 @@ class _Writer:
                 hint='mode("append"); `keep` and vacuum remove old events',
             )
         self.root = root
-        self.schema = schema
+        self.schema = mark_as_untouched(schema, may_be_stream=True)
         self._fail_on_loss = options.fail_on_data_loss
         self._has_number = True
         self._seconds = seconds_to_wait(options.delivery, options.sync_timeout)
@@ -112,7 +116,7 @@ class _Writer:
             self._channel = None if fixed is None else fixed.id
             self._state = state.copy_channels(self._channel)
             infos = _channels(self._state) if fixed is None else [fixed]
-            self._tasks = _task_writer(space, options, schema, infos)
+            self._tasks = _task_writer(space, options, self.schema, infos)
             self._tasks.warm(self._state, infos)
         except PbioError as error:
             raise error.at(file=root) from None
@@ -120,6 +124,7 @@ class _Writer:
     def write(self, iterator: Iterator[pa.RecordBatch]) -> TaskEvents:
         context = TaskContext.get()
         assert context is not None
+        refuse_unless_restarted(self._tasks.preparer.unless_restarted, self.root)
         batches = (receive_batch(batch, self.schema) for batch in iterator)
         packed = self._tasks.write(batches, self._state, context.partitionId(), is_numbered=self._has_number)
         sizes = (file.bytes for part in packed for file in part.files)
@@ -270,12 +275,26 @@ def _task_writer(space: ChannelSpace, options: Options, schema: pa.Schema, infos
             transforms=transforms,
             nulls=nulls,
             null_value=options.null_value,
+            version=_find_version(space, options, schema, infos),
+            strict=options.strict,
         )
         deriver = Deriver(space.formats, Source(services=options.services))
         publisher = replace(space.publisher, deriver=deriver, has_timer=False)  # workers outlive their queries
         submission = Submission(options.channel, schema.empty_table(), producer=options.producer, columns=columns)
         _task_writers[key] = TaskWriter(publisher, preparer, submission)
     return _task_writers[key]
+
+
+def _find_version(
+    space: ChannelSpace, options: Options, schema: pa.Schema, infos: Sequence[ChannelInfo]
+) -> Format | None:
+    """The version that `writeFormat` names. Raises PBIO_BAD_OPTION, and what `find_labelled` raises."""
+    if (label := options.write_format) is None:
+        return None
+    if not is_label(label) or options.transforms:
+        reason = "on a channel, option 'writeFormat' names a version by its number or ID, and excludes 'transforms'"
+        raise PbioError("PBIO_BAD_OPTION", reason, hint="give writeFormat=name@N, or else transforms")
+    return find_labelled(label, infos, space.formats, list_carried(schema))
 
 
 def _find_parents(
@@ -290,6 +309,6 @@ def _find_parents(
         if not own or any(text.target in (form.name, form.id.hex()) for form in own):
             return options_to_catalogue(options, own or space.formats).find(text.target, own)
         known = KnownVersions(options_to_catalogue(options, space.formats).with_stored())
-        return find_parent(text, columns_to_record(fields, own[0].name), known, own)
+        return find_parent(text, columns_to_record(fields, own[0].name), known, own, options.strict)
 
     return [(find(text), text) for text in options.transforms]

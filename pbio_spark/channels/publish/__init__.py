@@ -4,6 +4,7 @@ submission   a producer's events, as submitted
 task         the rows of one task among many -> submissions of a data file's size
 prepare      submissions -> batches of encoded events
 row_versions for that: the version that rows without a format mean
+tagged       for that: what becomes of columns that were read as another version
 records      the same for records that others have encoded
 grouping     for both: rows of any channels and producers -> their groups
 admission    for both: whether the events reach their channel's type

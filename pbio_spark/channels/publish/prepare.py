@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -21,8 +22,9 @@ from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.grouping import Find, column_of, group, in_runs, named_channels, names_of, one_group
 from pbio_spark.channels.publish.row_versions import HandleVersion, RowVersions
 from pbio_spark.channels.publish.submission import Columns, Submission, check_submission
+from pbio_spark.channels.publish.tagged import TagVerdict, heed_tags, judge_named, list_missing
 from pbio_spark.channels.types import channel_format
-from pbio_spark.channels.versions import load_versions
+from pbio_spark.channels.versions import ChannelVersions, load_versions
 from pbio_spark.columns import (
     Encoders,
     NullValue,
@@ -31,19 +33,23 @@ from pbio_spark.columns import (
     rows_to_batch,
     with_row,
 )
-from pbio_spark.errors import PbioError
+from pbio_spark.doubts import Doubt, report_doubt
+from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.claims import Trust, list_claims
 from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls, nulls_in
-from pbio_spark.formats.evolve import evolve
+from pbio_spark.formats.evolve import evolve, with_base
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.versioning.history import KnownVersions
+
+log = logging.getLogger("pbio_spark.channels")
 
 _MANY_ROWS = 1000
 """How many rows for each type are worth an encoder of its own: fewer cost less together with those of similar types."""
@@ -70,6 +76,7 @@ class Preparer:
     Attributes:
         encoders: of the formats of events.
         meant: by the ID of a channel, the version that this program last named, or that was its only one.
+        unless_restarted: a doubt that must be an error, unless the rows come from a stream that may have restarted.
     """
 
     def __init__(
@@ -80,6 +87,8 @@ class Preparer:
         transforms: Sequence[tuple[Format, TransformText]] = (),
         nulls: Nulls | None = None,
         null_value: NullValue | None = None,
+        version: Format | None = None,
+        strict: bool | None = None,
     ) -> None:
         """The options concern events that are given as columns.
 
@@ -88,12 +97,18 @@ class Preparer:
             transforms: those that the format of events carries: the older format, and how to convert to it.
             nulls: how a format made from columns represents null; None: as in the channel's own format.
             null_value: what replaces a null that a format cannot represent, as for `format_to_encoder`.
+            version: the one that all columns are, with its history; by default each channel chooses one.
+            strict: whether a doubt about the meaning of a column is an error.
         """
         self._formats = formats
         self._machine = machine
         self._transforms = tuple(transforms)
         self._nulls = nulls
         self._null_value = null_value
+        self._version = version
+        self._strict = strict
+        self._reported: set[Doubt] = set()
+        self.unless_restarted: Doubt | None = None
         self.encoders = Encoders()
         self._admission = Admission(formats)
         self.meant: dict[int, str] = {}
@@ -160,7 +175,7 @@ class Preparer:
             self.meant[info.id] = info.format
             return info
         self._evolved[info.id] = info
-        if submission.format is not None or self._transforms:
+        if submission.format is not None or self._version is not None or self._transforms:
             return info
         version = self.row_versions(info, _binding_of(submission, info)).of_columns(submission.events.schema)
         return info.as_of(version.id.hex())
@@ -193,7 +208,7 @@ class Preparer:
         own, events = channel_format(info, self._formats), submission.events
         assert isinstance(events, pa.RecordBatch | pa.Table)
         key = self.encoders.shape(own), schema_key(events.schema), submission.columns
-        if key in self._warm and evolved is None:
+        if key in self._warm and evolved is None and not self._says_version(events.schema):
             return own
         nothing = _Alike([info], [0], rows_to_batch(events, None).slice(0, 0), np.empty(0, np.int64))
         form = self._of_columns(nothing, submission)[0].format
@@ -245,12 +260,52 @@ class Preparer:
         own, columns = channel_format(info, self._formats), submission.columns
         key = own, submission.format, schema_key(schema), columns, info.lineage
         if key not in self._written:
-            if submission.format is not None:
-                form = self.as_version(info, submission.format)
-            else:
-                form = self._link(self._made_format(_fields(schema, own, columns), own), own, info)
+            form = self._choose_format(info, schema, submission)
             self._written[key] = form, _fields(schema, form, columns).names
         return self._written[key]
+
+    def _choose_format(self, info: ChannelInfo, schema: pa.Schema, submission: Submission) -> Format:
+        """The writer's word counts first, then the tags of the columns, and then the channel's choice."""
+        own, versions = channel_format(info, self._formats), load_versions(info.lineage, self._formats)
+        if submission.format is not None:
+            form = self.as_version(info, submission.format)
+            self._report(judge_named(schema, form, versions), info)
+            return form
+        if self._version is not None:
+            fields = _fields(schema, self._version, submission.columns)
+            self._report(judge_named(fields, self._version, versions), info)
+            for name in list_missing(self._version, fields)[:1]:
+                reason = "the version of writeFormat has this field, and the rows have no column for it"
+                raise PbioError("PBIO_UNKNOWN_COLUMN", reason, field=path_to_text((name,)), hint="add the column")
+            return self._write_as(self._version, fields, versions)
+        fields = _fields(schema, own, submission.columns)
+        verdict = TagVerdict() if self._transforms else heed_tags(fields, own, versions)
+        self._report(verdict, info)
+        if verdict.version is not None:
+            return self._write_as(verdict.version, _fields(schema, verdict.version, submission.columns), versions)
+        return self._link(self._made_format(fields, own), own, info)
+
+    def _says_version(self, schema: pa.Schema) -> bool:
+        """Whether the format of some columns depends on more than the shape of a channel's type."""
+        return self._version is not None or bool(list_claims(schema))
+
+    def _report(self, verdict: TagVerdict, info: ChannelInfo) -> None:
+        if verdict.conflict is None or verdict.doubt is None:
+            return
+        report_doubt(verdict.doubt, self._strict, place=f"channel {info.name}", reported=self._reported, log=log)
+        if verdict.conflict.trust is Trust.MAY_BE_OUTDATED and verdict.conflict.is_certain:
+            self.unless_restarted = verdict.doubt
+
+    def _write_as(self, version: Format, fields: pa.Schema, versions: ChannelVersions) -> Format:
+        """The format in which some columns are a version. Unless the channel has adopted that, it holds nulls."""
+        form = self._made_format(fields, version, None if version in versions.formats else "mask")
+        if form == version:
+            return version
+        if record_to_shape(form.record) == record_to_shape(version.record):
+            return KnownVersions([version]).inherit(form, version)
+        if missing := list_missing(version, fields):
+            return evolve(version, form, changes=dict.fromkeys(missing))
+        return _extend(version, form)
 
     def _link(self, form: Format, version: Format, info: ChannelInfo) -> Format:
         """A format made from columns, with transforms that say which of several versions it means."""
@@ -258,22 +313,22 @@ class Preparer:
             with suppress(PbioError, MorphError):  # admission says what the columns lack
                 if record_to_shape(form.record) == record_to_shape(version.record):
                     return KnownVersions([with_history(version, self._formats.get)]).inherit(form, version)
-                return evolve(version, form, changes={})
+                return _extend(version, form) if info.later else evolve(version, form, changes={})
         return form
 
-    def _made_format(self, schema: pa.Schema, own: Format) -> Format:
+    def _made_format(self, schema: pa.Schema, own: Format, default_nulls: Nulls | None = None) -> Format:
         """A channel's own format; or another if the columns differ from its fields, or for another machine, or with
         transforms."""
         names, given = set(record_to_arrow(own.record).names), set(schema.names)
         own_nulls = nulls_in(own.record)
-        nulls = self._nulls or own_nulls
+        nulls = self._nulls or default_nulls or own_nulls
         # Counts follow from the arrays.
         has_all = given <= names and names - given <= own.record.structs[0].controls
         is_own = has_all and not self._transforms and nulls == own_nulls
         record = own.record if is_own else columns_to_record(schema, own.name, nulls)
         form = own if is_own and self._machine == "native" else record_to_format(record, self._machine)
         for prior, text in self._transforms:
-            form = evolve(prior, form, text.ecode, changes=text.changes, upgrade=text.upgrade)
+            form = evolve(prior, form, text.ecode, changes=text.changes, upgrade=text.upgrade, strict=self._strict)
         return form
 
     def _by_type(self, submission: Submission, find: Find) -> Iterator[_Alike]:
@@ -307,16 +362,21 @@ class Preparer:
         if submission.format is not None or batch.num_rows > _MANY_ROWS * len(infos):
             return [[info] for info in infos]
         of_shape: dict[int, list[ChannelInfo]] = {}
-        alone = []
+        alone, says_version = [], self._says_version(batch.schema)
         for info in infos:
             own = channel_format(info, self._formats)
             together = of_shape.setdefault(self.encoders.shape(own), [])
             # Types of equal shape are all those of the events, or none is.
-            if together or self._format_of(info, batch.schema, submission)[0] == own:
+            if (together and not says_version) or self._format_of(info, batch.schema, submission)[0] == own:
                 together.append(info)
             else:
                 alone.append([info])
         return [*filter(None, of_shape.values()), *alone]
+
+
+def _extend(version: Format, form: Format) -> Format:
+    """A format as an extension, which makes no branch. Releases up to 1.2.0 need its step to see the version."""
+    return with_base(evolve(version, form, changes={}), version)
 
 
 def _binding_of(submission: Submission, info: ChannelInfo) -> HandleVersion | None:

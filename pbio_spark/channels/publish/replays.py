@@ -1,7 +1,8 @@
 """A replayed batch whose formats have other IDs than at first, as after an upgrade that changed their transforms.
 
 Each event begins with the ID of its format, so the digest of a batch depends on it. A stream whose stored schema
-has grown meanwhile also replays its batch with more fields.
+has grown meanwhile also replays its batch with more fields, and one whose columns are tagged may replay it as their
+version.
 """
 
 from __future__ import annotations
@@ -30,13 +31,13 @@ from pbio_spark.wire import ITEM_HEAD
 
 
 def contents_as_published(events: Prepared, published: Groups, store: FormatStore) -> Contents:
-    """The contents of events, had they the published format with the same type and layout, or with fewer fields."""
+    """The contents of events, had they the published format with the same layout, or with no further fields."""
     rows = published.rows[np.isin(published.rows["channel"], events.groups.rows["channel"])]
     formats = [stored_format(published.formats[number], store) for number in np.unique(rows["format"])]
     alike = [form for form in formats if _describe_layout(form) == _describe_layout(events.format)]
     encoded = _with_id(events.encoded, alike[0].id) if alike and events.format not in alike else events.encoded
     fields = record_to_leaves(events.format.record).keys()
-    if not alike and (fewer := [form for form in formats if record_to_leaves(form.record).keys() < fields]):
+    if not alike and (fewer := [form for form in formats if record_to_leaves(form.record).keys() <= fields]):
         with suppress(PbioError):  # then they are other events
             encoded = _encode_as(events, fewer[0])
     return contents_of(encoded, events.groups)

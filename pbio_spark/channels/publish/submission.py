@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from datetime import datetime
+from typing import Any
 
 import numpy as np
 import pyarrow as pa
@@ -15,8 +16,9 @@ from pbio_spark.channels.types import event_format, is_event_type
 from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
+from pbio_spark.formats.arrow.claims import mark_as_untouched
 from pbio_spark.keywords import suggesting_class
-from pbio_spark.values.frames import as_rows, count_bytes
+from pbio_spark.values.frames import FormatOf, as_rows, count_bytes
 
 SEQUENCES = range(2**62)
 """The numbers that a producer may give its events."""
@@ -84,7 +86,15 @@ class Submission:
         if self.format is not None and is_event_type(self.format):
             object.__setattr__(self, "format", event_format(self.format))
         target = str(getattr(self.channel, "name", self.channel or "channels"))
-        object.__setattr__(self, "events", as_rows(self.events, lambda: self.format, target))
+        object.__setattr__(self, "events", read_rows(self.events, lambda: self.format, target))
+
+
+def read_rows(events: Any, format_of: FormatOf, target: str) -> Rows:
+    """`as_rows`. The columns of a `scan` are marked, since nothing can have changed their values."""
+    rows: Rows = as_rows(events, format_of, target)
+    if getattr(events, "_is_scan", False) is True and isinstance(rows, pa.Table):
+        return pa.Table.from_arrays(rows.columns, schema=mark_as_untouched(rows.schema))
+    return rows
 
 
 def in_pieces(

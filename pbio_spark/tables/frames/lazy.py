@@ -65,6 +65,9 @@ class LazyTable:
         schema: its columns, as an Arrow schema.
     """
 
+    _is_scan = True
+    """Tells a channel, which cannot import this class, that the rows are as they were read."""
+
     def __init__(self, query: TableQuery) -> None:
         self._query = query
         self.schema: pa.Schema = query.columns

@@ -14,6 +14,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.options.options import Options
 from pbio_spark.reading.names import warn_of_dropped
+from pbio_spark.tables.channels.columns import ChannelColumns
 from pbio_spark.tables.channels.log import ChannelLog
 from pbio_spark.tables.stored_schema.tracker import InputTypes
 from pbio_spark.versions import CHANNEL_OFFSET, reading_offset
@@ -26,6 +27,9 @@ READER_FORMATS = "readerFormats"
 
 REFERENCES = "columnVersions"
 """The key of the columns of a stored schema, each with the ID of a format of its version."""
+
+UNION = "unionVersions"
+"""The key of the versions to which the columns of several channels are bound: for each format's ID, its columns."""
 
 
 def types_to_json(log: ChannelLog, offset: LogOffset) -> dict[str, Any]:
@@ -58,6 +62,37 @@ def keep_types(log: ChannelLog, stored: object, *, is_projection: bool) -> bool:
             log.infos[info.id] = kept
             has_returned = True
     return has_returned
+
+
+def bound_to_json(bound: Mapping[str, Format]) -> dict[str, list[str]]:
+    columns: dict[str, list[str]] = {}
+    for name, form in sorted(bound.items()):
+        columns.setdefault(form.id.hex(), []).append(name)
+    return columns
+
+
+def keep_bound(log: ChannelLog, offset: Mapping[str, Any], *, is_projection: bool) -> dict[str, Format]:
+    """The versions to which an offset binds the columns of several channels.
+
+    Raises PBIO_BAD_OFFSET; PBIO_CANNOT_MERGE if the columns were inferred with another meaning.
+    """
+    if not isinstance(offset, Mapping) or UNION not in offset:  # it may be of another source
+        return {}
+    with reading_offset(offset, CHANNEL_OFFSET, "is not an offset of channels", "start with a new checkpoint"):
+        stored = msgspec.convert(offset[UNION], dict[str, list[str]])
+        kept = {name: stored_format(key, log.space.formats) for key, names in stored.items() for name in names}
+    columns = ChannelColumns(log.infos.values(), log.space.formats, set(kept.values()))
+    for name, inferred in () if is_projection else columns.bind().items():
+        paths = [path for path in record_to_leaves(inferred.record) if path[0] == name]
+        if kept.get(name, inferred) != inferred and columns.known.list_redefined(kept[name], inferred, paths):
+            raise PbioError(
+                "PBIO_CANNOT_MERGE",
+                "the channels of this stream now give a column another unit or meaning than when it last ran",
+                field=name,
+                hint=f"keep the meaning with readerFormat={kept[name].id.hex()} or by giving the columns with "
+                f".schema(...); or change to the new one with readerFormat={inferred.id.hex()}",
+            )
+    return kept
 
 
 def find_meanings(log: ChannelLog, offset: Mapping[str, Any]) -> dict[Path, Format]:

@@ -11,12 +11,14 @@ import pyarrow as pa
 
 from pbio_spark.channels import EVENT_TYPE, OF_BATCHES, EventRange, Position
 from pbio_spark.errors import PbioError
+from pbio_spark.formats import Format
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.options.options import Options
 from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.request import ReadRequest
 from pbio_spark.tables.base import Follower, Scan
+from pbio_spark.tables.channels.columns import ChannelColumns
 from pbio_spark.tables.channels.follower import ChannelFollower
 from pbio_spark.tables.channels.kept_types import find_input_types
 from pbio_spark.tables.channels.log import ChannelLog, channels_hint, read_formats
@@ -58,9 +60,9 @@ class ChannelTable:
         space, by_channel = read_formats(self._root, options)
         formats = list(by_channel.values())
         self._versions = {channel: form.id.hex() for channel, form in by_channel.items()}
+        infos = {} if options.modulator else space.history.snapshot().channels
+        lineages = [infos[channel].as_of(key) for channel, key in self._versions.items() if channel in infos]
         if options.schema_location is not None:
-            infos = space.history.snapshot().channels
-            lineages = () if options.modulator else [infos[channel] for channel in by_channel if channel in infos]
             types = find_input_types(space, [(info, key) for info in lineages for key in info.lineage], options)
             self._tracker = SchemaTracker(options, replace(types, formats=(*types.formats, *formats), leading=formats))
             return with_special_columns(self._tracker.columns, options, EVENT_TYPE)
@@ -74,9 +76,11 @@ class ChannelTable:
             )
         catalogue = Catalogue((*options.format_bodies, *formats), space.formats)
         self._types = replace(self._types, inferred=self._types.look_up(catalogue, formats))
-        columns = infer_schema(formats, options)
-        if any(map(is_label, options.reader_format)):  # otherwise a checkpoint may keep another version
-            columns = claim_version(columns, formats, options, ())
+        if options.reader_format:
+            is_plain = not any(map(is_label, options.reader_format))
+            columns = claim_version(infer_schema(formats, options), formats, options, (), is_plain=is_plain)
+        else:
+            columns = _infer_columns(formats, ChannelColumns(lineages, space.formats), options)
         return with_special_columns(columns, options, EVENT_TYPE)
 
     def scan(
@@ -129,3 +133,14 @@ class ChannelTable:
             reason = f"endingOffsets {end} comes before startingOffsets {first.position}"
             raise PbioError("PBIO_BAD_OPTION", reason, hint="exchange the two")
         return list(log.pieces(first, end))
+
+
+def _infer_columns(formats: Sequence[Format], channels: ChannelColumns, options: Options) -> pa.Schema:
+    """The columns of the types of some channels, or of what a modulator makes, each tagged with its version."""
+    is_disputed = len(channels.types) > 1 and channels.list_disputed(channels.bind())
+    columns = infer_schema(formats, options, channels.described if is_disputed else ())
+    if options.transform or options.transforms or options.field_aliases:
+        return columns
+    if options.modulator:
+        return claim_version(columns, formats, options, (), is_plain=True)
+    return channels.tag(columns)

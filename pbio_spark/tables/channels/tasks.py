@@ -31,6 +31,7 @@ from pbio_spark.reading.counters import COUNTERS
 from pbio_spark.reading.plan import ReadPlan, plan_to_block_filter
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.request import ReadRequest
+from pbio_spark.tables.channels.columns import ChannelColumns
 from pbio_spark.tables.channels.log import ChannelLog
 from pbio_spark.tables.files.planning import OPEN_COST
 from pbio_spark.tables.files.splits import gather
@@ -75,11 +76,16 @@ class ChannelTasks:
 
     Attributes:
         plans: by the ID of a channel's type, the plan for the events of the last call of `partitions`.
+        bound: for several channels that are read in their own types, a format of the version of each column.
     """
 
-    def __init__(self, log: ChannelLog, options: Options, request: ReadRequest) -> None:
-        """Raises what `ReadPlanner.plan` raises."""
-        self._log, self._options = log, options
+    def __init__(
+        self, log: ChannelLog, options: Options, request: ReadRequest, kept: Mapping[str, Format] | None = None
+    ) -> None:
+        """`kept` is what `bound` was in the last run of a stream. Raises what `ReadPlanner.plan` raises."""
+        self._log, self._options, self._request = log, options, request
+        self.bound = dict(kept or {})
+        self._bound_types: set[str] = set()
         self._planner = ReadPlanner(request, Catalogue(options.format_bodies, log.space.formats))
         self._footers = Footers(log.space.folder, logging.INFO)
         self._described: set[tuple[int, str]] = set()
@@ -127,6 +133,7 @@ class ChannelTasks:
             self._announced.add(format_id)
 
     def _plan(self, ranges: Sequence[EventRange]) -> None:
+        self._bind_columns()
         store, infos = self._log.space.formats, self._log.infos.values()
         sizes = {info.format: Counter[str]() for info in infos}
         for piece in ranges:
@@ -134,6 +141,7 @@ class ChannelTasks:
         with_events = set() if self._planner.request.is_stream else {piece.group.channel for piece in ranges}
         awaited = {info.format for info in infos if info.id not in with_events}
         described = self._describe(ranges)
+        self._planner.catalogue.add(chain.from_iterable(described.values()))  # each plan may need the others' steps
         summaries = [
             InputSummary(
                 [stored_format(format_id, store) for format_id in by_format],
@@ -146,13 +154,31 @@ class ChannelTasks:
         ]
         self.plans = dict(zip(sizes, self._planner.plan_together(summaries), strict=True))
 
+    def _bind_columns(self) -> None:
+        """Give each column one meaning for all channels, also for those that join a running stream."""
+        request, store, infos = self._request, self._log.space.formats, self._log.infos.values()
+        types = {info.format for info in infos}
+        is_union = self._options.channel is None or bool(self.bound)
+        if not is_union or request.reader_types or request.pins or types <= self._bound_types:
+            return
+        self._bound_types |= types
+        columns = ChannelColumns(infos, store, set(self.bound.values()))
+        self.bound = columns.bind() | self.bound
+        bound_request = columns.bind_request(request, self.bound)
+        if bound_request is not request:
+            self._planner = ReadPlanner(
+                bound_request, Catalogue((*self._options.format_bodies, *columns.known.formats), store)
+            )
+            self._described.clear()
+
     def _describe(self, ranges: Sequence[EventRange]) -> dict[str, list[Format]]:
         """By the type in which channels are read, their histories; they may have evolved since the query began."""
         space, request = self._log.space, self._planner.request
         events = {(piece.group.channel, piece.group.format) for piece in ranges}
         new = (events | {(info.id, info.format) for info in self._log.infos.values()}) - self._described
         self._described |= new
-        has_steps = any(map(carries_transforms, self._planner.catalogue.formats)) or bool(request.transforms)
+        named = (type_ for type_ in request.reader_types if isinstance(type_, Format))
+        has_steps = any(map(carries_transforms, (*self._planner.catalogue.formats, *named))) or bool(request.transforms)
         now = cache(space.history.snapshot)  # one look at the log for all channels
         described: dict[str, list[Format]] = {}
         for channel, format_id in sorted(new):

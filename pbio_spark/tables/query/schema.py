@@ -9,6 +9,7 @@ from functools import partial
 
 import pyarrow as pa
 
+from ecode.errors import printable
 from ecode.suggest import did_you_mean
 from ecode.types import Record, Struct
 from morph.planning.binding import Binder
@@ -27,6 +28,7 @@ from pbio_spark.reading.plan import CORRUPT_TYPE
 from pbio_spark.reading.planner import ReadPlanner
 from pbio_spark.reading.planning.own_transforms import list_linked_names
 from pbio_spark.reading.request import ReadRequest
+from pbio_spark.reading.version_names import is_end
 from pbio_spark.tables.query.request import options_to_catalogue, presentation_of
 from pbio_spark.versioning.history import KnownVersions
 from pbio_spark.wire.hints.sidecar import FileIndex
@@ -102,7 +104,10 @@ def several_formats(names: Iterable[str]) -> PbioError:
 def announce(format: Format, options: Options) -> None:  # noqa: A002
     """Log that a format appears in a stream, unless `onNewFormat` is to ignore it, or to fail later."""
     if options.on_new_format == "log":
-        log.warning("a new format appeared in the stream: %s", format)
+        fields = ", ".join(field.name for field in format.record.fields if not field.notes.hidden)
+        log.warning(
+            "a new format appeared in the stream: %s", printable(f"{format.name} ({format.id.hex()}) with {fields}")
+        )
 
 
 def new_format(format: Format) -> PbioError:  # noqa: A002
@@ -148,9 +153,18 @@ def infer_schema(
 
 
 def claim_version(
-    schema: pa.Schema, formats: Sequence[Format], options: Options, described: Sequence[Format]
+    schema: pa.Schema,
+    formats: Sequence[Format],
+    options: Options,
+    described: Sequence[Format],
+    *,
+    is_plain: bool = False,
 ) -> pa.Schema:
-    """The columns of `infer_schema`, each of which claims its version, unless they say all about it by themselves."""
+    """The columns of `infer_schema`, each tagged with its version, unless they say all about it by themselves.
+
+    Args:
+        is_plain: see `PLAIN_KEY`.
+    """
     if len(options.reader_format) > 1 or options.transform or options.field_aliases:
         return schema
     catalogue = options_to_catalogue(options, (*described, *formats))
@@ -171,7 +185,9 @@ def claim_version(
         return schema
     carriers = {form: known.with_ancestors((*known.find_carriers(form), form)[0]) for form in set(claimed.values())}
     has_steps = known.has_steps and any(known.version_of(form) in known.history.linked for form in carriers)
-    return with_claims(schema, {name: carriers[form] for name, form in claimed.items()}, has_steps=has_steps)
+    is_moving = any(map(is_end, options.reader_format)) or (not options.reader_format and options.schema_inference)
+    tags = {name: carriers[form] for name, form in claimed.items()}
+    return with_claims(schema, tags, has_steps=has_steps, is_plain=is_plain, is_moving=is_moving)
 
 
 def _is_told(form: Format, schema: pa.Schema) -> bool:
